@@ -106,6 +106,11 @@ export function isBusy(error: unknown): error is DatastoreError {
   )
 }
 
+/** True if Postgres has ended a deadlock by failing this transaction. */
+export function isDeadlock(error: unknown): boolean {
+  return error instanceof DatastoreError && error.sqlState === '40P01'
+}
+
 /** Whether a statement had a character that the encoding of the database lacks. */
 export function isUntranslatable(error: unknown): boolean {
   return error instanceof DatastoreError && error.sqlState === '22P05'

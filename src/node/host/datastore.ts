@@ -12,7 +12,7 @@ import { recordAgreement } from '../../datastore/postgres/agreement.ts'
 import type { Database, DatabaseOptions } from '../../datastore/postgres/database.ts'
 import { addressesOf, primaryOf } from '../../datastore/postgres/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../datastore/postgres/embedded/embedded.ts'
-import { isBusy, MigrationBlocked } from '../../datastore/postgres/errors.ts'
+import { isBusy, isDeadlock, MigrationBlocked } from '../../datastore/postgres/errors.ts'
 import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
 import { inspect } from '../../datastore/postgres/inspection.ts'
 import {
@@ -44,9 +44,6 @@ export interface Datastore {
 
 /** A migration may rewrite tables. */
 const migrationStatementMs = 30 * 60_000
-
-/** A read of the records can be in a deadlock with another node's migration. */
-const deadlockDetected = '40P01'
 
 /** In the order of migration. */
 export function migrationModules(plugins: readonly Plugin[]): readonly MigrationModule[] {
@@ -215,7 +212,8 @@ function mayHavePending(database: Database, modules: readonly MigrationModule[])
   return hasPendingMigrations(database.ungated, modules).catch((error) => {
     const locked = asRefusalOfWrites(error)
     if (locked) throw locked
-    if (isBusy(error) && error.sqlState !== deadlockDetected) throw error
+    // A read of the records can be in a deadlock with another node's migration.
+    if (isBusy(error) && !isDeadlock(error)) throw error
     return true
   })
 }

@@ -62,6 +62,23 @@ describe('a shared commit', () => {
     expect((await other.call('/shared')).status).to.equal(200)
   })
 
+  it('gives a write its usual answer after Postgres has ended its deadlock', async () => {
+    const group = releases.adopt(await NodeGroup.make(), (made) => made.remove())
+    const node = await group.start({})
+    await node.askGateway('POST', '/consumers', { username: 'ann' })
+    const psql = releases.adopt(new pg.Client(group.database), (client) => client.end())
+    await psql.connect()
+    await psql.query(
+      `begin; set local deadlock_timeout = '1min'; insert into gateway_consumers (username) values ('bo')`,
+    )
+    // The write holds its row, and waits for the other transaction's name.
+    const answer = node.askGateway('PATCH', '/consumers/ann', { username: 'bo' })
+    const blocked = `select from pg_stat_activity where datname = current_database() and wait_event = 'transactionid'`
+    await until(async () => (await group.database.query(blocked)).length === 1)
+    await psql.query(`update gateway_consumers set custom_id = 'a' where username = 'ann'; commit`)
+    expect((await answer).status).to.equal(409)
+  })
+
   it('does not undo the next write of a client that has given up on it', async () => {
     const group = releases.adopt(await NodeGroup.make(), (made) => made.remove())
     const { database } = group
