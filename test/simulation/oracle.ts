@@ -504,6 +504,8 @@ export class Oracle {
     const acknowledged = [...this.#records.values()]
       .flatMap(({ lives }) => lives)
       .filter(({ name, life }) => isDoubted(name) && !lagging.includes(name) && this.#has(name, life, state))
+      // A node may have had the write in two lives, and counts once.
+      .filter(({ name }, index, all) => all.findIndex((one) => one.name === name) === index)
       .slice(0, Math.max(0, of - found.length - named.length))
     return [...named, ...acknowledged].map(({ name, life }) => ({
       name,
