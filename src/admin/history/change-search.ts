@@ -245,9 +245,14 @@ function isAbout(subjects: readonly string[], seed = 0): RawBuilder<unknown> {
 }
 
 /**
- * Selects a text member of an event in a sixth of the time that parsing takes, or '' for null. These members
+ * Selects a text member of an event, or '' for null, and parses nothing else of the event. These members
  * follow the row images, so the last occurrence of a name is the event's own.
  */
 function member(name: 'actor' | 'entity'): RawBuilder<unknown> {
-  return sql`split_part(split_part(split_part(body, ${sql.lit(`"${name}": `)}, -1), ',', 1), '"', 2)`
+  const rest = sql`split_part(body, ${sql.lit(`"${name}": `)}, -1)`
+  // The name of a table has no character that JSON escapes, while a person's name can have any.
+  if (name === 'entity') return sql`split_part(${rest}, '"', 2)`
+  return sql`coalesce(substring(${rest} from ${jsonString})::jsonb #>> '{}', '')`
 }
+
+const jsonString = String.raw`^"(?:[^"\\]|\\.)*"`
