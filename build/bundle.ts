@@ -28,6 +28,7 @@ const entryPoints = [
   // Loaded at their first use, by src/plugins/lua/parts.ts.
   'src/plugins/lua/check/source-check.ts',
   'src/plugins/lua/fields/expressions.ts',
+  'src/plugins/lua/fields/getters.ts',
   'src/plugins/lua/plugins/lua-plugin.ts',
   'src/plugins/lua/plugins/plugin-check.ts',
   'src/plugins/lua/snippets/snippets.ts',

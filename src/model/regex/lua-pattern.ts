@@ -7,7 +7,7 @@ const classes: Readonly<Record<string, string>> = {
   d: '0-9',
   l: 'a-z',
   p: '!-\\/:-@\\[-`{-~',
-  s: '\\s',
+  s: '\\t-\\r ',
   u: 'A-Z',
   w: '0-9A-Za-z',
   x: '0-9A-Fa-f',
@@ -29,30 +29,39 @@ export class LuaPattern {
   }
 }
 
-/** Brackets of captures, or an item and how often it is repeated. */
-const parts = /([()])|(%.|\[\^?(?:%.|[^%\]])+\]|[^%])([*+?-])?/gs
+/** A bracket of a capture, or the anchor at the end, or an item and how often it is repeated. */
+const parts = /([()]|\$$)|(%.|\[\^?(?:%.|[^%])(?:%.|[^%\]])*\]|.)([*+?-])?/gs
+
+/** A class, a range, or one character. The first member of a set can be its closing bracket. */
+const setMembers = /%.|([^%])-(.)|./gs
 
 /**
- * Returns a regular expression in which `.` has to match line breaks.
+ * Returns a regular expression in which `.` has to match line breaks. Its only brackets are those of
+ * captures.
  * @throws {SyntaxError} as `LuaPattern`
+ * @throws {RangeError} for a set without an end
  */
 export function regexOf(source: string): string {
-  const [, start = '', items = '', end = ''] = /^(\^?)(.*?)((?<!%)\$)?$/s.exec(source) ?? []
-  const translated = items.replace(parts, (_, bracket?: string, item = '', repeated = '') => {
-    return bracket ?? translateItem(item) + (repeated === '-' ? '*?' : repeated)
-  })
-  return start + translated + end
+  const start = source.startsWith('^') ? '^' : ''
+  const translated = source
+    .slice(start.length)
+    .replace(parts, (_, sign?: string, item = '', repeated = '') => {
+      return sign ?? translateItem(item) + (repeated === '-' ? '*?' : repeated)
+    })
+  return start + translated
 }
 
 function translateItem(item: string): string {
+  if (item === '[') throw new RangeError("malformed pattern (missing ']')")
+  if (item.length === 1) return item === '.' ? item : quote(item)
   if (item.startsWith('%')) return translateClass(item, false)
-  if (item === '.') return item
-  if (!item.startsWith('[')) return quote(item)
-  const [, not = '', members = ''] = /^\[(\^?)(.*)\]$/s.exec(item) ?? []
-  const translated = members.replace(/%.|[[\\]/gs, (member) =>
-    member.startsWith('%') ? translateClass(member, true) : quote(member),
-  )
-  return `[${not}${translated}]`
+  const [, not = '', members = ''] = /^\[(\^?)(.+)\]$/s.exec(item) ?? []
+  const translated = members.replace(setMembers, (member, low?: string, high = '') => {
+    if (low !== undefined) return low <= high ? `${quote(low)}-${quote(high)}` : ''
+    return member.length > 1 ? translateClass(member, true) : quote(member)
+  })
+  // A range that runs backwards is empty.
+  return translated === '' ? `[${not ? '' : '^'}\\s\\S]` : `[${not}${translated}]`
 }
 
 /** `%d` is a class, `%.` the character itself. */
@@ -66,5 +75,5 @@ function translateClass(item: string, isInSet: boolean): string {
 }
 
 function quote(char: string): string {
-  return /[\w\s]/.test(char) || char > '~' ? char : `\\${char}`
+  return /\w/.test(char) || char > '\x7f' ? char : `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`
 }

@@ -1,10 +1,11 @@
-// The parts of this folder that need the runtime. A thread loads each at its first use, by `require`, since
-// checks of fields and phases are synchronous.
+// The parts of this folder that need the runtime or the PDK. A thread loads each at its first use, by
+// `require`, since checks of fields and phases are synchronous.
 import { createRequire } from 'node:module'
 import { extname } from 'node:path'
 import { once } from '../../base/packages.ts'
 
 export const loadExpressions = part<typeof import('./fields/expressions.ts')>('./fields/expressions')
+export const loadGetters = part<typeof import('./fields/getters.ts')>('./fields/getters')
 export const loadLuaPlugins = part<typeof import('./plugins/lua-plugin.ts')>('./plugins/lua-plugin')
 export const loadPluginCheck = part<typeof import('./plugins/plugin-check.ts')>('./plugins/plugin-check')
 export const loadSnippets = part<typeof import('./snippets/snippets.ts')>('./snippets/snippets')

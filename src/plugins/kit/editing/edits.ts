@@ -2,7 +2,7 @@
 // append.
 import type { JsonObject } from '../../../base/json.ts'
 import type { PluginHeaders } from '../../api/request.ts'
-import { isFieldName, isFieldValue } from '../header-field.ts'
+import { addLine, isFieldName, isFieldValue, type Message } from '../header-field.ts'
 
 export interface Editable<Value = string> {
   has(name: string): boolean
@@ -87,17 +87,17 @@ export function pairOf(text: string): Pair {
   return colon < 0 ? [text, ''] : [text.slice(0, colon), text.slice(colon + 1)]
 }
 
-export function editableHeaders(headers: PluginHeaders): Editable {
+export function editableHeaders(headers: PluginHeaders, message: Message): Editable {
   return {
     has: (name) => headers.has(name),
     set: (name, value) => headers.set(name, value),
-    append: (name, value) => headers.append(name, value),
+    append: (name, value) => addLine(headers, message, name, value),
     remove: (name) => headers.remove(name),
     rename(name, to) {
       const values = headers.all(name)
       headers.remove(name)
       headers.remove(to)
-      for (const value of values) headers.append(to, value)
+      for (const value of values) addLine(headers, message, to, value)
     },
   }
 }

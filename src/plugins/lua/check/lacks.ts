@@ -4,6 +4,7 @@ import { luaLibraries } from '../libraries.ts'
 import { absentMembers } from '../pdk/absent-members.ts'
 import { validateRegex } from '../pdk/ngx-re.ts'
 import { variableNames } from '../pdk/ngx-variables.ts'
+import { isSetMember } from '../pdk/request-tables.ts'
 import { refusedModules, standardLibraries } from '../runtime/standard-library.ts'
 import { NameTree } from './name-tree.ts'
 import type { Use } from './uses.ts'
@@ -44,7 +45,10 @@ const globalsOfKong = new Set([
 const modulesOfKong =
   /^(?:kong\.(?!plugins\.|enterprise)|resty\.|ngx\.|pl\.|socket\b|ssl\b|lfs$|lpeg$|lyaml$)/
 
-/** Kong and its plugins set these members of a request's tables. In Troop they are nil. */
+/**
+ * Kong and its plugins set these members of a request's tables. In Troop they are nil, unless
+ * request-tables.ts has them.
+ */
 const setByKong =
   /^(?:ngx\.ctx\.(?:KONG_\w+|balancer_data|buffered_\w+|delay(?:ed)?_response|host_port|plugin_id|router_matches\.(?!uri_captures)\w+|workspace)|kong\.ctx\.shared\.(?:authenticated_session|proxy_cache_hit))\b/
 
@@ -97,7 +101,8 @@ function validateWrite({ kind, module, names }: Use): string | undefined {
 }
 
 function findUnsetMember({ module, names }: Use): string | undefined {
-  return setByKong.exec(pathOf(module, names))?.[0]
+  const [path] = setByKong.exec(pathOf(module, names)) ?? []
+  return path === undefined || isSetMember(path) ? undefined : path
 }
 
 function isNeeded({ kind, module = '' }: Use): boolean {

@@ -1,5 +1,6 @@
 // Runs templates and `custom_fields_by_lua` in the Lua runtime. Simple expressions do not come here, since
 // they are evaluated without that runtime.
+import { decodeHeader } from '../../../base/http/header-text.ts'
 import type { Json } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { LogRecord, PluginRequest } from '../../api/request.ts'
@@ -58,7 +59,8 @@ export function compileField(source: string): LuaField {
     warn: () => warnOfLua(source),
     run(host, request, record) {
       const context = threadOf(host).context({ name }, 'log', request, record)
-      return toData(context.runtime.callSync(functionIn(context.runtime), [], context)[0]) as Json | undefined
+      const [value] = context.runtime.callSync(functionIn(context.runtime), [], context)
+      return typeof value === 'string' ? decodeHeader(value) : (toData(value) as Json | undefined)
     },
   }
 }

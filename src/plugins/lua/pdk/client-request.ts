@@ -3,8 +3,9 @@ import type { TLSSocket } from 'node:tls'
 import { comparedName } from '../../../base/net/host-name.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
-import { toBytes } from '../runtime/values.ts'
-import { stateOf } from './request-state.ts'
+import { type LuaValue, toBytes } from '../runtime/values.ts'
+import { firstOf } from './fields.ts'
+import { type RequestState, stateOf } from './request-state.ts'
 
 export function schemeOf({ incoming }: PluginRequest): string {
   return incoming.encrypted ? 'https' : 'http'
@@ -32,6 +33,12 @@ export function rawPathOf({ incoming }: PluginRequest): string {
 /** The form that the router has compared, so that a guard in Lua and the route agree on the path. */
 export function pathOf(request: PluginRequest): string {
   return request.matchedPath === undefined ? rawPathOf(request) : toBytes(request.matchedPath)
+}
+
+/** nginx joins the lines of `Cookie`, and Kong takes the first line of any other field. */
+export function headerOf({ fields }: RequestState, name: LuaValue): string | undefined {
+  const first = firstOf(fields, name)
+  return first !== undefined && /^cookie$/i.test(name as string) ? fields.all('cookie').join('; ') : first
 }
 
 export function peerAddressOf({ incoming }: PluginRequest): string {

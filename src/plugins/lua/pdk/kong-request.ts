@@ -7,6 +7,7 @@ import { isParsedType, parseBody } from './bodies.ts'
 import {
   forwarded,
   forwardedSchemeOf,
+  headerOf,
   hostOf,
   nameIn,
   pathOf,
@@ -14,9 +15,8 @@ import {
   schemeOf,
 } from './client-request.ts'
 import { during, type PdkContext, type PdkFunction, withBody, withRequest } from './context.ts'
-import { firstOf, getHeadersSource, tableOfFields } from './fields.ts'
+import { getHeadersSource, tableOfFields } from './fields.ts'
 import { warnOfDifference } from './ngx-differences.ts'
-import type { RequestState } from './request-state.ts'
 import { decodeArguments } from './uri-coding.ts'
 
 /** Makes a function without arguments that reports a fact about the request, in all of its phases. */
@@ -60,12 +60,6 @@ export const kongRequest: LuaLibrary<PdkContext> = {
   internals: { headers: during(withRequest, ({ fields }) => tableOfFields(fields)) },
   source: getHeadersSource,
   names: ['get_headers'],
-}
-
-/** nginx joins the lines of `Cookie`, and Kong takes the first line of any other field. */
-function headerOf({ fields }: RequestState, name: LuaValue): string | undefined {
-  const first = firstOf(fields, name)
-  return first !== undefined && /^cookie$/i.test(name as string) ? fields.all('cookie').join('; ') : first
 }
 
 function parsedBodyOf(

@@ -3,7 +3,7 @@ import type { JsonObject } from '../../../base/json.ts'
 import { encodeJson } from '../modules/json.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { endCall, type LuaLibrary } from '../runtime/library.ts'
-import { LuaTable, type LuaValue, toText } from '../runtime/values.ts'
+import { LuaTable, type LuaValue, toBytes, toText } from '../runtime/values.ts'
 import { statusCode, text } from './arguments.ts'
 import { beforeHead, during, type PdkContext, withResponse } from './context.ts'
 import {
@@ -63,7 +63,7 @@ export function responseFieldsOf({ record, response }: RequestState): Fields {
   const headers = new Map(Object.entries((record.response as JsonObject).headers as JsonObject))
   return {
     names: () => [...headers.keys()],
-    all: (name) => [headers.get(name.toLowerCase()) ?? []].flat().map(String),
+    all: (name) => [headers.get(name.toLowerCase()) ?? []].flat().map((value) => toBytes(String(value))),
     put() {},
   }
 }

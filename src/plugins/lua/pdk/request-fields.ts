@@ -1,4 +1,5 @@
 import type { PluginRequest } from '../../api/request.ts'
+import { hasOneValue } from '../../kit/header-field.ts'
 import { addField, type Fields, isFraming, putHeader } from './fields.ts'
 
 /**
@@ -44,7 +45,8 @@ export class RequestFields implements Fields {
 
   put(name: string, values: readonly string[]): void {
     if (isHost(name)) this.#setHost(values.at(-1))
-    else if (!isFraming(name)) putHeader(this.#request.headers, name, values)
+    else if (!isFraming(name))
+      putHeader(this.#request.headers, name, hasOneValue('request', name) ? values.slice(-1) : values)
     if (values.length === 0) this.#cleared = (this.#cleared ?? new Set<string>()).add(name.toLowerCase())
   }
 

@@ -29,6 +29,12 @@ const callerParts: Readonly<Record<string, CallerPart>> = {
   'shared.authenticated_groups': 'sharedGroups',
 }
 
+/** @param path  such as `kong.ctx.shared.proxy_cache_hit` */
+export function isSetMember(path: string): boolean {
+  const name = path.replace(/^ngx\.ctx\./, 'ngx.').replace(/^kong\.ctx\./, '')
+  return Object.hasOwn(members, name) || Object.hasOwn(callerParts, name)
+}
+
 export const requestTableInternals: Readonly<Record<string, PdkFunction>> = {
   /** Returns the table, and true if it is new. */
   request_table(context, kind) {

@@ -5,6 +5,7 @@ import { grpcCodeOf, grpcFields } from '../../../base/http/grpc-codes.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
+import { hasOneValue } from '../../kit/header-field.ts'
 import { toBytes, toText } from '../runtime/values.ts'
 import { type Fields, isCoding, isFraming, putHeader } from './fields.ts'
 
@@ -20,10 +21,6 @@ interface EarlyField {
   readonly name: string
   readonly values: readonly string[]
 }
-
-/** nginx keeps only the last value of these fields. */
-const singleValued =
-  /^(?:server|date|location|refresh|last-modified|expires|etag|accept-ranges|content-(?:type|encoding|range))$/i
 
 export class ResponseState implements Fields {
   readonly #request: PluginRequest
@@ -102,7 +99,7 @@ export class ResponseState implements Fields {
   /** nginx writes `content_type` as `content-type`. */
   put(given: string, list: readonly string[]): void {
     const name = given.replaceAll('_', '-')
-    const values = singleValued.test(name) ? list.slice(-1) : list
+    const values = hasOneValue('response', name) ? list.slice(-1) : list
     if (values.length > 0 && isFraming(name)) return
     if (this.#head) this.#change(this.#head, name, values)
     else if (values.length > 0) this.#early.set(name.toLowerCase(), { name, values })

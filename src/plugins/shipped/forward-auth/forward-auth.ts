@@ -19,6 +19,7 @@ import { removeOwnCopies } from '../../kit/auth/identity.ts'
 import { clientUrl, hasHiddenParent } from '../../kit/client-url.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
 import { isGrpcCall } from '../../kit/grpc-call.ts'
+import { addLine } from '../../kit/header-field.ts'
 import { type HttpCall, HttpClient, type HttpResult } from '../../kit/http-client.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forHttp, httpUrl } from '../../kit/schema-fields.ts'
@@ -120,7 +121,7 @@ export const forwardAuth = defineShippedPlugin({
         return undefined
       },
       headers({ headers }, _config, request) {
-        for (const [name, value] of clientFields.get(request) ?? []) headers.append(name, value)
+        for (const [name, value] of clientFields.get(request) ?? []) addLine(headers, 'response', name, value)
       },
       stop: () => client.close(),
     }

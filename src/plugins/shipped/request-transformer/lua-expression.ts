@@ -1,9 +1,17 @@
 // Lua expressions as templates have them: values of the request, texts and numbers, with operators and the
 // usual methods of strings. They become functions, so they need no runtime. This subset does not grow:
 // migrations/gateway/0011_lua_fields.ts describes it too.
-import { functions, isTrue, textOf, type Value } from './lua-functions.ts'
+//
+// Wherever Lua gives a value, the subset gives the same, except as `Tables` says. It also accepts some
+// expressions that Lua refuses, such as `headers.x-user`.
+import { parseString } from '../../lua/literals.ts'
+import { describe, functions, isTrue, textOf, type Value } from './lua-functions.ts'
 
-/** Parts of a request that expressions can read, by name. */
+/**
+ * Parts of a request that expressions can read, by name. Names and values have one character for each byte.
+ * Where Lua has a table, a repeated header is one list here, and a repeated parameter is its first value.
+ * The headers that the gateway removes are missing, such as an untrusted client's `X-Forwarded-Proto`.
+ */
 export interface Tables {
   readonly headers: (name: string) => Value
   readonly query_params: (name: string) => Value
@@ -14,6 +22,8 @@ export interface Expression {
   (tables: Tables): Value
   /** The value of a literal. */
   readonly constant?: Value
+  /** All results of a call. They count only if it is the last argument of another call. */
+  readonly results?: (tables: Tables) => Value[]
 }
 
 /** Brackets and `not` within each other, as the stack bears them. */
@@ -146,10 +156,10 @@ class Parser {
     if (this.#take('(') || this.#take('$(')) {
       const inner = this.parse()
       this.expect(')')
-      return inner
+      return inner.results ? (tables) => inner(tables) : inner
     }
     const text = this.#read('text')
-    if (text !== undefined) return literal(unquoted(text))
+    if (text !== undefined) return literal(parseString(text))
     const number = this.#read('number')
     if (number !== undefined) return literal(Number(number))
     const start = this.at
@@ -158,7 +168,7 @@ class Parser {
     if (word === 'tostring' && this.#take('(')) {
       const value = this.parse()
       this.expect(')')
-      return (tables) => String(value(tables) ?? 'nil')
+      return (tables) => describe(value(tables))
     }
     if (word === 'string' && this.#take('.')) {
       const name = this.#next('word')
@@ -174,7 +184,10 @@ class Parser {
     if (this.#take('[')) {
       const name = this.parse()
       this.expect(']')
-      return (tables) => tables[table](textOf(name(tables)))
+      return (tables) => {
+        const key = name(tables)
+        return key === undefined || typeof key === 'boolean' ? undefined : tables[table](textOf(key))
+      }
     }
     this.expect('.')
     member.lastIndex = this.at
@@ -194,11 +207,18 @@ class Parser {
     return all
   }
 
-  #call(name: string, [subject, ...others]: readonly Expression[]): Expression {
+  #call(name: string, given: readonly Expression[]): Expression {
+    const [subject, ...others] = given
     const make = Object.hasOwn(functions, name) ? functions[name] : undefined
     if (!make || !subject) throw new SyntaxError(`${name} is not supported`)
     const apply = make(others.map(({ constant }) => constant))
-    return (tables) => apply(textOf(subject(tables)), ...others.map((other) => other(tables)))
+    const results = (tables: Tables) => {
+      const [text, ...values] = given.flatMap((one, i) =>
+        one.results && i === given.length - 1 ? one.results(tables) : [one(tables)],
+      )
+      return apply(textOf(text), ...values)
+    }
+    return Object.assign((tables: Tables) => results(tables)[0], { results })
   }
 
   #take(token: string): boolean {
@@ -253,27 +273,6 @@ function memberOfText(subject: Expression, name: string): Expression {
 
 function literal(value: Value): Expression {
   return Object.assign(() => value, { constant: value })
-}
-
-const escapes: Readonly<Record<string, string>> = {
-  a: '\x07',
-  b: '\b',
-  f: '\f',
-  n: '\n',
-  r: '\r',
-  t: '\t',
-  v: '\v',
-}
-
-/** Escapes with numbers stand for bytes, so `\195\164` is one letter in UTF-8. */
-function unquoted(text: string): string {
-  const bytes = Buffer.from(text.slice(1, -1))
-    .toString('latin1')
-    .replace(/\\(?:(\d{1,3})|x([\da-fA-F]{2})|(.))/gs, (_, decimal?: string, hex = '', char?: string) => {
-      if (char !== undefined) return escapes[char] ?? char
-      return String.fromCharCode(decimal === undefined ? Number.parseInt(hex, 16) : Number(decimal))
-    })
-  return Buffer.from(bytes, 'latin1').toString()
 }
 
 /** @throws {TypeError} as Lua does */

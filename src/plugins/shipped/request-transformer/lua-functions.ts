@@ -1,55 +1,53 @@
 // Lua's values, and the functions of its strings that templates can call (Lua 5.1 manual, 5.4).
 import { regexOf } from '../../../model/regex/lua-pattern.ts'
 import { compileProgram } from '../../kit/pattern.ts'
+import { formatNumber } from '../../lua/runtime/values.ts'
 
-/** Undefined is Lua's nil. */
+/** Undefined is Lua's nil. A string has one character for each byte. */
 export type Value = string | number | boolean | undefined
 
-type Apply = (text: string, ...others: Value[]) => Value
+/** Returns all results of the function. */
+type Apply = (text: string, ...others: Value[]) => Value[]
+
+interface Match {
+  readonly start: number
+  readonly end: number
+  readonly captures: Value[]
+}
+
+/** Returns the first match that begins at `from` or later. */
+type Search = (text: string, from: number) => Match | undefined
 
 /**
  * Each is made from those of its arguments behind the text that are literals, since patterns are compiled
  * once.
  */
 export const functions: Readonly<Record<string, (literals: readonly Value[]) => Apply>> = {
-  tostring: () => String,
-  lower: () => (text) => text.toLowerCase(),
-  upper: () => (text) => text.toUpperCase(),
-  len: () => (text) => text.length,
-  sub: () => (text, from, to) => part(text, from, Number(to ?? -1)),
+  tostring: () => (text) => [text],
+  lower: () => (text) => [text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase())],
+  upper: () => (text) => [text.replace(/[a-z]+/g, (letters) => letters.toUpperCase())],
+  len: () => (text) => [text.length],
+  sub: () => (text, from, to) => [part(text, from, Math.trunc(Number(to ?? -1)))],
   match([pattern]) {
-    const program = programOf(pattern)
+    const search = searchOf(pattern)
     return (text, _pattern, from) => {
-      const matcher = program.matcher(text.slice(indexOf(text, from)))
-      if (!matcher.find()) return undefined
-      return matcher.group(matcher.groupCount() > 0 ? 1 : 0) ?? undefined
+      const found = search(text, indexOf(text, from))
+      return found ? capturesOf(text, found) : [undefined]
     }
   },
-  find([pattern, , isPlain]) {
-    if (isTrue(isPlain))
-      return (text, wanted, from) => text.indexOf(textOf(wanted), indexOf(text, from)) + 1 || undefined
-    const program = programOf(pattern)
-    return (text, _pattern, from) => {
-      const start = indexOf(text, from)
-      const matcher = program.matcher(text.slice(start))
-      return matcher.find() ? start + matcher.start() + 1 : undefined
+  find([pattern, , isAlwaysPlain]) {
+    const hasSpecials = typeof pattern !== 'string' || /[$^*+?.([%-]/.test(pattern)
+    const search = hasSpecials && !isTrue(isAlwaysPlain) ? searchOf(pattern) : undefined
+    return (text, wanted, from, isPlain) => {
+      const found = (search && !isTrue(isPlain) ? search : plainSearchOf(wanted))(text, indexOf(text, from))
+      return found ? [found.start + 1, found.end, ...found.captures] : [undefined]
     }
   },
   gsub([pattern]) {
-    const program = programOf(pattern)
-    return (text, _pattern, replacement, count) => {
-      const matcher = program.matcher(text)
-      let left = Number(count ?? Number.POSITIVE_INFINITY)
-      // Without groups, `%1` is the whole match as well.
-      const group = (found: readonly string[], digit: number) =>
-        found[digit <= matcher.groupCount() ? digit : 0] ?? ''
-      return matcher.replaceAll((...found: string[]) => {
-        if (left-- < 1) return group(found, 0)
-        return textOf(replacement).replace(/%(.)/gs, (_, char) =>
-          /\d/.test(char) ? group(found, +char) : char,
-        )
-      })
-    }
+    const search = searchOf(pattern)
+    const countMax = String(pattern).startsWith('^') ? 1 : Infinity
+    return (text, _pattern, replacement, limit) =>
+      replaceAll(text, search, replacement, Math.min(countMax, Math.trunc(Number(limit ?? Infinity))))
   },
 }
 
@@ -60,22 +58,64 @@ export function isTrue(value: Value): boolean {
 /** @throws {TypeError} as Lua does */
 export function textOf(value: Value): string {
   if (typeof value === 'string') return value
-  if (typeof value === 'number') return String(value)
+  if (typeof value === 'number') return formatNumber(value)
   throw new TypeError(`a template needs a text, got ${value === undefined ? 'nil' : value}`)
 }
 
+/** Lua's `tostring`. */
+export function describe(value: Value): string {
+  return typeof value === 'number' ? formatNumber(value) : String(value ?? 'nil')
+}
+
 /** Clients choose the text, so patterns have to run in linear time. */
-function programOf(pattern: Value): ReturnType<typeof compileProgram> {
+function searchOf(pattern: Value): Search {
   if (typeof pattern !== 'string') throw new SyntaxError('a pattern has to be a text in quotes')
-  return compileProgram(`(?s)${regexOf(pattern)}`)
+  const regex = regexOf(pattern)
+  const program = compileProgram(`(?s)${regex}`)
+  // `()` captures a position.
+  const isPosition = Array.from(regex.matchAll(/\(\)?/g), ([brackets]) => brackets === '()')
+  return (text, from) => {
+    const matcher = program.matcher(text.slice(from))
+    if (!matcher.find()) return undefined
+    const captures = isPosition.map((is, i) =>
+      is ? from + matcher.start(i + 1) + 1 : (matcher.group(i + 1) ?? ''),
+    )
+    return { start: from + matcher.start(), end: from + matcher.end(), captures }
+  }
+}
+
+function plainSearchOf(wanted: Value): Search {
+  return (text, from) => {
+    const start = text.indexOf(textOf(wanted), from)
+    return start < 0 ? undefined : { start, end: start + textOf(wanted).length, captures: [] }
+  }
+}
+
+/** Without groups, the whole match is the only capture. */
+function capturesOf(text: string, { start, end, captures }: Match): Value[] {
+  return captures.length > 0 ? captures : [text.slice(start, end)]
+}
+
+function replaceAll(text: string, search: Search, replacement: Value, countMax: number): Value[] {
+  let [result, count, copied] = ['', 0, 0]
+  for (let from = 0; count < countMax && from <= text.length; count++) {
+    const found = search(text, from)
+    if (!found) break
+    const values = [text.slice(found.start, found.end), ...capturesOf(text, found)]
+    const expand = (_: string, char: string) => (/\d/.test(char) ? textOf(values[+char] ?? values[0]) : char)
+    result += text.slice(copied, found.start) + textOf(replacement).replace(/%(.)/gs, expand)
+    copied = found.end
+    from = Math.max(found.end, found.start + 1)
+  }
+  return [result + text.slice(copied), count]
 }
 
 function part(text: string, from: Value, to: number): string {
   return text.slice(indexOf(text, from), to < 0 ? Math.max(text.length + to + 1, 0) : to)
 }
 
-/** Lua counts from 1, and from -1 at the end. */
+/** Lua counts from 1, and from -1 at the end. LuaJIT moves a position beyond the text back to its end. */
 function indexOf(text: string, position: Value): number {
-  const from = Number(position ?? 1)
-  return Math.max(from < 0 ? text.length + from : from - 1, 0)
+  const from = Math.trunc(Number(position ?? 1))
+  return Math.min(Math.max(from < 0 ? text.length + from : from - 1, 0), text.length)
 }

@@ -74,7 +74,7 @@ const bodiless: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS
 
 /** `Host` always exists and is set by `request.host`. */
 function headersOf(request: PluginRequest): Editable {
-  const headers = editableHeaders(request.headers)
+  const headers = editableHeaders(request.headers, 'request')
   const isHost = (name: string) => name.toLowerCase() === 'host'
   return {
     has: (name) => isHost(name) || headers.has(name),

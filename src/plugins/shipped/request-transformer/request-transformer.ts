@@ -15,8 +15,9 @@ import { headerValue } from '../../kit/auth/identity.ts'
 import { headerNames, headerPairs, headerRenames, names, pairs } from '../../kit/editing/edit-schema.ts'
 import { type Edits, editsOf, headerEditsOf, mapValues } from '../../kit/editing/edits.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
-import { queryValues } from '../../kit/query.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
+import { decodeArguments } from '../../lua/pdk/uri-coding.ts'
+import { toBytes } from '../../lua/runtime/values.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
 import {
   encodeForUri,
@@ -156,19 +157,16 @@ function inputOf(request: PluginRequest, host: PluginHost): TemplateInput {
   const { headers, incoming, query, captures } = request
   const header = (name: string) => {
     const values = (name.toLowerCase() === 'host' ? incoming.headers : headers).all(name)
-    // Fields are bytes; several of one name are a list (RFC 9110, 5.3).
-    return values.length === 0 ? undefined : Buffer.from(values.join(', '), 'latin1').toString()
+    // Several fields of one name are a list (RFC 9110, 5.3).
+    return values.length === 0 ? undefined : values.join(', ')
   }
   return {
     host,
     request,
     // Lua names have no hyphens, so nginx takes `user_agent` for `user-agent`.
     headers: (name) => header(spellingIn(headers, name)),
-    query_params(name) {
-      const values = queryValues(query, name)
-      // `?flag` is true.
-      return values.length === 0 ? undefined : (values[0] ?? true)
-    },
-    uri_captures: (name) => captures?.[name],
+    query_params: (name) => [decodeArguments(query).get(name)].flat()[0],
+    uri_captures: (name) =>
+      captures && Object.hasOwn(captures, name) ? toBytes(captures[name] ?? '') : undefined,
   }
 }

@@ -4,8 +4,9 @@ import type { PluginHost } from '../../api/host.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { compileLuaTemplate } from '../../lua/lua.ts'
+import { toText } from '../../lua/runtime/values.ts'
 import { parseExpression, type Tables } from './lua-expression.ts'
-import type { Value } from './lua-functions.ts'
+import { describe, isTrue, type Value } from './lua-functions.ts'
 
 /** The expressions of lua-expression.ts read the `Tables`. The Lua runtime needs `host` and `request`. */
 export interface TemplateInput extends Tables {
@@ -94,7 +95,7 @@ function lengthWithinBrackets(text: string): number {
 }
 
 function textOf(value: Value): string {
-  return value === undefined || value === false ? '' : String(value)
+  return isTrue(value) ? toText(describe(value)) : ''
 }
 
 /**

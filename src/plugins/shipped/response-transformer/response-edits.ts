@@ -27,7 +27,7 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
       const edits = editsFor(config)
       if (edits.addsServer && response.headers.get('server')?.startsWith('troop/'))
         response.headers.remove('server')
-      edit(editableHeaders(response.headers), edits.headers)
+      edit(editableHeaders(response.headers, 'response'), edits.headers)
       if (isEmpty(edits.json) || !response.headers.all('content-type').some(isJsonType)) return
       response.changeBody((body) => {
         if (body.length === 0 && edits.keepsEmptyBody) return body

@@ -19,7 +19,8 @@ describe('custom_fields_by_lua', () => {
     JSON.parse(recordText(record, { custom_fields_by_lua: fields }))
   const check = (lua: string) => customFields.custom_fields_by_lua.values.format(lua)
 
-  for (const [lua, value] of subsetFields)
+  // integration/plugins/lua/lua-subsets.test.ts has the getters, which need a request.
+  for (const [lua, value] of subsetFields.filter(([lua]) => !lua.includes('kong.')))
     it(`understands ${lua.trim()}`, () => {
       expect(check(lua)).equal(undefined)
       expect(set({ mine: lua })).deep.equal({ ...record, mine: value })

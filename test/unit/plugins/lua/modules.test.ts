@@ -1,4 +1,12 @@
-import { createCipheriv, createHmac, generateKeyPairSync, hash, verify, X509Certificate } from 'node:crypto'
+import {
+  createCipheriv,
+  createHmac,
+  generateKeyPairSync,
+  hash,
+  sign,
+  verify,
+  X509Certificate,
+} from 'node:crypto'
 import { expect } from 'chai'
 import { jwtVerify, SignJWT } from 'jose'
 import type { LuaLibrary } from '../../../../src/plugins/lua/runtime/library.ts'
@@ -83,6 +91,19 @@ describe('the modules of Lua', () => {
     it('does not take a public key as a shared secret', async () => {
       const source = `${parser} return parser:new(text):verify_signature(key)`
       expect(await lua.run(source, await tokenOf({}, String(curvePem)), curvePem)).to.deep.equal([false])
+    })
+
+    it('takes a public key in DER for a key, and not for a shared secret', async () => {
+      const key = new X509Certificate(rsaCertificate).publicKey
+      const verify = `${parser} return parser:new(text):verify_signature(parser:base64_decode(key))`
+      const signed = (alg: string) => `${Buffer.from(JSON.stringify({ alg })).toString('base64url')}.e30`
+      const token = `${signed('RS256')}.${sign('sha256', Buffer.from(signed('RS256')), rsaCertificateKey).toString('base64url')}`
+      for (const type of ['spki', 'pkcs1'] as const) {
+        const der = key.export({ type, format: 'der' })
+        const forged = `${signed('HS256')}.${createHmac('sha256', der).update(signed('HS256')).digest('base64url')}`
+        expect(await lua.run(verify, token, der.toString('base64url'))).to.deep.equal([true])
+        expect(await lua.run(verify, forged, der.toString('base64url'))).to.deep.equal([false])
+      }
     })
 
     it('signs tokens that another library accepts', async () => {

@@ -13,7 +13,6 @@ describe('the check of a snippet', () => {
     ['ngx.ctx.buffered_proxying = true', 'Troop ignores an assignment to ngx.ctx.buffered_proxying'],
     ['ngx.ctx.service.host = "a"', 'Troop ignores an assignment to ngx.ctx.service.host'],
     ['function kong.client.get_ip() end', 'do not call a replacement of kong.client.get_ip'],
-    ['return kong.ctx.shared.proxy_cache_hit', 'Troop lacks kong.ctx.shared.proxy_cache_hit'],
     ['local find = ngx.re.find; find("a", "(?=a)")', 'ngx.re cannot run "(?=a)"'],
     ['ngx.re.gsub("a", [[(a)\\1]], "b")', 'ngx.re cannot run "(a)\\1"'],
     ['ngx.re.sub("a", "a", "b", "x")', 'ngx.re has no option "x"'],
@@ -29,7 +28,7 @@ describe('the check of a snippet', () => {
   it('accepts patterns that run, modules that Kong lacks too, and members that the code sets itself', () => {
     const source = `ngx.re.gsub("a", "\\\\d+\\\\.", "x", "jo"); pcall(require, "mine"); pcall(require, "kong.tools.gzip")
       kong.ctx.shared.a, ngx.ctx.route_name = ngx.ctx.router_matches.uri_captures; kong.log.inspect.off()
-      ngx.ctx.workspace = 1; return ngx.ctx.workspace, ngx.ctx.workspaces`
+      ngx.ctx.workspace = 1; return ngx.ctx.workspace, ngx.ctx.workspaces, kong.ctx.shared.proxy_cache_hit`
     expect(warnOfLua(source)).to.equal(undefined)
   })
 
