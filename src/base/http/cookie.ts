@@ -4,6 +4,21 @@ export function cookieOf(headers: readonly string[], name: string): string | und
 }
 
 /**
+ * As `cookieOf`, but finds the cookie as nginx does if none has the exact name: in any letter case, and with
+ * blanks around `=`. A prefix such as `__Host-` protects only the exact name.
+ */
+export function cookieInAnyCase(headers: readonly string[], name: string): string | undefined {
+  const exact = cookieOf(headers, name)
+  if (exact !== undefined || name.startsWith('__')) return exact
+  const isNamed = (pair: string) => pair.split('=', 1)[0]?.trimEnd().toLowerCase() === name.toLowerCase()
+  return (
+    cookiePairs(headers)
+      .find(isNamed)
+      ?.replace(/^[^=]*=? */, '') || undefined
+  )
+}
+
+/**
  * Browsers send several cookies of one name if they have them for different domains or paths (RFC 6265,
  * 4.2.2).
  */

@@ -1,7 +1,7 @@
 // The value of a request that decides about its address under consistent hashing.
 
 import { callerIdOf, type Identified } from '../../base/caller.ts'
-import { cookieOf } from '../../base/http/cookie.ts'
+import { cookieInAnyCase } from '../../base/http/cookie.ts'
 import { decodeHeader } from '../../base/http/header-text.ts'
 import type { BalancerSettings, HashSource } from './upstream-state.ts'
 
@@ -49,7 +49,9 @@ function readSource(request: HashedRequest, { kind, name }: HashSource): string 
         headerOf(headers, name) ?? (identityHeader.test(name) ? undefined : headerOf(incoming.headers, name)),
       )
     case 'cookie':
-      return textOf(cookieOf(headers.all('cookie'), name) ?? cookieOf(incoming.headers.all('cookie'), name))
+      return textOf(
+        cookieInAnyCase(headers.all('cookie'), name) ?? cookieInAnyCase(incoming.headers.all('cookie'), name),
+      )
     case 'path':
       return decoded(incoming.target.split('?', 1)[0] ?? '')
     case 'query_arg':

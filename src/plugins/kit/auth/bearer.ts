@@ -1,10 +1,18 @@
 import type { PluginRequest } from '../../api/request.ts'
 
+const atStart = /^bearer[ \t]+/i
+
+/**
+ * Kong's jwt finds `Bearer` anywhere, as in `Basic dTpw, Bearer …`. The text before it has no dot, so it
+ * cannot be another JWT, which a service might read instead.
+ */
+export const afterOtherText = /^(?:[^.]*?[ \t,:])??bearer[ \t]+/i
+
 /** Returns the tokens that the fields of a request header have after `Bearer`. */
-export function bearerTokens({ headers }: PluginRequest, name = 'Authorization'): string[] {
+export function bearerTokens({ headers }: PluginRequest, name = 'Authorization', before = atStart): string[] {
   return headers.all(name).flatMap((value) => {
     // On long tokens, one pattern for all is slower than the rest of the plugin.
-    const scheme = /^bearer +/i.exec(value)?.[0]
+    const scheme = before.exec(value)?.[0]
     const token = scheme && value.slice(scheme.length)
     return token && !blanks.some((blank) => token.includes(blank)) ? token : []
   })

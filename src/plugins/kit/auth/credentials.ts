@@ -8,6 +8,18 @@ export interface Pair {
 }
 
 /**
+ * Kong finds `Basic` anywhere in the value. Clients rely on that if they repeat the header's name, or send a
+ * token in the same line. Other text could hide a second user from the gateway.
+ */
+const basic =
+  /^\s*(?:authorization:\s*|bearer\s+[^\s,]+,\s*)?basic\s*([A-Za-z0-9+/]+=*)(?:,\s*bearer\s+[^\s,]+)?\s*$/i
+
+/** Returns the base64 of the scheme `Basic` in the value of an authorization header. */
+export function basicCredentials(value: string): string | undefined {
+  return basic.exec(value)?.[1]
+}
+
+/**
  * Decodes `name:password`; undefined unless both are there. The name ends at the first colon (RFC 7617, 2).
  * @param encoded  in base64
  */

@@ -1,6 +1,7 @@
 // Parses JSON Web Tokens (RFC 7519, compact form of RFC 7515) strictly, so that a later reader can't
 // interpret them differently.
 import { isUtf8 } from 'node:buffer'
+import { decodeBytes } from '../../../base/http/header-text.ts'
 import { isObject, type JsonObject, tryParseJson } from '../../../base/json.ts'
 import { type Algorithm, isAlgorithm, type Verify } from './token-algorithms.ts'
 
@@ -15,6 +16,8 @@ export interface TokenRules {
   readonly algorithms: readonly Algorithm[]
   /** Whether the member `typ` may name any kind of token, and not only those of `usualTypes`. */
   readonly isAnyType: boolean
+  /** Whether claims may be in Latin-1, as some issuers write them. Default false. */
+  readonly allowsLatin1?: boolean
 }
 
 /**
@@ -31,7 +34,11 @@ export function parseToken(text: string, rules: TokenRules): Token {
   const parts = text.split('.')
   const [header = '', claims = '', signature = ''] = parts
   if (parts.length !== 3) throw new BadToken(`${parts.length} parts instead of 3`)
-  const token = { text, ...parseHeader(header, rules), claims: parseObject(claims, 'claims') }
+  const token = {
+    text,
+    ...parseHeader(header, rules),
+    claims: parseObject(claims, 'claims', rules.allowsLatin1),
+  }
   decode(signature, 'signature')
   return token
 }
@@ -54,9 +61,9 @@ function parseHeader(
   return { algorithm: alg, header }
 }
 
-function parseObject(part: string, name: string): JsonObject {
+function parseObject(part: string, name: string, allowsLatin1 = false): JsonObject {
   const bytes = decode(part, name)
-  const value = isUtf8(bytes) ? tryParseJson(bytes.toString()) : undefined
+  const value = allowsLatin1 || isUtf8(bytes) ? tryParseJson(decodeBytes(bytes)) : undefined
   if (!isObject(value)) throw new BadToken(`${name} is not a JSON object`)
   return value
 }

@@ -3,7 +3,7 @@ import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { andThen } from '../../api/plugin.ts'
-import { decodePair, type Pair, withoutLineFeed } from '../../kit/auth/credentials.ts'
+import { basicCredentials, decodePair, type Pair, withoutLineFeed } from '../../kit/auth/credentials.ts'
 import type { PasswordVerifier } from './password-verifier.ts'
 
 /** The credential, null for an unknown user, false for a wrong password. */
@@ -32,6 +32,6 @@ function verify(credential: Row | null, { username, password }: Pair, passwords:
 }
 
 function parsePair(value: string): Pair | undefined {
-  const encoded = /^basic\s*([A-Za-z0-9+/]+=*)$/i.exec(value)?.[1]
+  const encoded = basicCredentials(value)
   return encoded === undefined ? undefined : decodePair(encoded)
 }

@@ -3,6 +3,7 @@
 import { decodeHeader } from '../../../base/http/header-text.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { verifyHmac } from '../../kit/auth/mac.ts'
+import { pathAndQuery } from '../../kit/request-target.ts'
 
 export interface Signed {
   readonly username: string
@@ -59,11 +60,14 @@ const versions = ['1.1', '2.0', '2', '1.0'] as const
 /** Returns true if the request, as it was received, was signed with `secret`. */
 export function isSignedWith(secret: string, signed: Signed, incoming: Incoming): boolean {
   if (verifies(secret, signed, incoming)) return true
+  const { method, target, headers } = incoming
+  // A client that sends the whole URL, as to a proxy, has signed its path and query.
+  const path = pathAndQuery(target)
   // The gateway percent-encodes bytes beyond ASCII on arrival, and the client has signed them as it sent
   // them.
-  const { method, target, headers } = incoming
-  const sent = target.replace(/%[89A-F][\dA-F]/g, (code) => String.fromCharCode(Number(`0x${code.slice(1)}`)))
-  return sent !== target && verifies(secret, signed, { method, target: sent, headers })
+  const sent = path.replace(/%[89A-F][\dA-F]/g, (code) => String.fromCharCode(Number(`0x${code.slice(1)}`)))
+  const others = [...new Set([path, sent])].filter((other) => other !== target)
+  return others.some((other) => verifies(secret, signed, { method, target: other, headers }))
 }
 
 type Incoming = Pick<PluginRequest['incoming'], 'method' | 'target' | 'headers'>

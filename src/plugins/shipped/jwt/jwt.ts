@@ -1,6 +1,6 @@
 // Authenticates a consumer by a signed JSON Web Token in a header, the query string or a cookie.
 
-import { cookieOf } from '../../../base/http/cookie.ts'
+import { cookieInAnyCase } from '../../../base/http/cookie.ts'
 import type { Json, JsonObject, Row } from '../../../base/json.ts'
 import { described, flag, notForConsumers, number, record, set, text, when } from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
@@ -14,7 +14,7 @@ import {
   runOnPreflight,
   staysPreflight,
 } from '../../kit/auth/authenticator.ts'
-import { bearerTokens } from '../../kit/auth/bearer.ts'
+import { afterOtherText, bearerTokens } from '../../kit/auth/bearer.ts'
 import { BadToken, type Token } from '../../kit/auth/token.ts'
 import { algorithmNames, unusable } from '../../kit/auth/token-algorithms.ts'
 import { TokenCache } from '../../kit/auth/token-cache.ts'
@@ -89,7 +89,10 @@ export const jwt = defineShippedPlugin({
       identifier: 'key',
       table: credentials,
     })
-    const tokens = new TokenCache({ algorithms: algorithmNames, isAnyType: true }, host.cacheShare)
+    const tokens = new TokenCache(
+      { algorithms: algorithmNames, isAnyType: true, allowsLatin1: true },
+      host.cacheShare,
+    )
 
     const findCredential = (request: NotedRequest, config: TokenConfig, { catalog, vaults }: AccessTools) => {
       const token = readToken(request, config, tokens)
@@ -150,8 +153,10 @@ function readToken(
   const cookies = cookie_names?.length ? request.headers.all('Cookie') : []
   const [token, ...others] = new Set([
     ...(uri_param_names ?? []).flatMap((name) => queryValues(request.query, name).filter(Boolean)),
-    ...(cookie_names ?? []).flatMap((name) => cookieOf(cookies, name) ?? []),
-    ...(header_names ?? []).flatMap(spellingsOf).flatMap((name) => bearerTokens(request, name)),
+    ...(cookie_names ?? []).flatMap((name) => cookieInAnyCase(cookies, name) ?? []),
+    ...(header_names ?? [])
+      .flatMap(spellingsOf)
+      .flatMap((name) => bearerTokens(request, name, afterOtherText)),
   ])
   if (token === undefined) return new Denial({ message: 'Unauthorized' })
   if (others.length > 0) return invalid('Multiple tokens provided')

@@ -6,7 +6,7 @@ import { needsSecret } from '../../../model/secrets/unusable-secrets.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
 import { isSecret } from '../../../model/tables/secret-hash.ts'
-import { splitPair } from '../../kit/auth/credentials.ts'
+import { basicCredentials, splitPair } from '../../kit/auth/credentials.ts'
 import { spellingsOf } from '../../kit/header-spelling.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import type { OAuthConfig } from './oauth2-fields.ts'
@@ -26,7 +26,7 @@ export function presentedClient({ request, parameters, config, model }: Endpoint
   const { client_id: id, client_secret: secret } = parameters.values
   if (id !== undefined && secret !== undefined) return { pairs: [[id, secret]], byHeader: false }
   const basic = clientHeaders(config).map((name) =>
-    request.headers.all(name).filter((value) => /^\s*basic\b/i.test(value)),
+    request.headers.all(name).filter((value) => /^\s*basic\b/i.test(value) || basicCredentials(value)),
   )
   const [standard = [], ...configured] = basic.map((values) =>
     values.length === 1 ? values.flatMap(pairsOf) : [],
@@ -93,8 +93,7 @@ function digest(text: string): Buffer {
  * requires.
  */
 function pairsOf(header: string): Pair[] {
-  const encoded = /^\s*basic\s+([A-Za-z0-9+/]+=*)\s*$/i.exec(header)?.[1]
-  const [id, secret] = splitPair(encoded ?? '')
+  const [id, secret] = splitPair(basicCredentials(header) ?? '')
   if (id === '') return []
   const decoded: Pair = [decode(id), decode(secret)]
   return decoded[0] === id && decoded[1] === secret ? [[id, secret]] : [[id, secret], decoded]

@@ -15,6 +15,18 @@ describe('parseHttpDate', () => {
     expect(parseHttpDate('Sun Nov 16 08:49:37 1994', now)).equal(time + 10 * 86_400_000)
   })
 
+  it('parses the forms that Kong accepts from other libraries', () => {
+    for (const zone of [' UTC', ' +0000', ' -0000', ' GMT+00:00', ' Z', ''])
+      expect(parseHttpDate(`Sun, 06 Nov 1994 08:49:37${zone}`, now), zone).equal(time)
+    expect(parseHttpDate('So., 6 Nov 1994 08:49:37 GMT', now)).equal(time)
+    expect(parseHttpDate('Di., 06 Dez 1994 08:49:37 GMT', now)).equal(time + 30 * 86_400_000)
+  })
+
+  it('applies an offset, as RFC 5322, 3.3 says', () => {
+    for (const local of ['14:19:37 +0530', '03:49:37 GMT-05:00'])
+      expect(parseHttpDate(`Sun, 06 Nov 1994 ${local}`, now), local).equal(time)
+  })
+
   it('takes a two-digit year as at most fifty years ahead', () => {
     const year = (text: string) => new Date(parseHttpDate(text, now) as number).getUTCFullYear()
     expect(year('Sunday, 06-Nov-76 08:49:37 GMT')).equal(2076)
@@ -26,14 +38,12 @@ describe('parseHttpDate', () => {
       expect(parseHttpDate(new Date(at).toUTCString(), now)).equal(at)
   })
 
-  it('rejects other time zones, values out of range and surrounding text', () => {
+  it('rejects ambiguous time zones, values out of range and surrounding text', () => {
     for (const text of [
       '',
       'wrong date',
       '1994-11-06T08:49:37Z',
-      'Sun, 06 Nov 1994 08:49:37',
-      'Sun, 06 Nov 1994 08:49:37 +0000',
-      'Sun, 6 Nov 1994 08:49:37 GMT',
+      'Sun, 06 Nov 1994 08:49:37 CST',
       'Sun, 31 Feb 1994 08:49:37 GMT',
       'Sun, 06 Nov 1994 24:00:00 GMT',
       'Sun, 06 Nov 1994 08:60:00 GMT',

@@ -1,0 +1,3 @@
+module troop.test/hmac-client
+
+go 1.24.6
