@@ -41,6 +41,7 @@ export function causeOf({ status, plugin, reason, address, crowded_by: holder }:
   if (reason === null && plugin === null && status >= 500) return `Troop reported no reason: ${status}`
   if (reason === null) return `${who} refused it with ${status}`
   if (reason === serviceError) return `${address ?? 'the service'} answered with ${status}`
+  if (reason === 'status') return `${address ?? 'the service'} answered with ${status}, so it was sent again`
   if (reason === shed) return `Troop shed it${holder ? ` because of the ${holder}` : ''}: ${status}`
   const [deed] = addressFailures[reason] ?? []
   if (deed) return `${address ?? 'the service'} ${deed}: ${status}`
@@ -51,6 +52,7 @@ export function causeOf({ status, plugin, reason, address, crowded_by: holder }:
 export function adviceFor({ reason }: RequestFailure): string {
   if (reason === null || reason in ownFailures) return ''
   if (reason === serviceError) return 'The error is the service’s own, and Troop has passed it on.'
+  if (reason === 'status') return 'This is one attempt. The client has got the response of a later one.'
   if (reason === shed)
     return 'The worker was full, and that service had the most open requests. It may be slow, or hang.'
   return addressFailures[reason]?.[1] ?? 'The log of the node has the error.'

@@ -77,6 +77,7 @@ export type Form =
   | 'port-map'
   | 'media-type'
   | 'gzip-condition'
+  | 'retry-condition'
   | 'name-server'
   | 'ciphers'
   | 'origin'

@@ -301,6 +301,14 @@ const forms: Readonly<
     'no_last_modified',
     'no_etag',
   ]),
+  'retry-condition': wordForm([
+    'error',
+    'timeout',
+    'invalid_header',
+    ...[403, 404, 429, 500, 502, 503, 504].map((status) => `http_${status}`),
+    'non_idempotent',
+    'off',
+  ]),
   'upstream-header': wordForm(['off', 'X-Kong-Request-Id']),
   'port-map': {
     parse: (text) => (/^\d+:\d+$/.test(text) && text.split(':').map(Number).every(isPort) ? text : undefined),

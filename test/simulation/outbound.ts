@@ -16,6 +16,7 @@ import type {
   ResponseReceiver,
 } from '../../src/proxy/outbound/outbound.ts'
 import type { ConnectionWaiter, Pool } from '../../src/proxy/outbound/pool.ts'
+import { usualRetryRules } from '../../src/proxy/outbound/retry-rules.ts'
 import { TargetUpstreams } from '../../src/proxy/outbound/target-upstreams.ts'
 import { defaultTimeouts } from '../../src/proxy/outbound/timeouts.ts'
 import type { ConnectionUser, UpstreamConnection } from '../../src/proxy/outbound/upstream-connection.ts'
@@ -72,6 +73,7 @@ export class SimulatedOutbound implements Outbound {
     }
     this.#context = {
       timeouts: defaultTimeouts,
+      retryRules: usualRetryRules,
       readAhead: { clock, heldBytesMax: 0, ms: Infinity },
       freshness: options.freshness,
       counters: http.counters,

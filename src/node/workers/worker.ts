@@ -48,6 +48,7 @@ import type { TlsOptions } from '../../proxy/inbound/tls-server.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import { HttpOutbound } from '../../proxy/outbound/http-outbound.ts'
 import { RetryBudget } from '../../proxy/outbound/retry-budget.ts'
+import { retryRules } from '../../proxy/outbound/retry-rules.ts'
 import { UpstreamTlsContext } from '../../proxy/outbound/upstream-tls-context.ts'
 import { FairShare } from '../../proxy/pipeline/fair-share.ts'
 import { PluginActivityTracker } from '../../proxy/pipeline/plugin-activity-tracker.ts'
@@ -426,6 +427,11 @@ class ProxyWorker implements WorkerMethods {
         retryBudget: config['proxy.retry_budget']
           ? new RetryBudget(this.#setup.retryBudget, systemClock)
           : undefined,
+        retryRules: retryRules(
+          config['proxy.retry_on'],
+          config['proxy.retry_tries_max'],
+          config['proxy.retry_timeout'],
+        ),
         freshness,
         tlsContext: this.#upstreamTls,
         // Idle connections use descriptors that requests to other upstreams may need.

@@ -1,6 +1,7 @@
 // The client's address behind trusted proxies.
 import { isIP } from 'node:net'
 import { TroopError } from '../../base/errors.ts'
+import { canonicalHost } from '../../base/net/address.ts'
 import { AddressList, validateRange } from '../../base/net/address-list.ts'
 import type { Headers } from './headers.ts'
 import type { IncomingRequest } from './request.ts'
@@ -38,7 +39,7 @@ export function clientAddressRule(
       const address = plainAddress(withoutPort(claim.trim()))
       // Entries left of an invalid one can't be attributed to a trusted proxy.
       if (isIP(address) === 0) return client
-      client = address
+      client = address.includes(':') ? canonicalHost(address) : address
       if (!isRecursive || !isTrusted(client)) return client
     }
     return client

@@ -36,6 +36,8 @@ export const upstreamFailures = {
   exhausted: 'unavailable',
   /** The certificate that the gateway has to present to it is missing, or TLS refuses it. */
   'client-certificate': 'unavailable',
+  /** It has answered with a status after which the request is sent again. */
+  status: 'unavailable',
 } as const
 
 export type UpstreamFailureReason = keyof typeof upstreamFailures
@@ -71,6 +73,16 @@ export class CallReset extends UpstreamFailed {
     super(reason, `the upstream failed: ${cause.message}`, cause)
     this.errorCode = errorCode
     this.isCancellation = isCancellation
+  }
+}
+
+/** An attempt whose response is dropped, since another attempt follows. */
+export class StatusRejected extends UpstreamFailed {
+  readonly status: number
+
+  constructor(status: number) {
+    super('status', `the upstream answered with status ${status}`)
+    this.status = status
   }
 }
 
@@ -168,6 +180,7 @@ const statusOfKind = { invalid: 502, unavailable: 503, timeout: 504 } as const
 
 /** Returns the status for an error of the upstream, or of the gateway itself. */
 export function statusOf(error: unknown): number {
+  if (error instanceof StatusRejected) return error.status
   return error instanceof UpstreamFailed ? statusOfKind[error.kind] : 500
 }
 

@@ -73,6 +73,8 @@ export interface HeaderName {
   readonly flags: number
   /** True for a valid name (RFC 9110, 5.6.2). */
   readonly isToken: boolean
+  /** A bit of its own if only the first such line of a response counts, or else 0. */
+  readonly singleBit: number
   /**
    * The value that `makeHeaderField` was called with last, and its line if it came twice: many names always
    * get the same.
@@ -100,6 +102,7 @@ function classify(text: string): HeaderName {
     lower,
     flags: flagsFor(lower),
     isToken: token.test(text),
+    singleBit: single.includes(lower) ? 1 << single.indexOf(lower) : 0,
     lastValue: undefined,
     lastLine: undefined,
   }
@@ -134,6 +137,9 @@ function isIn(text: string, bytes: Uint8Array, from: number, to: number): boolea
 }
 
 const token = /^[\w!#$%&'*+.^`|~-]+$/
+
+/** RFC 9110, 5.3 allows one line of each, and nginx ignores further ones. */
+const single = ['content-type', 'date', 'etag', 'expires', 'last-modified', 'location', 'refresh', 'server']
 
 function flagsFor(lower: string): number {
   let found = byName.get(lower) ?? 0

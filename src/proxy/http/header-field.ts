@@ -113,6 +113,19 @@ export function rawOf(fields: readonly HeaderField[]): string[] {
   return raw
 }
 
+/** HTTP/1.1 ignores white space around a value, and HTTP/2 forbids it. */
+export function trimBlanks(value: string): string {
+  let from = 0
+  let to = value.length
+  while (from < to && isBlank(value.charCodeAt(from))) from++
+  while (from < to && isBlank(value.charCodeAt(to - 1))) to--
+  return to - from === value.length ? value : value.slice(from, to)
+}
+
+export function isBlank(code: number): boolean {
+  return code === 0x20 || code === 0x09
+}
+
 function requireValid({ text, isToken }: HeaderName, value: string): void {
   if (isToken && !notInValue.test(value)) return
   http.validateHeaderName(text)

@@ -1,7 +1,7 @@
 // The rules for a single field (RFC 9113, 8.2 and 8.3). A field is checked once, when it is decoded: the
 // HPACK table keeps the result, and all requests that refer to the entry share one `HeaderField`.
 import { type HeaderName, headerFlags, headerNameOf } from '../http/field-names.ts'
-import { HeaderField, notInValue } from '../http/header-field.ts'
+import { HeaderField, notInValue, trimBlanks } from '../http/header-field.ts'
 import { fieldBytes } from './header-table.ts'
 
 export type PseudoName = 'method' | 'scheme' | 'authority' | 'path' | 'status'
@@ -76,19 +76,6 @@ export function sectionBytes(fields: readonly HeaderField[]): number {
 export function isOfConnection({ flags }: HeaderName, value: string): boolean {
   if ((flags & headerFlags.te) !== 0) return value.toLowerCase() !== 'trailers'
   return (flags & headerFlags.hop) !== 0
-}
-
-/** HTTP/1.1 ignores white space around a value, and HTTP/2 forbids it. */
-export function trimBlanks(value: string): string {
-  let from = 0
-  let to = value.length
-  while (from < to && isBlank(value.charCodeAt(from))) from++
-  while (from < to && isBlank(value.charCodeAt(to - 1))) to--
-  return to - from === value.length ? value : value.slice(from, to)
-}
-
-function isBlank(code: number): boolean {
-  return code === 0x20 || code === 0x09
 }
 
 function kindOf(name: HeaderName, value: string): FieldKind {

@@ -1,7 +1,7 @@
 // Encodes the header blocks that one connection sends (RFC 7541).
 import { detachText } from '../../base/detach-text.ts'
-import type { HeaderField } from '../http/header-field.ts'
-import { SensitiveField, trimBlanks } from './field.ts'
+import { type HeaderField, trimBlanks } from '../http/header-field.ts'
+import { SensitiveField } from './field.ts'
 import { DynamicTable, fieldBytes, staticTable, tableBytesMax } from './header-table.ts'
 import { encodeHuffman, huffmanLength } from './huffman.ts'
 import {

@@ -42,6 +42,7 @@ import { HttpReply } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, Reply, RequestHandler } from './inbound.ts'
 import { backlog, type ClientLimits, defaultLimits } from './limits.ts'
+import { withMendedHead } from './odd-head.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
 import { RefusalReply } from './refusal-reply.ts'
 import { refusedRequest } from './refused-request.ts'
@@ -378,13 +379,17 @@ export class HttpInbound implements Inbound {
 
   #begin(connection: ClientConnection, request: IncomingMessage, response: ServerResponse): void {
     const reply = new HttpReply(request, response, this.#replyContext, connection.slot)
+    const complete = () => {
+      this.#nodeHttp.onComplete(connection.socket)
+      this.#onReplyComplete(connection)
+    }
     response.once('close', () => {
       // The client's body is read to the end: a close before that could lose the response.
       if (!reply.isRequestComplete && !connection.socket.destroyed) {
         reply.lingersSince = this.#clock.monotonic()
         connection.slot.markLingering()
-        request.once('close', () => this.#onReplyComplete(connection))
-      } else this.#onReplyComplete(connection)
+        request.once('close', complete)
+      } else complete()
     })
     if (expectsWithEmptyBody(request)) response.writeContinue()
     this.#serve(connection, reply, incomingOf(request, this.#clock.now()))
@@ -470,15 +475,25 @@ export class HttpInbound implements Inbound {
     const reason = refusalOf(error)
     if (!connection || codeOf(error) === 'ECONNRESET') socket.destroy()
     else if (this.#beginsHttp2(connection, error)) this.#switchToHttp2(socket, error as ParserError)
-    else if (reason === 'unencoded') this.#onUnencodedTarget(connection, error as ParserError)
-    else if (reason) this.#refuse(connection, reason, error)
+    else if (reason) {
+      const mended = this.#mend(connection, reason, error as ParserError)
+      if (mended) this.#nodeHttp.restart(socket, mended)
+      else this.#refuse(connection, reason, error)
+    }
   }
 
-  /** An open request still needs the old parser, so a request that is sent ahead of its turn is refused. */
-  #onUnencodedTarget(connection: ClientConnection, error: ParserError): void {
-    const encoded = connection.reply || connection.refusal ? undefined : withEncodedTarget(error)
-    if (encoded) this.#nodeHttp.restart(connection.socket, encoded)
-    else this.#refuse(connection, 'unencoded', error)
+  /**
+   * Returns the bytes for a new parser, if the request has a fault that nginx accepts. An open request still
+   * needs the old parser, so a request that is sent ahead of its turn is refused.
+   */
+  #mend(
+    { reply, refusal, socket }: ClientConnection,
+    reason: RefusalReason,
+    error: ParserError,
+  ): Buffer | undefined {
+    if (reply || refusal) return undefined
+    if (reason === 'unencoded') return withEncodedTarget(error)
+    return this.#nodeHttp.beginsRequest(socket) ? withMendedHead(error) : undefined
   }
 
   /**

@@ -3,7 +3,7 @@
 import { isIP } from 'node:net'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
-import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
+import { StatusRejected, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import { BalancedRequest, type BalancingContext } from './balanced-request.ts'
@@ -13,6 +13,7 @@ import { ReadAhead, type ReadAheadLimits } from './read-ahead.ts'
 import { RequestBody } from './request-body.ts'
 import { isResumableUpload } from './resumable-upload.ts'
 import type { RetryBudget } from './retry-budget.ts'
+import { listsFailure, type RetryRules, usualRetryRules } from './retry-rules.ts'
 import { addressGoneCode } from './stalled-connections.ts'
 import type { Timeouts } from './timeouts.ts'
 import {
@@ -33,6 +34,8 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
   readonly freshness: Deadline | undefined
   /** Undefined: each request gets all `retries` of its service. */
   readonly retryBudget?: RetryBudget | undefined
+  /** For the requests to services that speak HTTP/1.1. */
+  readonly retryRules: RetryRules
   readonly counters: ProxyCounters
   createAttempt(owner: AttemptOwner<Receiver>): UpstreamAttempt
   /** True if a failed connection has just caused a lookup of the upstream's name. */
@@ -69,7 +72,8 @@ const localFailures: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved',
 const unreached: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'refused', 'connect-timeout'])
 
 /** Retries after these failures add to the load of a service that may have too much already. */
-const timedOut: ReadonlySet<UpstreamFailureReason> = new Set([
+const budgeted: ReadonlySet<UpstreamFailureReason> = new Set([
+  'status',
   'connect-timeout',
   'send-timeout',
   'read-timeout',
@@ -98,6 +102,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   readonly receiver: Receiver
   readonly body: RequestBody | undefined
   failed: AttemptRecord[] | undefined = undefined
+  readonly retryRules: RetryRules
   readonly #context: AttemptsContext<Receiver>
   #balancing: BalancingContext
   #attempt: UpstreamAttempt | undefined
@@ -105,6 +110,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #freeRetries = 0
   #retries = 0
   #leaves = 0
+  /** Undefined unless the rules limit the time for retries. */
+  #retriesEndAt: number | undefined
   /** True if the newest attempt was taken from the budget for retries. */
   #isBudgeted = false
   /** Undefined if the upstream's host is a plain one. */
@@ -121,6 +128,9 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     this.#balancing = context.balancing
     this.request = request
     this.receiver = receiver
+    // nginx has other directives for gRPC and for streams, and all calls of gRPC are POSTs.
+    const { service, isGrpc, isStream } = request.upstream
+    this.retryRules = service && !isGrpc && !isStream ? context.retryRules : usualRetryRules
     this.body = request.body
       ? new RequestBody(request.body, request, receiver, context.readAhead.clock)
       : undefined
@@ -155,6 +165,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     const { service } = this.request.upstream
     if (service?.key !== undefined && service.retries > 0)
       this.#context.retryBudget?.countRequest(service.key)
+    const { withinMs } = this.retryRules
+    if (withinMs < Infinity) this.#retriesEndAt = this.#balancing.clock.monotonic() + withinMs
     if (this.#findTarget(false)) this.#send()
     else this.#giveUp(this.#noTarget())
   }
@@ -257,18 +269,24 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #prepareRetry(failure: AttemptFailure): boolean {
     const { error, isHarmless } = failure
     const { upstream } = this.request
-    if (!this.#takeRetry(failure) || !this.#fitsBudget(error) || !this.#findTarget(isHarmless)) return false
+    // `onHead` has granted the retry before it gave up the response.
+    const isGranted = error instanceof StatusRejected || this.#grantRetry(failure)
+    if (!isGranted || !this.#findTarget(isHarmless)) return false
     this.#context.counters.add('retries', 1)
     this.body?.pause()
     if (!isHarmless) this.receiver.onRetry(error, upstream)
     return true
   }
 
+  #grantRetry(failure: AttemptFailure): boolean {
+    return this.#takeRetry(failure) && this.#fitsBudget(failure.error)
+  }
+
   #fitsBudget({ reason }: UpstreamFailed): boolean {
     const { retryBudget, counters } = this.#context
     const key = this.request.upstream.service?.key
     this.#isBudgeted = false
-    if (!retryBudget || key === undefined || !timedOut.has(reason) || this.#evadesDeadServer(reason))
+    if (!retryBudget || key === undefined || !budgeted.has(reason) || this.#evadesDeadServer(reason))
       return true
     this.#isBudgeted = retryBudget.take(key)
     if (!this.#isBudgeted) counters.add('retriesDenied', 1)
@@ -276,14 +294,16 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   /**
-   * True if the time-out points to one dead server rather than to a slow service, and a retry can go to
-   * another server.
+   * True if the failure points to one faulty server rather than to an overloaded service, and a retry can go
+   * to another server.
    */
   #evadesDeadServer(reason: UpstreamFailureReason): boolean {
     const balanced = this.#balanced
     const isUnsent = reason === 'connect-timeout'
-    if (balanced)
-      return (isUnsent || balanced.isTrial || balanced.isTargetSilentAlone) && balanced.hasOtherTarget
+    if (balanced) {
+      const isAlone = reason === 'status' ? balanced.isTargetRejectedAlone : balanced.isTargetSilentAlone
+      return (isUnsent || balanced.isTrial || isAlone) && balanced.hasOtherTarget
+    }
     // A name may have more addresses, until an attempt returns to one that has failed.
     if (isIP(this.request.upstream.host) !== 0 || this.#failuresAtAddress() > 1) return false
     return isUnsent || this.#attempt?.isSilentAlone === true
@@ -305,7 +325,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   /** Returns undefined unless a retry may find that the name of an unreachable target has other addresses. */
   #waitForAddresses({ error: { reason }, repeatable }: AttemptFailure): Promise<void> | undefined {
-    const mayRetry = repeatable === 'all' && this.#retries < (this.request.upstream.service?.retries ?? 0)
+    const mayRetry = repeatable === 'all' && this.#retries < this.#retriesMax
     return mayRetry && unreached.has(reason) ? this.#balanced?.waitForAddresses() : undefined
   }
 
@@ -331,17 +351,29 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#balanced?.isTargetOut === true
   }
 
-  rejects(status: number): boolean {
+  onHead(status: number): StatusRejected | undefined {
+    const { afterStatuses } = this.retryRules
     const balanced = this.#balanced
-    if (!balanced?.failsTrial(status)) return false
-    const isRepeatable =
-      this.#mayArriveTwice && this.body?.canBeSent !== false && this.request.upstream.service?.retries !== 0
-    return isRepeatable && balanced.hasOtherTarget
+    const isListed = afterStatuses.size > 0 && afterStatuses.has(status)
+    // Such a response does not show that another address of the name is healthy.
+    if (isListed && !balanced) return this.#reject(status)
+    this.onStatus(status)
+    if (afterStatuses.size > 0) balanced?.recordRejection(isListed)
+    if (!isListed && !balanced?.failsTrial(status)) return undefined
+    // The status may have taken the last target out, and the client then gets this response.
+    return (balanced?.isTrial ? balanced.hasOtherTarget : balanced?.hasAnyTarget)
+      ? this.#reject(status)
+      : undefined
+  }
+
+  #reject(status: number): StatusRejected | undefined {
+    const error = new StatusRejected(status)
+    return this.#grantRetry({ error, repeatable: 'idempotent', isHarmless: false }) ? error : undefined
   }
 
   onStatus(status: number): void {
     if (this.#balanced) this.#balanced.onStatus(status)
-    // Another address of the name has answered, so the time-out was the fault of one server.
+    // Another address of the name has answered, so the failure was the fault of one server.
     else if (this.#isBudgeted && this.#failuresAtAddress() === 0)
       this.#context.retryBudget?.giveBack(this.request.upstream.service?.key as number)
   }
@@ -377,16 +409,24 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     // An API of Kong 0.8 has no `retries`, but follows a server that has moved.
     if (!upstream.service && error.reason === 'refused' && this.failed?.length === 1)
       return this.#context.isAskingAgain(upstream)
-    const retries = upstream.service?.retries ?? 0
     // The gateway chose to try an unhealthy target, so a failed trial uses up no retry.
-    if (this.#balanced?.isTrial) return repeatable === 'all' || retries > 0
+    if (this.#balanced?.isTrial) return repeatable === 'all' || upstream.service?.retries !== 0
+    const isLate = this.#retriesEndAt !== undefined && this.#balancing.clock.monotonic() >= this.#retriesEndAt
     // Any other failure uses up one of the service's `retries`.
-    return this.#retries++ < retries
+    return listsFailure(this.retryRules, error) && !isLate && this.#retries++ < this.#retriesMax
+  }
+
+  get #retriesMax(): number {
+    return Math.min(this.request.upstream.service?.retries ?? 0, this.retryRules.retriesMax)
+  }
+
+  get #isMethodRepeated(): boolean {
+    return this.retryRules.repeatsAllMethods || isIdempotent(this.request.method)
   }
 
   /** A POST must not take effect twice, and a part of a body must not arrive late. */
   get #mayArriveTwice(): boolean {
-    if (!isIdempotent(this.request.method)) return false
+    if (!this.#isMethodRepeated) return false
     return (this.body?.silentMs ?? 0) <= silentMsMax || isResumableUpload(this.request)
   }
 
@@ -401,8 +441,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   get keptBytesMax(): number {
-    const { method, upstream, isBuffered } = this.request
-    const isRepeated = upstream.service && isIdempotent(method)
+    const { upstream, isBuffered } = this.request
+    const isRepeated = upstream.service && this.#isMethodRepeated
     if (isRepeated && isBuffered) return this.#bufferedBytesMax
     // Over HTTP/2, the upstream can say that it did not process a request.
     // A target can leave before it gets anything.

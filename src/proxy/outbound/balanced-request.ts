@@ -134,6 +134,29 @@ export class BalancedRequest {
     )
   }
 
+  /** True if a retry finds a target, even if that is one which has failed this request. */
+  get hasAnyTarget(): boolean {
+    return this.#balancer.hasUntried(none)
+  }
+
+  /** Records whether the rules for retries list the status of the target's response. */
+  recordRejection(isRejected: boolean): void {
+    if (this.#judgedTarget) this.#judgedTarget.isRejected = isRejected
+  }
+
+  /**
+   * True if this is the request's first target, and three quarters of the others have last given a response
+   * that needed no retry.
+   */
+  get isTargetRejectedAlone(): boolean {
+    const target = this.#judgedTarget
+    if (!target || this.#tried.length > 0) return false
+    const others = this.#balancer.addresses.filter(
+      (other) => other !== target && other.tier === target.tier && other.memory.isAvailable,
+    )
+    return 4 * others.filter(({ isRejected }) => isRejected).length <= others.length
+  }
+
   failsTrial(status: number): boolean {
     return this.#isTrial && !this.#balancer.isGood(status)
   }

@@ -78,6 +78,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   #since: number | undefined
   #sentBytes = 0
   #informationalCount = 0
+  #hasHead = false
   #tunnel: Tunnel | undefined
   #isCountedInUse = false
   /** The value of `AddressRotation.served` when the attempt began. */
@@ -280,20 +281,16 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
       return
     }
     if (status < 400 && !this.#learnVersion()) return
-    if (this.#owner.rejects(status)) {
-      this.#owner.onStatus(status)
-      this.#fail(
-        'no-target',
-        `an unhealthy target answered a trial request with status ${status}`,
-        'idempotent',
-      )
+    const rejected = this.#owner.onHead(status)
+    if (rejected) {
+      this.#failWith(rejected, 'idempotent')
       return
     }
+    this.#hasHead = true
     this.#wait('read')
     this.#body?.release()
     const address = this.#connection?.dialled
     if (status < 500 && address !== undefined) this.#pool.rotation?.onServed(address)
-    this.#owner.onStatus(status)
     this.#receiver.onHead(status, reason, headers)
   }
 
@@ -351,7 +348,9 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     const connection = this.#connection
     const hasBegun = connection?.parser.hasStatus || this.#informationalCount > 0
     // A body that the response before must not have, such as one to HEAD, arrives in place of this response.
-    const repeatable = connection?.isReused && !hasBegun ? 'idempotent' : undefined
+    const isLeftOver = connection?.isReused && !hasBegun
+    const isListed = this.#owner.retryRules.afterInvalidHead && !this.#hasHead
+    const repeatable = isLeftOver || isListed ? 'idempotent' : undefined
     this.#fail('protocol', `the upstream sent an invalid response: ${error.message}`, repeatable)
   }
 
@@ -456,12 +455,15 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   /** @param repeatable  default: no request may be sent again */
   #fail(reason: UpstreamFailureReason, message: string, repeatable?: Repeatable, cause?: Error): void {
+    this.#failWith(new UpstreamFailed(reason, message, cause), repeatable)
+  }
+
+  #failWith(error: UpstreamFailed, repeatable: Repeatable): void {
     const connection = this.#connection
     if (!this.#stop()) return
-    const error = new UpstreamFailed(reason, message, cause)
     // The upstream can close an idle connection just when a request is sent on it.
     const isHarmless = connection?.isReused === true && error.kind === 'invalid'
-    if (connection) this.#pool.onFailure(connection, reason)
+    if (connection) this.#pool.onFailure(connection, error.reason)
     connection?.destroy()
     this.#owner.onFailure({ error, repeatable, isHarmless })
   }

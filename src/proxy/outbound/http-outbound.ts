@@ -35,6 +35,7 @@ import type {
 } from './outbound.ts'
 import { Pool } from './pool.ts'
 import type { RetryBudget } from './retry-budget.ts'
+import { type RetryRules, usualRetryRules } from './retry-rules.ts'
 import { StreamAttempt } from './stream-attempt.ts'
 import { TargetUpstreams } from './target-upstreams.ts'
 import { defaultTimeouts, sweepMs, sweepMsMax, type Timeouts } from './timeouts.ts'
@@ -57,6 +58,8 @@ export interface HttpOutboundOptions {
   readonly freshness: Deadline | undefined
   /** Undefined: each request gets all `retries` of its service. */
   readonly retryBudget: RetryBudget | undefined
+  /** Default: requests are sent again after errors and timeouts. */
+  readonly retryRules?: RetryRules
   readonly tlsContext: UpstreamTlsContext
   /**
    * Connections to one upstream. Each takes a socket on both sides, and an address has about 28,000 ports.
@@ -151,6 +154,7 @@ export class HttpOutbound implements Outbound {
       counters,
       readAhead: { clock, heldBytesMax, ms: uploadPauseMs },
       retryBudget: options.retryBudget,
+      retryRules: options.retryRules ?? usualRetryRules,
       freshness: options.freshness,
       http: {
         clock,

@@ -1,10 +1,28 @@
 // Parses responses of an upstream (RFC 9112, 6 and 7) and rejects ambiguous ones. It does no I/O: bytes come
 // in chunks, split anywhere.
+//
+// It accepts the faults that nginx accepts, if they have one meaning. After a line without CR or without a
+// colon the connection is not reused, so a wrong guess at the end of a response cannot reach another client.
 
 import { contentLengthOf } from '../http/content-length.ts'
-import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../http/field-names.ts'
-import { type HeaderField, rawOf, sliceHeaderField } from '../http/header-field.ts'
+import {
+  type HeaderName,
+  hashByte,
+  headerFlags,
+  headerNameOf,
+  internHeaderName,
+} from '../http/field-names.ts'
+import {
+  type HeaderField,
+  isBlank,
+  makeHeaderField,
+  notInValue,
+  rawOf,
+  sliceHeaderField,
+  trimBlanks,
+} from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
+import { encodeControls, isDroppable } from '../http/odd-lines.ts'
 import { isConnectionLogin } from './connection-login.ts'
 
 /** Called in the order of the response: `onHead` once, then `onData`, then `onEnd`. */
@@ -76,6 +94,8 @@ export class ResponseParser {
   #status = 0
   #reason = ''
   #fields: HeaderField[] = []
+  /** The sum of the `singleBit`s of `#fields`. */
+  #singles = 0
   #isHttp10 = false
   /** -1 without Content-Length. */
   #length = -1
@@ -203,38 +223,34 @@ export class ResponseParser {
   #scanLines(bytes: Buffer, at: number, end: number): number {
     // Lines that are slices of one text take less memory than a text each.
     const text = bytes.toString('latin1', at, end)
-    let from = at
-    for (;;) {
+    for (let from = at, next = at; ; from = next) {
       let nameEnd = from
       let hash = 0
-      let to = from
-      if (this.#status !== 0) {
-        for (; nameEnd < end && inNames[bytes[nameEnd] as number] === 1; nameEnd++)
-          hash = hashByte(hash, bytes[nameEnd] as number)
-        to = nameEnd
-        if (nameEnd > from && bytes[to] !== colon) {
-          // Proxies remove white space before the colon (RFC 9112, 5.1).
-          while (to < end && isBlank(bytes[to] as number)) to++
-          if (to < end && bytes[to] !== colon) throw new MalformedResponse('invalid header name')
-        }
-      }
-      const valueFrom = to + 1
+      for (; nameEnd < end && inNames[bytes[nameEnd] as number] === 1; nameEnd++)
+        hash = hashByte(hash, bytes[nameEnd] as number)
+      let to = nameEnd
       while (to < end && inValues[bytes[to] as number] === 1) to++
-      if (to >= end - 1 && (to === end || bytes[to] === carriageReturn)) {
+      const isPlain = to + 1 < end && bytes[to] === carriageReturn && bytes[to + 1] === lineFeed
+      next = isPlain ? to + 2 : at + text.indexOf('\n', to - at) + 1
+      if (next === at) {
         this.#keepPartial(bytes, from, end)
         return -1
       }
-      if (bytes[to] !== carriageReturn || bytes[to + 1] !== lineFeed)
-        throw new MalformedResponse('control character in the head, or a line without CR')
-      this.#countLineBytes(to + 2 - from)
-      if (to === from) return to + 2
+      this.#countLineBytes(next - from)
+      if (!isPlain) to = this.#endOfOddLine(bytes, from, next - 1)
+      if (to === from) return next
       if (this.#status === 0) this.#readStatusLine(text.slice(from - at, to - at))
-      else {
-        if (nameEnd === from || nameEnd === to) throw new MalformedResponse('invalid header name')
-        this.#readField(bytes, text, at, from, internHeaderName(bytes, from, nameEnd, hash), valueFrom, to)
-      }
-      from = to + 2
+      else if (isPlain && nameEnd > from && bytes[nameEnd] === colon)
+        this.#readField(bytes, text, at, from, internHeaderName(bytes, from, nameEnd, hash), nameEnd + 1, to)
+      else this.#readOddField(text.slice(from - at, to - at))
     }
+  }
+
+  /** Returns the index of the line's CR, or of its LF if that stands alone (RFC 9112, 2.2). */
+  #endOfOddLine(bytes: Buffer, from: number, lineFeedAt: number): number {
+    if (lineFeedAt > from && bytes[lineFeedAt - 1] === carriageReturn) return lineFeedAt - 1
+    this.#closes = true
+    return lineFeedAt
   }
 
   #keepPartial(bytes: Buffer, from: number, end: number): void {
@@ -255,12 +271,16 @@ export class ResponseParser {
   #readStatusLine(line: string): void {
     this.#isHttp10 = line.startsWith('HTTP/1.0 ')
     if (!this.#isHttp10 && !line.startsWith('HTTP/1.1 ')) throw new MalformedResponse('no status line')
+    let at = 'HTTP/1.1 '.length
+    while (line.charCodeAt(at) === space) at++
     let status = 0
-    for (let i = 9; i < 12; i++) status = status * 10 + decimalOf(line.charCodeAt(i))
+    for (const end = at + 3; at < end; at++) status = status * 10 + decimalOf(line.charCodeAt(at))
     if (!(status >= 100)) throw new MalformedResponse('invalid status')
-    if (line.length > 12 && line.charCodeAt(12) !== space) throw new MalformedResponse('invalid status')
+    if (line.length > at && line.charCodeAt(at) !== space) throw new MalformedResponse('invalid status')
+    if (line.includes('\r') || line.includes('\0'))
+      throw new MalformedResponse('NUL or CR in the status line')
     this.#status = status
-    this.#reason = line.slice(13)
+    this.#reason = line.slice(at + 1)
   }
 
   /** @param at  index of `text` in `bytes` */
@@ -277,9 +297,28 @@ export class ResponseParser {
     let valueTo = to
     while (valueFrom < valueTo && isBlank(bytes[valueFrom] as number)) valueFrom++
     while (valueTo > valueFrom && isBlank(bytes[valueTo - 1] as number)) valueTo--
-    const field = sliceHeaderField(text, name, from - at, valueFrom - at, valueTo - at, to - at)
+    this.#addField(sliceHeaderField(text, name, from - at, valueFrom - at, valueTo - at, to - at))
+  }
+
+  /** Reads any line that is not a token, a colon and a valid value. */
+  #readOddField(line: string): void {
+    const colonAt = line.indexOf(':')
+    const written = colonAt < 0 ? line : line.slice(0, colonAt)
+    // Proxies remove white space before the colon (RFC 9112, 5.1). A line that begins with it is folded.
+    const name = isBlank(line.charCodeAt(0)) ? written : trimBlanks(written)
+    const value = encodeControls(trimBlanks(line.slice(written.length + 1)))
+    if (notInValue.test(value)) throw new MalformedResponse('NUL or CR in a header')
+    if (colonAt >= 0 && headerNameOf(name).isToken) this.#addField(makeHeaderField(name, value))
+    else if (!isDroppable(name)) throw new MalformedResponse('invalid header name')
+    this.#closes ||= colonAt < 0
+  }
+
+  #addField(field: HeaderField): void {
+    const { flags, singleBit } = field.header
+    if ((this.#singles & singleBit) !== 0) return
+    this.#singles |= singleBit
     this.#fields.push(field)
-    if ((name.flags & framingFlags) !== 0) this.#readFramingField(name.flags, field.value)
+    if ((flags & framingFlags) !== 0) this.#readFramingField(flags, field.value)
   }
 
   /** Reads fields for framing, connection and login. */
@@ -400,12 +439,14 @@ export class ResponseParser {
     for (let i = at; i < length; i++) {
       const byte = bytes[i] as number
       if (++this.#lineBytes > chunkLineBytesMax) throw new MalformedResponse('chunk line too long')
-      if (this.#state === 'chunk-size' || this.#state === 'chunk-size-blanks') this.#readSize(byte)
-      else if (this.#state === 'chunk-size-end') {
-        if (byte !== lineFeed) throw new MalformedResponse('chunk line without CRLF')
+      // Some readers take an LF within an extension for a part of it.
+      if (byte === lineFeed && this.#count > 0 && this.#state !== 'chunk-extension') {
         this.#beginChunk()
         return i + 1
-      } else if (byte === carriageReturn) this.#state = 'chunk-size-end'
+      }
+      if (this.#state === 'chunk-size' || this.#state === 'chunk-size-blanks') this.#readSize(byte)
+      else if (this.#state === 'chunk-size-end') throw new MalformedResponse('CR within a chunk line')
+      else if (byte === carriageReturn) this.#state = 'chunk-size-end'
       else if (inValues[byte] !== 1) throw new MalformedResponse('control character in a chunk extension')
     }
     return length
@@ -426,10 +467,11 @@ export class ResponseParser {
   }
 
   #beginChunk(): void {
+    this.#closes ||= this.#state !== 'chunk-size-end'
     this.#state = this.#left === 0 ? 'trailers' : 'chunk'
     this.#count = 0
     this.#lineBytes = 0
-    if (this.#left === 0) this.#fields = []
+    if (this.#left === 0) this.#clearFields()
   }
 
   #readChunk(bytes: Buffer, at: number, length: number): number {
@@ -441,10 +483,11 @@ export class ResponseParser {
   }
 
   #readChunkEnd(bytes: Buffer, at: number): number {
-    if (bytes[at] !== (this.#count === 0 ? carriageReturn : lineFeed))
-      throw new MalformedResponse('chunk longer than its size')
-    if (this.#count === 0) this.#count = 1
-    else this.#expectChunk()
+    if (bytes[at] === lineFeed) {
+      this.#closes ||= this.#count === 0
+      this.#expectChunk()
+    } else if (bytes[at] === carriageReturn && this.#count === 0) this.#count = 1
+    else throw new MalformedResponse('chunk longer than its size')
     return at + 1
   }
 
@@ -452,13 +495,18 @@ export class ResponseParser {
     this.#state = 'head'
     this.#lineBytes = 0
     this.#status = 0
-    this.#fields = []
+    this.#clearFields()
     this.#length = -1
     this.#coding = undefined
     this.#protocol = ''
     this.#closes = false
     this.#keeps = false
     this.#idleMs = Number.POSITIVE_INFINITY
+  }
+
+  #clearFields(): void {
+    this.#fields = []
+    this.#singles = 0
   }
 
   /** @param isAll  true if no data follows */
@@ -480,10 +528,6 @@ function statusLineBegins(text: string): boolean {
 
 function tableOf(test: (code: number) => boolean): Uint8Array {
   return Uint8Array.from({ length: 256 }, (_, code) => (test(code) ? 1 : 0))
-}
-
-function isBlank(code: number): boolean {
-  return code === space || code === tab
 }
 
 const framingFlags =

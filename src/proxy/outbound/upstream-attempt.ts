@@ -1,8 +1,9 @@
 // What an attempt to send a request gets, and what it reports when it fails (attempts.ts).
-import type { UpstreamFailed } from '../http/errors.ts'
+import type { StatusRejected, UpstreamFailed } from '../http/errors.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { Exchange, OutboundRequest, ResponseReceiver } from './outbound.ts'
 import type { RequestBody } from './request-body.ts'
+import type { RetryRules } from './retry-rules.ts'
 import type { Timeouts } from './timeouts.ts'
 
 export interface UpstreamAttempt extends Omit<Exchange, 'attempts' | 'cookie'> {
@@ -20,6 +21,7 @@ export interface AttemptOwner<Receiver = ResponseReceiver> {
   readonly receiver: Receiver
   readonly body: RequestBody | undefined
   readonly timeouts: Timeouts
+  readonly retryRules: RetryRules
   /** Maximum size of a body that is kept for another attempt. */
   readonly keptBytesMax: number
   /**
@@ -32,10 +34,10 @@ export interface AttemptOwner<Receiver = ResponseReceiver> {
   /** Undefined for the first attempt. */
   readonly failed: readonly AttemptRecord[] | undefined
   /**
-   * True if the attempt has to fail instead of passing on a response with this status, since another target
-   * will be asked.
+   * As `onStatus`, for a response that the attempt can give up. If it returns an error, the attempt has to
+   * fail with it, and another attempt follows.
    */
-  rejects(status: number): boolean
+  onHead(status: number): StatusRejected | undefined
   onStatus(status: number): void
   /** The attempt has ended, however it did. */
   onRelease(): void

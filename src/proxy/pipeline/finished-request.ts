@@ -6,6 +6,7 @@ import type { RequestTimes } from '../../plugins/api/request.ts'
 import { clientClosedRequest, shed } from '../../reports/request-record.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import type { ClientAddress } from '../http/client-address.ts'
+import type { StatusRejected } from '../http/errors.ts'
 import type { IncomingRequest } from '../http/request.ts'
 import type { Exchange } from '../outbound/outbound.ts'
 import type { EndedRequest } from '../stats/ended-request.ts'
@@ -93,6 +94,27 @@ export function reportRequest(readers: RequestReaders, finished: FinishedRequest
   if (isKept) refusals.record(ended)
   if (outcome >= 500) failureLog?.write(ended)
   if (!watches.isEmpty) watches.offer(ended)
+}
+
+/**
+ * Adds an attempt to the recent failures, after its response was dropped for a retry. No other record shows
+ * that target if the retry succeeds.
+ * @param open  the request so far
+ */
+export function reportDroppedResponse(
+  readers: RequestReaders,
+  open: FinishedRequest,
+  { status, reason }: StatusRejected,
+): void {
+  const attempts = open.exchange?.attempts.filter(({ failure }) => failure) ?? []
+  const attempt = {
+    ...open,
+    exchange: { attempts },
+    outcome: status,
+    upstreamStatus: status,
+    cause: { reason },
+  }
+  readers.refusals.record({ ...endedRequest(attempt, readers.clientAddress), status })
 }
 
 function endedRequest(finished: FinishedRequest, clientAddress: ClientAddress): EndedRequest {

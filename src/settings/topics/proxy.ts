@@ -169,11 +169,32 @@ export const proxySettings = {
     maximum: 4000,
     help: 'Memory for the responses that [proxy-cache](plugins/proxy-cache.md) stores, for all workers together. The node takes it only as responses fill it. A response above a sixteenth of it is not stored.',
   },
+  'proxy.retry_on': {
+    type: 'list',
+    default: ['error', 'timeout'],
+    items: 'retry-condition',
+    reload: true,
+    help: "The failures after which a request is [sent again](proxying.md#retry-after-a-status), up to the `retries` of its service. The words are those of nginx's `proxy_next_upstream`: `error`, `timeout`, `invalid_header`, `http_403`, `http_404`, `http_429`, `http_500`, `http_502`, `http_503`, `http_504`, `non_idempotent` and `off`. Your list replaces the default.",
+  },
+  'proxy.retry_tries_max': {
+    type: 'number',
+    default: 0,
+    minimum: 0,
+    reload: true,
+    help: 'Attempts of a request, the first one included, even if its service has more `retries`. 0 means no limit.',
+  },
+  'proxy.retry_timeout': {
+    type: 'duration',
+    default: '0ms',
+    minimum: '0ms',
+    reload: true,
+    help: 'No retry begins later than this after the first attempt of a request. 0 means no limit.',
+  },
   'proxy.retry_budget': {
     type: 'boolean',
     default: true,
     reload: true,
-    help: 'Limits the [retries after timeouts](overload.md#retries-and-faulty-targets) of each service to a fifth of its requests. With `off`, each request gets all `retries` of its service.',
+    help: 'Limits the [retries after timeouts and statuses](overload.md#retries-and-faulty-targets) of each service to a fifth of its requests. With `off`, each request gets all `retries` of its service.',
   },
   'proxy.target_trials': {
     type: 'boolean',

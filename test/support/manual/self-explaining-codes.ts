@@ -29,6 +29,7 @@ const bySubject: Readonly<Record<string, string>> = {
     'datastore-away write-failed unknown copy-unusable other-history link-lost',
   'Responses that the page explains by their message': `body-budget not-fresh position-not-reached path-ambiguous upstream-invalid
     upstream-unavailable upstream-timeout`,
+  'A reason of a failed attempt, which the page lists with the other reasons': 'status',
   'A load or a change was overtaken, or the node starts or stops; nobody has to act':
     'load-abandoned load-overtaken not-reached transport-stopped',
 }

@@ -1,5 +1,6 @@
 // A service whose servers behave as a test says, on a manual clock. The monitor, the balancers of two
 // workers, the budget for retries and the attempts are the real ones.
+
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Timer } from '../../../src/base/clock.ts'
 import type { Row } from '../../../src/base/json.ts'
@@ -13,6 +14,7 @@ import type { Upstream } from '../../../src/proxy/http/upstream.ts'
 import { Attempts, type AttemptsContext } from '../../../src/proxy/outbound/attempts.ts'
 import type { FailureReceiver } from '../../../src/proxy/outbound/outbound.ts'
 import { RetryBudget, retryBudgetBuffer } from '../../../src/proxy/outbound/retry-budget.ts'
+import { type RetryRules, usualRetryRules } from '../../../src/proxy/outbound/retry-rules.ts'
 import { TargetUpstreams } from '../../../src/proxy/outbound/target-upstreams.ts'
 import { defaultTimeouts } from '../../../src/proxy/outbound/timeouts.ts'
 import type {
@@ -43,6 +45,7 @@ export interface TimedServiceOptions {
   readonly upstream?: Row
   readonly service?: Row
   readonly hasBudget?: boolean
+  readonly retryRules?: RetryRules
   readonly hasTrials?: boolean
 }
 
@@ -91,6 +94,7 @@ export class TimedService {
       const balancing = new Balancing({ end: this.monitor.connect(i + 1), worker: i + 1, random, clock })
       return {
         timeouts: defaultTimeouts,
+        retryRules: options.retryRules ?? usualRetryRules,
         readAhead: { clock, heldBytesMax: 0, ms: Infinity },
         counters,
         tlsFault: () => undefined,
@@ -216,11 +220,10 @@ export class TimedService {
     if (server === 'hangs') return clock.after(readMs, () => fail('read-timeout', 'idempotent'))
     return clock.after(server.ms, () => {
       const { status = 200 } = server
-      const isRejected = owner.rejects(status)
-      owner.onStatus(status)
-      if (isRejected) return fail('no-target', 'idempotent')
+      const error = owner.onHead(status)
       owner.onRelease()
-      owner.receiver.onStatus(status)
+      if (error) owner.onFailure({ error, repeatable: 'idempotent', isHarmless: false })
+      else owner.receiver.onStatus(status)
     })
   }
 }

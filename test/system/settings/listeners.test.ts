@@ -1,8 +1,11 @@
 // Whole nodes with lists of listeners, on IPv6.
 import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
+import { freePort } from '../../support/network/free-port.ts'
 import { requireIpv6 } from '../../support/network/ipv6.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -73,6 +76,31 @@ describe('nodes with several listeners and IPv6', () => {
     const headers = { 'X-Real-IP': '198.51.100.1', 'X-Forwarded-For': '198.51.100.2' }
     expect(await clientOf(`http://127.0.0.1:${portOf('proxy_listen_2')}`, headers)).to.equal('198.51.100.1')
     expect(await clientOf(node.proxy, headers)).to.equal('::1')
+  })
+
+  it('name the client in X-Forwarded-For if the trusted peer has begun no list', async () => {
+    const url = `http://127.0.0.1:${portOf('proxy_listen_2')}`
+    const listOf = async (more = {}) => {
+      const response = await fetch(url, { headers: { 'X-Real-IP': '192.0.2.9', ...more } })
+      return ((await response.json()) as { headers: JsonObject }).headers['x-forwarded-for']
+    }
+    expect(await listOf()).to.equal('192.0.2.9')
+    expect(await listOf({ 'X-Forwarded-For': '192.0.2.8' })).to.equal('192.0.2.8, 127.0.0.1')
+  })
+
+  it('log the public port of port_maps in the URL of a request', async () => {
+    const port = await freePort()
+    const mapped = await group.start({ ...ipv6, proxy_listen: `127.0.0.1:${port}`, port_maps: `80:${port}` })
+    const path = join(mapped.dir, 'requests.log')
+    await mapped.askGateway('POST', '/services/echo/routes', { name: 'logged', paths: ['/logged'] })
+    await mapped.askGateway('POST', '/routes/logged/plugins', { name: 'file-log', config: { path } })
+    await mapped.call('/logged')
+    await eventually(async () =>
+      expect(await readFile(path, 'utf8').catch(String)).to.include('"url":"http://127.0.0.1:80/logged"'),
+    )
+    await mapped.askGateway('DELETE', '/routes/logged')
+    mapped.signal('SIGTERM')
+    await mapped.ended()
   })
 
   it('speak TLS and the PROXY protocol on the entries with these flags', async () => {

@@ -171,6 +171,34 @@ describe('ResponseParser', () => {
     })
   })
 
+  describe('mends, as nginx serves them,', () => {
+    const empty = 'Content-Length: 0\r\n\r\n'
+    const mended: [what: string, text: string, headers: string[], goesOn: boolean][] = [
+      ['control characters', `${ok}Set-Cookie: a=\x01\x7f\r\n${empty}`, ['Set-Cookie', 'a=%01%7F'], true],
+      ['odd names', `${ok}x-meta-\xc3\xa9: a\r\nx-meta-a[0]: b\r\n${empty}`, [], true],
+      ['two spaces before the status', `HTTP/1.1  200 OK\r\n${empty}`, [], true],
+      ['lines that end in LF', 'HTTP/1.1 200 OK\nA: b\nContent-Length: 0\n\n', ['A', 'b'], false],
+      ['a line without a colon', `${ok}Warning\r\n${empty}`, [], false],
+      ...['Location', 'Content-Type', 'ETag', 'Last-Modified', 'Expires'].map(
+        (name): (typeof mended)[number] => [
+          `a second ${name}`,
+          `${ok}${name}: a\r\n${name.toUpperCase()}: b\r\n${empty}`,
+          [name, 'a'],
+          true,
+        ],
+      ),
+    ]
+    for (const [what, text, headers, canGoOn] of mended)
+      it(`${what}, and ${canGoOn ? 'keeps' : 'closes'} the connection`, () => {
+        expect(read(text)).deep.include({
+          end: 'whole',
+          status: 200,
+          headers: [...headers, 'Content-Length', '0'],
+          canGoOn,
+        })
+      })
+  })
+
   it('rejects a repeated framing header, and names it', () => {
     for (const line of ['Transfer-Encoding: chunked', 'Content-Length: 1']) {
       const parser = new ResponseParser()
@@ -227,12 +255,10 @@ describe('ResponseParser', () => {
       'another version': 'HTTP/1.2 200 OK\r\n\r\n',
       'a status below 100': 'HTTP/1.1 099 No\r\n\r\n',
       'a status of four digits': 'HTTP/1.1 2000 OK\r\n\r\n',
-      'two spaces before the status': 'HTTP/1.1  200 OK\r\n\r\n',
       'a control character in the phrase': 'HTTP/1.1 200 O\0K\r\n\r\n',
       'an empty line before the status line': '\r\nHTTP/1.1 200 OK\r\n\r\n',
-      'DEL in a value': `${ok}A: \x7f\r\n\r\n`,
       'CR at the end of a value': `${ok}A: b\r\r\n\r\n`,
-      'a name with other bytes': `${ok}\xe9: b\r\n\r\n`,
+      'a name with a control character': `${ok}A\x01: b\r\n\r\n`,
       'chunks in HTTP/1.0': 'HTTP/1.0 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n',
       'two codings': `${ok}Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`,
       'a Content-Length beyond 2^53': `${ok}Content-Length: 9007199254740993\r\n\r\n`,
@@ -249,7 +275,7 @@ describe('ResponseParser', () => {
       'with NUL in an extension': '1;\0\r\nx\r\n0\r\n\r\n',
       'with an endless extension': `1;${'x'.repeat(5000)}`,
       'with an endless size': '0'.repeat(5000),
-      'that ends with LF': '1\r\nx\n0\r\n\r\n',
+      'with LF in an extension': '1;a\nx\r\n0\r\n\r\n',
       'with a coding in the trailers': '0\r\nTransfer-Encoding: chunked\r\n\r\n',
       'with endless trailers': `0\r\n${'a: b\r\n'.repeat(20_000)}`,
     }
@@ -279,6 +305,12 @@ describe('ResponseParser', () => {
       ' folded',
       'X : y',
       'Set-Cookie: \xe9',
+      'Set-Cookie: \x01',
+      'a[0]: b',
+      'Content-Length\xa0: 5',
+      'Transfer-Encoding: \x0bchunked',
+      'no-colon',
+      'ETag: a',
     )
     const status = oneOf(
       'HTTP/1.1 200 OK',
@@ -340,17 +372,37 @@ describe('ResponseParser', () => {
       )
     })
 
-    it('agrees with the parser of node:http on all responses that it accepts', async () => {
+    it('passes on only valid headers, and reuses no connection whose lines ended in LF', () => {
+      fc.assert(
+        fc.property(text, method, (text, method) => {
+          const { headers, trailers, canGoOn } = read(text, { method })
+          for (const [i, part] of [...headers, ...trailers].entries())
+            if (i % 2 === 0) http.validateHeaderName(part)
+            else http.validateHeaderValue('name', part)
+          if (canGoOn) expect(text.split('\r\n\r\n', 1)[0]).not.match(/(?<!\r)\n/)
+        }),
+        { numRuns: 2000 },
+      )
+    })
+
+    /** Node refuses these, or keeps a second `ETag`. */
+    const needsMending = /X : y|(?<!\r)\n|Cookie: [^\xe9]|a\[0\]|ETag.*ETag/s
+
+    it('agrees with the parser of node:http on all responses that need no mending', async () => {
       let taken = 0
       await fc.assert(
         fc.asyncProperty(text, method, async (text, method) => {
           const { end, status, headers, body, trailers } = read(text, { method, closes: true })
-          // Node refuses blanks before a colon, also where they can be removed.
-          if (end !== 'whole' || text.includes('X : y')) return
+          const [head = ''] = text.slice(text.lastIndexOf('HTTP/1.')).split('\r\n\r\n')
+          const lacksColon = head
+            .split('\r\n')
+            .slice(1)
+            .some((line) => !line.includes(':'))
+          if (end !== 'whole' || lacksColon || needsMending.test(text)) return
           taken++
           expect({ status, headers, body, trailers }).deep.equal(await readByNode(text, method))
         }),
-        { numRuns: 600 },
+        { numRuns: 1500 },
       )
       expect(taken).above(50)
     })

@@ -35,9 +35,10 @@ export function forwardedHeaders(request: ProxyRequest, own: GatewayHeaders): He
     seen |= flags
   }
   if (takesTrailers) fields.push(trailersTaken)
-  const peer = plainAddress(incoming.remoteAddress)
+  // A proxy that names the client in another header has begun no list, so the client is its only entry.
+  const last = forwardedFor === '' ? clientAddress : plainAddress(incoming.remoteAddress)
   fields.push(makeNamedField(names.realIp, clientAddress))
-  fields.push(makeNamedField(names.forwardedFor, forwardedFor + peer))
+  fields.push(makeNamedField(names.forwardedFor, forwardedFor + last))
   if (forwardedProto !== '') fields.push(makeNamedField(names.forwardedProto, forwardedProto))
   if ((seen & headerFlags.forwardedHost) === 0) {
     const sentHost = target?.authority ?? incoming.headers.get('host') ?? ''

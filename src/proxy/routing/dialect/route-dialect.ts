@@ -127,7 +127,7 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
       const type = incoming.headers.get('content-type') ?? 'text/plain'
       return errorMessage({ status, message }, incoming, request.id, type)
     },
-    logRecord: routeLogRecord,
+    logRecord: (completed, isDraft) => routeLogRecord(completed, isDraft, gateway.publicPorts),
   }
 }
 

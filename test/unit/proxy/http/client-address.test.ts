@@ -38,6 +38,11 @@ describe('client address', () => {
     expect(clientBy('proxy_protocol', '10.1.2.3')).equal('10.1.2.3')
   })
 
+  it('writes an IPv6 address in the one form of RFC 5952', () => {
+    for (const claim of ['2001:db8:0:0:0:0:0:1', '2001:0DB8::1', '[2001:db8::0:1]:443'])
+      expect(clientAddressRule(['10.0.0.1'])(peer('10.0.0.1'), saying(claim))).equal('2001:db8::1')
+  })
+
   it('ignores addresses to the left of an invalid one', () => {
     expect(clientAddressRule(['0.0.0.0/0'])(peer('10.0.0.1'), saying('1.1.1.1, evil, 2.2.2.2'))).equal(
       '2.2.2.2',

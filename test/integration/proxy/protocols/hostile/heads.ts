@@ -24,12 +24,26 @@ export const fields: HostileClass = {
     refused('a blank within the name', get('A B: c')),
     refused('no name', get(': b')),
     refused('no colon', get('A')),
-    refused('a name of 8 bits', get('\xe9: b')),
+    passes('a name of 8 bits', get('\xe9: b'), { line: 'GET /', lacks: ['\xe9'] }),
     refused('a control character in the name', get('A\x01: b')),
     refused('DEL in the name', get('A\x7f: b')),
-    ...tokens.map((token) => refused(`${token} in the name`, get(`A${token}: b`))),
-    ...[0x01, 0x08, 0x0b, 0x0c, 0x1b, 0x7f].map((code) =>
-      refused(`byte ${code} in a value`, get(`A: b${String.fromCharCode(code)}c`)),
+    ...tokens.map((token) =>
+      passes(`${token} in the name`, get(`A${token}: b`), { line: 'GET /', lacks: ['a', `a${token}`] }),
+    ),
+    ...['Content-Length', 'Transfer-Encoding'].flatMap((name) => [
+      refused(`8 bits behind ${name}`, get(`${name}\xa0: 5`)),
+      refused(`brackets around ${name}`, get(`[${name}]: 5`)),
+    ]),
+    refused('a long s in Transfer-Encoding', get('Tran\xc5\xbffer-Encoding: chunked')),
+    refused('an odd name that goes on in the next line', get('A[0]: b\r\n Content-Length: 5')),
+    refused('an odd name with a bare LF in its value', get('A[0]: b\nContent-Length: 5')),
+    refused('an odd name with NUL in its value', get('A[0]: b\0')),
+    refused('NUL behind a control character', get('A: \x01\0')),
+    ...['%01', '%08', '%0B', '%0C', '%1B', '%7F'].map((code) =>
+      passes(`byte ${code} in a value`, get(`A: b${decodeURIComponent(code)}c`), {
+        line: 'GET /',
+        has: [`A: b${code}c`],
+      }),
     ),
     passes('8 bits in a value', get('A: \xe9\xff'), { line: 'GET /', has: ['A: \xe9\xff'] }),
     passes('a tab in a value', get('A: b\tc'), { line: 'GET /', has: ['A: b\tc'] }),
@@ -66,6 +80,7 @@ export const hosts: HostileClass = {
     refused('a scheme', host('Host: http://test')),
     refused('a backslash', host('Host: test\\x')),
     refused('quotes', host('Host: "test"')),
+    refused('a control character', host('Host: te\x01st')),
     refused('8 bits', host('Host: t\xe9st')),
     refused('a blank of 8 bits before it', host('Host: \xa0test')),
     refused('a tab within', host('Host: te\tst')),

@@ -13,6 +13,7 @@ export interface HostileAnswer {
 const ok = 'HTTP/1.1 200 OK\r\n'
 const answer = (...lines: readonly string[]) => `${ok}${lines.join('\r\n')}\r\n\r\n`
 const refused = (name: string, bytes: string): HostileAnswer => ({ name, bytes, status: 502 })
+const served = (name: string, bytes: string): HostileAnswer => ({ name, bytes, status: 200 })
 const cut = (name: string, bytes: string, closes = false): HostileAnswer => ({
   name,
   bytes,
@@ -39,8 +40,13 @@ export const hostileAnswers: readonly HostileAnswer[] = [
   refused('gzip, chunked', `${answer('Transfer-Encoding: gzip, chunked')}0\r\n\r\n`),
   refused('identity', `${answer('Transfer-Encoding: identity')}hello`),
   refused('a header that goes on in the next line', answer('X: y', ' z')),
-  refused('a bare LF', 'HTTP/1.1 200 OK\nContent-Length: 0\n\n'),
-  refused('a bare LF behind a header', `${ok}X: y\nContent-Length: 0\r\n\r\n`),
+  served('a bare LF', 'HTTP/1.1 200 OK\nContent-Length: 0\n\n'),
+  served('a bare LF behind a header', `${ok}X: y\nContent-Length: 0\r\n\r\n`),
+  served('a line without a colon', answer('X', 'Content-Length: 0')),
+  served('a chunk with a bare LF', `${answer('Transfer-Encoding: chunked')}5\nhello\n0\n\n`),
+  refused('a length without a colon', answer('Content-Length')),
+  refused('8 bits behind Transfer-Encoding', answer('Transfer-Encoding\xa0: chunked', 'Content-Length: 0')),
+  refused('a control character in the coding', answer('Transfer-Encoding: \x0bchunked')),
   refused('a bare CR in a header', answer('X: y\rSet-Cookie: z', 'Content-Length: 0')),
   refused('NUL in a header', answer('X: y\0', 'Content-Length: 0')),
   refused('a blank before a colon, and no name', answer(' : y', 'Content-Length: 0')),
@@ -68,7 +74,7 @@ export const hostileAnswers: readonly HostileAnswer[] = [
   cut('chunks without an end', `${answer('Transfer-Encoding: chunked')}5\r\nhello\r\n`, true),
   cut('a chunk size that is none', `${answer('Transfer-Encoding: chunked')}5\r\nhello\r\nx\r\n`),
   cut('a chunk longer than said', `${answer('Transfer-Encoding: chunked')}2\r\nhello\r\n0\r\n\r\n`),
-  cut('a chunk with a bare LF', `${answer('Transfer-Encoding: chunked')}5\nhello\n0\n\n`),
+  cut('a bare LF in an extension', `${answer('Transfer-Encoding: chunked')}5;a\nhello\r\n0\r\n\r\n`),
   cut('a negative chunk', `${answer('Transfer-Encoding: chunked')}5\r\nhello\r\n-1\r\n`),
   cut('a length in the trailers', `${answer('Transfer-Encoding: chunked')}0\r\nContent-Length: 5\r\n\r\n`),
 ]

@@ -1,0 +1,42 @@
+// Which failures of an attempt lead to another one. The words are those of nginx's `proxy_next_upstream`.
+import type { UpstreamFailed } from '../http/errors.ts'
+
+export interface RetryRules {
+  /** A connection that fails or breaks. */
+  readonly afterError: boolean
+  readonly afterTimeout: boolean
+  readonly afterInvalidHead: boolean
+  readonly afterStatuses: ReadonlySet<number>
+  /** True if a POST, PATCH or LOCK may reach a service twice. */
+  readonly repeatsAllMethods: boolean
+  /** Lowers the `retries` of services. */
+  readonly retriesMax: number
+  /** No retry begins later than this after the first attempt. */
+  readonly withinMs: number
+}
+
+/**
+ * @param words  of the setting `proxy.retry_on`
+ * @param triesMax  includes the first attempt; 0 for no limit, like `withinMs`
+ */
+export function retryRules(words: readonly string[], triesMax = 0, withinMs = 0): RetryRules {
+  const listed = words.includes('off') ? [] : words
+  const statuses = listed.filter((word) => word.startsWith('http_'))
+  return {
+    afterError: listed.includes('error'),
+    afterTimeout: listed.includes('timeout'),
+    afterInvalidHead: listed.includes('invalid_header'),
+    afterStatuses: new Set(statuses.map((word) => Number(word.slice('http_'.length)))),
+    repeatsAllMethods: listed.includes('non_idempotent'),
+    retriesMax: (triesMax || Number.POSITIVE_INFINITY) - 1,
+    withinMs: withinMs || Number.POSITIVE_INFINITY,
+  }
+}
+
+export const usualRetryRules = retryRules(['error', 'timeout'])
+
+export function listsFailure(rules: RetryRules, { reason, kind }: UpstreamFailed): boolean {
+  // An attempt reports these two as repeatable only if the rules list them.
+  if (reason === 'status' || (reason === 'protocol' && rules.afterInvalidHead)) return true
+  return kind === 'timeout' ? rules.afterTimeout : rules.afterError
+}
