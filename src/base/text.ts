@@ -73,3 +73,8 @@ export function escapeControls(text: string): string {
   const escapeOne = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
   return text.replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, escapeOne)
 }
+
+/** Returns a text of the manual for a place in which its relative links lead nowhere. */
+export function withoutLinks(markdown: string): string {
+  return markdown.replace(/\[([^\]]+)\]\([^)\s]+\)/g, '$1')
+}

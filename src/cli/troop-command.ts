@@ -213,14 +213,14 @@ export abstract class TroopCommand extends Command {
       )
       return
     }
-    if (error instanceof ConfigurationInvalid) {
-      for (const { cause, remedies } of describeFaults(error.faults))
-        this.printer.line('warn', cause, remedies)
-    }
     this.printError(error)
   }
 
   protected printError(error: unknown, start = ''): void {
+    if (error instanceof ConfigurationInvalid) {
+      for (const { cause, remedies } of describeFaults(error.faults))
+        this.printer.line(error.isOfFile ? 'warn' : 'error', cause, remedies)
+    }
     const hint = error instanceof TroopError ? error.hint : undefined
     this.printer.line('error', start + describeError(error), hint === undefined ? [] : [hint])
   }

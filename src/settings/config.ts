@@ -7,8 +7,10 @@ import { formatDuration } from '../base/duration.ts'
 import { type Address, formatAddress, isLoopback } from '../base/net/address.ts'
 import { formatListeners, type Listener } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
+import { homeDir } from '../base/os/home.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
 import { isTokenSetting, requiresToken, tokenWarnings, userFaults } from './admin-tokens.ts'
+import { judgeEmptyValues } from './empty-values.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
 import { pairFaults, settingOf } from './key-pairs.ts'
 import {
@@ -62,6 +64,10 @@ export type Config = Values &
     readonly derived: readonly SettingName[]
     /** Settings that have their value from a variable or a default of Kong. */
     readonly fromKong: readonly SettingName[]
+    /**
+     * Set if only an empty value has chosen the embedded Postgres. It stops the start if that has no routes.
+     */
+    readonly emptyServer?: ConfigIssue
   }
 
 type SecretName = {
@@ -116,19 +122,31 @@ export async function loadDespiteFaults(
   options: LoadOptions,
 ): Promise<LoadedConfig & Pick<Loaded, 'faults'>> {
   const path = await configurationPath(options)
-  const loaded = await load(path, options)
+  const read = await load(path, options)
   const filesMax = 'openFilesMax' in options ? options.openFilesMax : openFilesMax()
   const { memoryLimitBytes: limitBytes = memoryLimit() } = options
-  const config = withDerivedDefaults(loaded, filesMax, limitBytes)
+  const config = withDerivedDefaults(read, filesMax, limitBytes)
+  const hasAdminApi = adminSettings.some((name) => config[name]?.length)
+  // Without an Admin API, a token that a template has left unfilled admits nobody.
+  const isIdle = ({ property }: ConfigIssue) =>
+    !hasAdminApi && isTokenSetting(property.replace(/_file$/, '') as SettingName)
+  const loaded = { ...read, faults: read.faults.filter((fault) => !isIdle(fault)) }
+  const empty = judgeEmptyValues(loaded, {
+    hasAdminApi,
+    isEmbedded: isEmbedded(loaded),
+    home: options.home ?? homeDir(),
+  })
   return {
-    config,
+    config: empty.unlessInUse ? freeze({ ...config, emptyServer: empty.unlessInUse }) : config,
     path,
-    faults: [...loaded.faults, ...blankFaults(loaded, config), ...contradictions(loaded)],
+    faults: [...loaded.faults, ...empty.faults, ...contradictions(loaded)],
     kongConfPath: loaded.kongConfPath,
     origins: loaded.origins,
     notices: [...loaded.notices, ...withoutEffect(loaded)],
     warnings: [
       ...loaded.warnings,
+      ...read.faults.filter(isIdle),
+      ...empty.warnings,
       ...shortOfFiles(config, filesMax),
       ...memoryWarnings(config, isEmbedded(loaded) && config.role !== 'data_plane', limitBytes),
       ...listenerWarnings(config),
@@ -343,28 +361,6 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
     })
   }
   return [...faults, ...sharedPorts(withDefaultListeners(loaded))]
-}
-
-/**
- * An empty value is the usual way to leave a setting out. It is refused only if the default would open the
- * Admin API, or would make the node serve from another database.
- */
-function blankFaults(loaded: Loaded, config: Config): ConfigIssue[] {
-  const { values, blanks, faults, namesDatabase } = loaded
-  if (values.role === 'data_plane' || faults.length > 0) return []
-  const hasAdminApi = adminSettings.some((name) => config[name]?.length)
-  const isOpen = hasAdminApi && !requiresToken(values) && !values.admin_api_insecure
-  const effectOf = (name: string) => {
-    if (isOpen && isTokenSetting(name as SettingName)) return 'the Admin API would ask for no token'
-    if (isEmbedded(loaded) && !namesDatabase && ['postgres.url', 'postgres.host'].includes(name))
-      return 'the node would use an embedded Postgres'
-    return undefined
-  }
-  return blanks.flatMap(({ name, origin }) => {
-    const effect = effectOf(name.replace(/_file$/, ''))
-    const remedy = 'give it a value, in quotes if that begins with #, & or !, or remove the setting'
-    return effect ? { property: name, place: origin, reason: `is empty, so ${effect}`, remedy } : []
-  })
 }
 
 function signInFaults({ values, faults }: Loaded): ConfigIssue[] {

@@ -35,12 +35,22 @@ export class ConfigurationUnparsable extends TroopError {
 
 export class ConfigurationInvalid extends TroopError {
   readonly faults: readonly ConfigIssue[]
+  /** True if all faults are in a file. They are then printed in the form of Kong 0.8, which scripts read. */
+  readonly isOfFile: boolean
 
   constructor(faults: readonly ConfigIssue[]) {
-    super('configuration-invalid', 'Invalid properties in given configuration file', {
-      hint: 'correct the settings above; docs/reference/configuration.md lists all of them',
-    })
+    const isOfFile = faults.every(
+      ({ place }) => place !== undefined && !/^(?:(?:TROOP|KONG)_\w+|environment)$/.test(place),
+    )
+    super(
+      'configuration-invalid',
+      isOfFile ? 'Invalid properties in given configuration file' : 'Invalid settings',
+      {
+        hint: 'correct the settings above; docs/reference/configuration.md lists all of them',
+      },
+    )
     this.faults = faults
+    this.isOfFile = isOfFile
   }
 }
 

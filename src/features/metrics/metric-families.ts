@@ -590,10 +590,13 @@ function familiesOf(kind: SubjectKind, name: string): readonly Family[] {
 }
 
 function failuresOf({ failures }: ProxyCounters): readonly Series[] {
-  return upstreamFailureReasons.map((reason) => ({
-    labels: { kind: upstreamFailures[reason], reason },
-    value: failures[reason],
-  }))
+  // A status ends an attempt only if another one follows.
+  return upstreamFailureReasons
+    .filter((reason) => reason !== 'status')
+    .map((reason) => ({
+      labels: { kind: upstreamFailures[reason], reason },
+      value: failures[reason],
+    }))
 }
 
 /** Connections that are closing may briefly be counted only once. */

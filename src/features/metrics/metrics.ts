@@ -5,6 +5,7 @@ import type { Metric } from '@prometheus-io/client'
 import { Histogram } from '../../base/histogram.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { openFiles, openFilesMax } from '../../base/os/open-files.ts'
+import { withoutLinks } from '../../base/text.ts'
 import type { MemberStatus } from '../../cluster/membership/member.ts'
 import type { Feature, FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature, type NodeFeatures } from '../../node/steps/feature.ts'
@@ -119,7 +120,9 @@ export async function exposition(
  * The library's metrics count for themselves. This object provides the part that `Registry` uses, which is
  * less than its type requires.
  */
-function metricOf({ name, type, help, read, isInMs }: Family, snapshot: MetricsSnapshot): Metric<string> {
+function metricOf(family: Family, snapshot: MetricsSnapshot): Metric<string> {
+  const { name, type, read, isInMs } = family
+  const help = withoutLinks(family.help)
   const unit = isInMs ? 1 : 1000
   const get = () => ({
     name,

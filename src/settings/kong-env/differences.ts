@@ -102,12 +102,18 @@ export const differingWorkerDirectives: Record<string, Row> = {
 }
 
 /** These directives stand in the blocks for streams. */
-export const differingStreamDirectives = each(
-  'PREREAD_TIMEOUT PROXY_PROTOCOL_TIMEOUT',
-  difference(
-    'proxy.head_timeout limits the wait for a PROXY header, and proxy.tls_handshake_timeout for a TLS hello',
+export const differingStreamDirectives: Record<string, Row> = {
+  ...each(
+    'PREREAD_TIMEOUT PROXY_PROTOCOL_TIMEOUT',
+    difference(
+      'proxy.head_timeout limits the wait for a PROXY header, and proxy.tls_handshake_timeout for a TLS hello',
+    ),
   ),
-)
+  ...each(
+    'PROXY_NEXT_UPSTREAM PROXY_NEXT_UPSTREAM_TRIES PROXY_NEXT_UPSTREAM_TIMEOUT',
+    difference('only the retries of its service limit the attempts of a connection', oneOf('on', '0')),
+  ),
+}
 
 function atMost(size: string): Pick<Harmless, 'test'> {
   return { test: (text) => bytesOf(text) <= bytesOf(size) }

@@ -2,6 +2,8 @@
 import type { SettingName } from '../settings.ts'
 import { differingDirectives, differingStreamDirectives, differingWorkerDirectives } from './differences.ts'
 import { gzipDirectives } from './gzip-rows.ts'
+import { harmlessDirectives } from './harmless-directives.ts'
+import { retryDirectives } from './retry-rows.ts'
 import {
   difference,
   each,
@@ -34,6 +36,7 @@ export const proxyDirectives: Record<string, Row> = {
   KEEPALIVE_TIMEOUT: timeout('proxy.idle_timeout'),
   HTTP2_MAX_CONCURRENT_STREAMS: setting('proxy.http2_streams_max'),
   ...gzipDirectives,
+  ...retryDirectives,
   REAL_IP_HEADER: setting('real_ip_header'),
   REAL_IP_RECURSIVE: flag('real_ip_recursive'),
   SSL_PROTOCOLS: protocols,
@@ -114,7 +117,17 @@ export function directiveRow(name: string): Row | undefined {
 
 function commonRow(directive: string): Row {
   const other = tuningPattern.test(directive) ? tuning : unknownDirective
+  const harmless = harmlessDirectives[directive]
+  if (harmless) return alone(harmless)
   return commonDirectives[directive] ?? (proxyDirectives[directive] ? proxyOnly : other)
+}
+
+/** Kong writes a value as it is, so `off; deny all` is two directives. */
+function alone(row: Row): Row {
+  return {
+    ...row,
+    translate: (text, context) => (/;\s*\S/.test(text) ? unknownDirective : row).translate(text, context),
+  }
 }
 
 const proxyProtocol = translated(['stream_proxy_protocol'], '', (text) =>

@@ -4,6 +4,7 @@ import {
   differingStreamDirectives,
   differingWorkerDirectives,
 } from '../../../src/settings/kong-env/differences.ts'
+import { harmlessDirectives } from '../../../src/settings/kong-env/harmless-directives.ts'
 import { commonDirectives, proxyDirectives } from '../../../src/settings/kong-env/nginx-rows.ts'
 import type { Row } from '../../../src/settings/kong-env/row.ts'
 import { rows } from '../../../src/settings/kong-env/table.ts'
@@ -15,6 +16,7 @@ export function kongVariablesPage(page: string): string {
   const variables = Object.entries(rows).map(([name, row]): NamedRow => [`KONG_${name}`, row])
   const directives = Object.entries({
     ...commonDirectives,
+    ...harmlessDirectives,
     ...differingWorkerDirectives,
     ...differingStreamDirectives,
   })

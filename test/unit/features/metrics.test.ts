@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { Histogram } from '../../../src/base/histogram.ts'
+import { withoutLinks } from '../../../src/base/text.ts'
 import { cacheCounterNames } from '../../../src/catalog/cache/cache.ts'
 import { familyGroups } from '../../../src/features/metrics/metric-families.ts'
 import { exposition } from '../../../src/features/metrics/metrics.ts'
@@ -86,8 +87,9 @@ describe('the metrics of a node', () => {
   it('have type and help, even without values', async () => {
     const { families: parsed } = await shown()
     expect([...parsed].map(([name, { type, help }]) => ({ name, type, help }))).to.deep.equal(
-      families.map(({ name, type, help }) => ({ name, type, help })),
+      families.map(({ name, type, help }) => ({ name, type, help: withoutLinks(help) })),
     )
+    for (const [name, { help }] of parsed) expect(help, name).to.not.match(/\]\(|\.md\b/)
   })
 
   it('have names with the prefix of the product and a unit', () => {

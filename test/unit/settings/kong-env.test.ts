@@ -591,6 +591,29 @@ describe("Kong's variables", () => {
     expect(await noticesOf({ ...withKeys, KONG_KEYRING_STRATEGY: 'vault' })).to.match(/keyring_keys alone/)
   })
 
+  it("start with nginx's directives that restrict nobody", async () => {
+    const harmless = {
+      KONG_NGINX_PROXY_PROXY_REDIRECT: 'off',
+      KONG_NGINX_HTTP_LOG_NOT_FOUND: 'off',
+      KONG_NGINX_ADMIN_SSL_CLIENT_CERTIFICATE: '/ca.crt',
+    }
+    expect(await configOf(harmless)).to.deep.equal(await configOf({}))
+  })
+
+  it('lead from proxy_next_upstream and its limits to the settings for retries', async () => {
+    const config = await configOf({
+      KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM: 'error timeout updating http_502 non_idempotent',
+      KONG_NGINX_HTTP_PROXY_NEXT_UPSTREAM_TRIES: '2',
+      KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM_TIMEOUT: '5',
+    })
+    expect(config).to.deep.include({
+      'proxy.retry_on': ['error', 'timeout', 'http_502', 'non_idempotent'],
+      'proxy.retry_tries_max': 2,
+      'proxy.retry_timeout': 5000,
+    })
+    expect(await faultsOf({ KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM: 'http_501' })).to.match(/http_502/)
+  })
+
   describe('that guard something', () => {
     const guards: Variables = {
       KONG_ENFORCE_RBAC: 'both',
@@ -602,7 +625,8 @@ describe("Kong's variables", () => {
       KONG_PG_SSL_CERT: '/client.crt',
       KONG_VAULTS: 'off',
       KONG_NGINX_PROXY_SSL_VERIFY_CLIENT: 'on',
-      KONG_NGINX_ADMIN_SSL_CLIENT_CERTIFICATE: '/ca.crt',
+      KONG_NGINX_PROXY_SET_REAL_IP_FROM: '10.0.0.0/8',
+      KONG_NGINX_PROXY_LOG_NOT_FOUND: 'off; deny all',
       KONG_NGINX_ADMIN_ALLOW: '10.0.0.0/8',
       KONG_NGINX_STATUS_DENY: 'all',
       KONG_NGINX_HTTP_INCLUDE: '/more.conf',

@@ -94,10 +94,23 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
       expect(await refusal(`admin_api_token: ${value}`)).to.include('would ask for no token')
     expect(await refusal('admin_api_token: null')).to.include('accepted')
     expect(await refusal('', { TROOP_ADMIN_API_TOKENS_FILE: '' })).to.include('would ask for no token')
-    expect(await refusal('', { TROOP_POSTGRES_URL: '' })).to.include('embedded Postgres')
+    expect(await refusal('', { TROOP_ADMIN_API_TOKEN: '' }))
+      .to.include('admin_api_insecure')
+      .and.not.include('quotes')
+    expect(await refusal('postgres: {embedded_dir: new}', { TROOP_POSTGRES_URL: '' })).to.include(
+      'database: off',
+    )
     const unused = { TROOP_POSTGRES_URL: '', TROOP_ADMIN_API_TOKENS: '', TROOP_KEYRING_KEYS: '' }
     for (const database of ['database: off', 'postgres: {host: db}'])
       expect(await refusal(`admin_api_token: ${token}\n${database}`, unused)).to.include('accepted')
+  })
+
+  it('only warns of empty values that open nothing and hide no data', async () => {
+    const readers = await load('', { TROOP_ADMIN_API_READ_TOKENS: '' })
+    expect(JSON.stringify(readers.warnings)).to.include('admin_api_read_tokens')
+    await mkdir(join(dir, 'used', 'data'), { recursive: true })
+    const server = await load('postgres: {embedded_dir: used}', { TROOP_POSTGRES_URL: '' })
+    expect(JSON.stringify(server.warnings)).to.include('starts only if that has routes')
   })
 
   it('refuses what envsubst leaves of a token whose variable is not set', async () => {

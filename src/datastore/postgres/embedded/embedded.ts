@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { backoffMs } from '../../../base/backoff.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
-import { homeDir } from '../../../base/os/home.ts'
+import { embeddedDirs, homeDir } from '../../../base/os/home.ts'
 import { EmbeddedPostgresFailed, WaitInterrupted } from '../errors.ts'
 import { findBlockedDir, serverAccount } from './embedded-account.ts'
 import { exists } from './embedded-binaries.ts'
@@ -29,9 +29,9 @@ const recovery = { initialMs: 100, maxMs: 10_000 }
  */
 export async function defaultEmbeddedDir(
   home = homeDir(),
-  shared = '/var/lib/troop/postgres',
+  shared = embeddedDirs(home).shared,
 ): Promise<string> {
-  const own = join(home, '.troop', 'postgres')
+  const { own } = embeddedDirs(home)
   const account = await serverAccount()
   if (!account) return own
   return (await exists(join(shared, 'data'))) || (await findBlockedDir(own, account)) ? shared : own

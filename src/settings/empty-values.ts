@@ -1,0 +1,72 @@
+// An empty value is the usual way to leave a setting out. It is refused only if the default would open the
+// Admin API, or would make the node serve from another database.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { embeddedDirs } from '../base/os/home.ts'
+import { isTokenSetting, requiresToken } from './admin-tokens.ts'
+import type { ConfigIssue } from './errors.ts'
+import type { Loaded } from './load.ts'
+import type { SettingName } from './settings.ts'
+
+export interface EmptyValues {
+  readonly faults: ConfigIssue[]
+  readonly warnings: ConfigIssue[]
+  /** The fault that stops the start if the embedded database has no routes. */
+  readonly unlessInUse: ConfigIssue | undefined
+}
+
+interface NodeParts {
+  readonly hasAdminApi: boolean
+  readonly isEmbedded: boolean
+  readonly home: string
+}
+
+export function judgeEmptyValues(loaded: Loaded, { hasAdminApi, isEmbedded, home }: NodeParts): EmptyValues {
+  const { values, faults, namesDatabase } = loaded
+  const blanks = values.role === 'data_plane' || faults.length > 0 ? [] : loaded.blanks
+  const issuesOf = (isMeant: (name: string) => boolean, effect: string, otherWay: string) =>
+    blanks
+      .filter(({ name }) => isMeant(name.replace(/_file$/, '')))
+      .map(({ name, origin }) => {
+        const quotes = /:\d+$/.test(origin) ? ', in quotes if that begins with #, & or !' : ''
+        return {
+          property: name,
+          place: origin,
+          reason: `is empty, so ${effect}`,
+          remedy: `give it a value${quotes}; ${otherWay}`,
+        }
+      })
+  const isOpen = hasAdminApi && !requiresToken(values) && !values.admin_api_insecure
+  // Nobody relies on the tokens of readers to protect against writes.
+  const isOfReaders = (name: string) => isOpen && name === 'admin_api_read_tokens'
+  const isOfWriters = (name: string) => isOpen && isTokenSetting(name as SettingName) && !isOfReaders(name)
+  const isServer = (name: string) =>
+    isEmbedded && !namesDatabase && ['postgres.url', 'postgres.host'].includes(name)
+  const tokens = issuesOf(isOfWriters, 'the Admin API would ask for no token', withoutToken)
+  const readers = issuesOf(isOfReaders, 'the Admin API asks for no token', withoutToken)
+  const servers = issuesOf(
+    isServer,
+    'the node would use an embedded Postgres that has no routes',
+    withEmbedded,
+  )
+  if (servers.length === 0 || !hasEmbeddedData(loaded, home))
+    return { faults: [...tokens, ...servers], warnings: readers, unlessInUse: undefined }
+  const doubts = issuesOf(
+    isServer,
+    'the node uses its embedded Postgres, and starts only if that has routes',
+    withEmbedded,
+  )
+  return { faults: tokens, warnings: [...readers, ...doubts], unlessInUse: servers[0] }
+}
+
+const withoutToken =
+  'to go on without a token, remove it, or set admin_api_insecure: true (TROOP_ADMIN_API_INSECURE=true)'
+const withEmbedded = 'to use the embedded Postgres, remove it, or set database: off (TROOP_DATABASE=off)'
+
+function hasEmbeddedData({ values }: Loaded, home: string): boolean {
+  const own =
+    values['postgres.embedded_dir'] ?? (values.kong_env ? join(values.working_dir, 'postgres') : undefined)
+  return (own === undefined ? Object.values(embeddedDirs(home)) : [own]).some((dir) =>
+    existsSync(join(dir, 'data')),
+  )
+}

@@ -1,0 +1,96 @@
+// The directives of nginx's modules that restrict nobody, and so never stop the start. `allow`, `include`,
+// `return`, the limits, and the directives that set or hide headers are not among them.
+import { difference, each, guard, oneOf, type Row, unneeded } from './row.ts'
+
+const off = oneOf('off')
+
+export const harmlessDirectives: Record<string, Row> = {
+  ...each(
+    `AIO AIO_WRITE DIRECTIO DIRECTIO_ALIGNMENT READ_AHEAD SENDFILE_MAX_CHUNK SEND_LOWAT PROXY_SEND_LOWAT POSTPONE_OUTPUT
+     CONNECTION_POOL_SIZE REQUEST_POOL_SIZE CLIENT_BODY_IN_FILE_ONLY CLIENT_BODY_IN_SINGLE_BUFFER KEEPALIVE_DISABLE
+     MSIE_PADDING MSIE_REFRESH RECURSIVE_ERROR_PAGES PROXY_SSL_SESSION_REUSE GRPC_SSL_SESSION_REUSE SSL_OCSP_CACHE
+     PROXY_DOWNSTREAM_BUFFER PROXY_UPSTREAM_BUFFER PROXY_IGNORE_HEADERS GRPC_IGNORE_HEADERS GRPC_SOCKET_KEEPALIVE
+     LUA_MALLOC_TRIM LUA_THREAD_CACHE_MAX_ENTRIES LUA_WORKER_THREAD_VM_POOL_SIZE LUA_NEED_REQUEST_BODY LUA_HTTP10_BUFFERING
+     LUA_USE_DEFAULT_TYPE LUA_TRANSFORM_UNDERSCORES_IN_RESPONSE_HEADERS LUA_SA_RESTART`,
+    unneeded('it tunes nginx, which Troop does not use'),
+  ),
+  ...each(
+    `LOG_NOT_FOUND LOG_SUBREQUEST OPEN_LOG_FILE_CACHE REWRITE_LOG UNINITIALIZED_VARIABLE_WARN LUA_CAPTURE_ERROR_LOG
+     LIMIT_REQ_LOG_LEVEL LIMIT_CONN_LOG_LEVEL`,
+    unneeded("it concerns nginx's logs"),
+  ),
+  ...each(
+    `ROOT INDEX TYPES DEFAULT_TYPE ETAG IF_MODIFIED_SINCE MAX_RANGES DISABLE_SYMLINKS ABSOLUTE_REDIRECT PORT_IN_REDIRECT
+     SERVER_NAME_IN_REDIRECT AUTOINDEX AUTOINDEX_FORMAT AUTOINDEX_LOCALTIME AUTOINDEX_EXACT_SIZE`,
+    unneeded('it concerns the files and redirects that nginx serves itself'),
+  ),
+  ...each(
+    `GEO SPLIT_CLIENTS LIMIT_REQ_ZONE LIMIT_CONN_ZONE LIMIT_REQ_STATUS LIMIT_CONN_STATUS LIMIT_REQ_DRY_RUN LIMIT_CONN_DRY_RUN
+     SATISFY AUTH_DELAY SSL_VERIFY_DEPTH SSL_CLIENT_CERTIFICATE SSL_TRUSTED_CERTIFICATE`,
+    unneeded('it only serves another directive of nginx'),
+  ),
+  ...each(
+    'GRPC_CONNECT_TIMEOUT GRPC_READ_TIMEOUT GRPC_SEND_TIMEOUT',
+    unneeded('as in Kong, the timeouts of each service decide'),
+  ),
+  ...each(
+    'GRPC_NEXT_UPSTREAM GRPC_NEXT_UPSTREAM_TRIES GRPC_NEXT_UPSTREAM_TIMEOUT',
+    difference(
+      'a call of gRPC is sent again only if its service has not processed it, up to the retries of that service',
+    ),
+  ),
+  ...each(
+    'PROXY_REDIRECT PROXY_COOKIE_DOMAIN PROXY_COOKIE_PATH',
+    difference('Location, Refresh and Set-Cookie of a service pass unchanged', off),
+  ),
+  ...each(
+    'PROXY_PASS_HEADER GRPC_PASS_HEADER',
+    difference('Troop passes on all headers of a service that do not end at a proxy'),
+  ),
+  ...each(
+    `PROXY_CACHE PROXY_CACHE_PATH PROXY_CACHE_KEY PROXY_CACHE_BYPASS PROXY_NO_CACHE PROXY_CACHE_VALID PROXY_CACHE_MIN_USES
+     PROXY_CACHE_USE_STALE PROXY_CACHE_METHODS PROXY_CACHE_LOCK PROXY_CACHE_LOCK_TIMEOUT PROXY_CACHE_LOCK_AGE
+     PROXY_CACHE_REVALIDATE PROXY_CACHE_CONVERT_HEAD PROXY_CACHE_BACKGROUND_UPDATE PROXY_CACHE_MAX_RANGE_OFFSET`,
+    difference('only the plugin proxy-cache stores responses', off),
+  ),
+  ...each(
+    'SSL_STAPLING SSL_STAPLING_FILE SSL_STAPLING_RESPONDER SSL_STAPLING_VERIFY',
+    difference('Troop staples no OCSP responses', off),
+  ),
+  ...each(
+    'SOURCE_CHARSET OVERRIDE_CHARSET CHARSET_TYPES',
+    difference('Troop converts no character sets', off),
+  ),
+  ...each(
+    'PROXY_BIND GRPC_BIND',
+    difference('the system chooses the address from which Troop connects', off),
+  ),
+  SSL_EARLY_DATA: difference('Troop takes no early data of TLS 1.3', off),
+  SSL_SESSION_TICKET_KEY: difference('each node has its own keys for TLS tickets'),
+  IGNORE_INVALID_HEADERS: difference('services get no headers with unusual names', oneOf('on')),
+  MERGE_SLASHES: difference('routes see several slashes in a row as one', oneOf('on')),
+  PROXY_FORCE_RANGES: difference('only services answer requests for ranges', off),
+  LUA_CHECK_CLIENT_ABORT: difference('the request to a service ends when its client leaves', oneOf('on')),
+  SET_REAL_IP_FROM: guard(
+    'rules for addresses would see the proxy in place of the client',
+    'add the value to KONG_TRUSTED_IPS, and remove the variable',
+  ),
+  MIRROR_REQUEST_BODY: unneeded('it only serves another directive of nginx'),
+  ...each(
+    `PROXY_INTERCEPT_ERRORS GRPC_INTERCEPT_ERRORS PROXY_COOKIE_FLAGS PROXY_STORE AUTH_BASIC MIRROR EXPIRES SSI USERID
+     SSL_REJECT_HANDSHAKE SSL_OCSP`,
+    guard(
+      'Troop cannot run this directive of nginx, which may guard something',
+      'do the same with a plugin, and remove the variable',
+      off,
+    ),
+  ),
+  ...each(
+    'LIMIT_RATE LIMIT_RATE_AFTER PROXY_LIMIT_RATE PROXY_UPLOAD_RATE PROXY_DOWNLOAD_RATE',
+    guard(
+      'Troop cannot limit the bytes per second',
+      'limit them at a load balancer, and remove the variable',
+      oneOf('0'),
+    ),
+  ),
+}

@@ -1,0 +1,19 @@
+// nginx's directives for the next upstream.
+import { type Row, setting, translated, wordsOf } from './row.ts'
+
+export const retryDirectives: Record<string, Row> = {
+  PROXY_NEXT_UPSTREAM: translated(['proxy.retry_on'], '', (text) => ({
+    // `updating` belongs to nginx's cache.
+    texts: {
+      'proxy.retry_on':
+        wordsOf(text)
+          .filter((word) => word !== 'updating')
+          .join() || 'off',
+    },
+  })),
+  PROXY_NEXT_UPSTREAM_TRIES: setting('proxy.retry_tries_max'),
+  // A time of nginx without a unit is in seconds.
+  PROXY_NEXT_UPSTREAM_TIMEOUT: translated(['proxy.retry_timeout'], '', (text) => ({
+    texts: { 'proxy.retry_timeout': /^\d+$/.test(text) ? `${text}s` : text },
+  })),
+}
