@@ -94,9 +94,9 @@ describe('nodes with several listeners and IPv6', () => {
     const path = join(mapped.dir, 'requests.log')
     await mapped.askGateway('POST', '/services/echo/routes', { name: 'logged', paths: ['/logged'] })
     await mapped.askGateway('POST', '/routes/logged/plugins', { name: 'file-log', config: { path } })
-    await mapped.call('/logged')
+    await ask(port, '/logged', { headers: ['Host', 'test'] })
     await eventually(async () =>
-      expect(await readFile(path, 'utf8').catch(String)).to.include('"url":"http://127.0.0.1:80/logged"'),
+      expect(await readFile(path, 'utf8').catch(String)).to.include('"url":"http://test:80/logged"'),
     )
     await mapped.askGateway('DELETE', '/routes/logged')
     mapped.signal('SIGTERM')
