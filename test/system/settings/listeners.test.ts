@@ -88,21 +88,6 @@ describe('nodes with several listeners and IPv6', () => {
     expect(await listOf({ 'X-Forwarded-For': '192.0.2.8' })).to.equal('192.0.2.8, 127.0.0.1')
   })
 
-  it('log the public port of port_maps in the URL of a request', async () => {
-    const port = await freePort()
-    const mapped = await group.start({ ...ipv6, proxy_listen: `127.0.0.1:${port}`, port_maps: `80:${port}` })
-    const path = join(mapped.dir, 'requests.log')
-    await mapped.askGateway('POST', '/services/echo/routes', { name: 'logged', paths: ['/logged'] })
-    await mapped.askGateway('POST', '/routes/logged/plugins', { name: 'file-log', config: { path } })
-    await ask(port, '/logged', { headers: ['Host', 'test'] })
-    await eventually(async () =>
-      expect(await readFile(path, 'utf8').catch(String)).to.include('"url":"http://test:80/logged"'),
-    )
-    await mapped.askGateway('DELETE', '/routes/logged')
-    mapped.signal('SIGTERM')
-    await mapped.ended()
-  })
-
   it('speak TLS and the PROXY protocol on the entries with these flags', async () => {
     const tls = { rejectUnauthorized: false }
     expect((await ask(node.tlsPort, '/', { tls })).status).to.equal(200)
@@ -147,5 +132,17 @@ describe('nodes with several listeners and IPv6', () => {
     const { listeners } = JSON.parse(await troop(closed, 'status', '--json')).status
     expect(listeners).to.have.all.keys('cluster_listen', 'cluster_listen_rpc')
     expect(await troop(node, 'config', 'export')).to.include('name: echo')
+  })
+
+  it('log the public port of port_maps in the URL of a request', async () => {
+    const port = await freePort()
+    const mapped = await group.start({ ...ipv6, proxy_listen: `127.0.0.1:${port}`, port_maps: `80:${port}` })
+    const path = join(mapped.dir, 'requests.log')
+    await mapped.askGateway('POST', '/services/echo/routes', { name: 'logged', paths: ['/logged'] })
+    await mapped.askGateway('POST', '/routes/logged/plugins', { name: 'file-log', config: { path } })
+    await ask(port, '/logged', { headers: ['Host', 'test'] })
+    await eventually(async () =>
+      expect(await readFile(path, 'utf8').catch(String)).to.include('"url":"http://test:80/logged"'),
+    )
   })
 })
