@@ -40,7 +40,13 @@ const reports: Partial<Record<UpstreamFailureReason, Failure['report']>> = {
   'read-timeout': 'timeout',
 }
 
-const unconnected: ReadonlySet<UpstreamFailureReason> = new Set(['refused', 'tls', 'connect-timeout'])
+/** A standby can take a request after these failures, as nginx's `backup` does. */
+const beforeStandby: ReadonlySet<UpstreamFailureReason> = new Set([
+  'refused',
+  'tls',
+  'connect-timeout',
+  'status',
+])
 
 /** Time that the main thread gets to look up the name of a target again, once it has heard of a failure. */
 const lookupMs = 250
@@ -146,14 +152,14 @@ export class BalancedRequest {
 
   /**
    * True if this is the request's first target, and three quarters of the others have last given a response
-   * that needed no retry.
+   * that needed no retry. Standbys count only for a target that has no peer.
    */
   get isTargetRejectedAlone(): boolean {
     const target = this.#judgedTarget
     if (!target || this.#tried.length > 0) return false
-    const others = this.#balancer.addresses.filter(
-      (other) => other !== target && other.tier === target.tier && other.memory.isAvailable,
-    )
+    const available = this.#balancer.addresses.filter((other) => other !== target && other.memory.isAvailable)
+    const peers = available.filter(({ tier }) => tier === target.tier)
+    const others = peers.length > 0 ? peers : available
     return 4 * others.filter(({ isRejected }) => isRejected).length <= others.length
   }
 
@@ -283,7 +289,7 @@ export class BalancedRequest {
   onFailure(error: UpstreamFailed): void {
     const target = this.#target
     const others = this.#reached.filter((reached) => reached !== target)
-    this.#reached = target && !unconnected.has(error.reason) ? [...others, target] : others
+    this.#reached = target && !beforeStandby.has(error.reason) ? [...others, target] : others
     const failure = targetFailure(error)
     if (failure && this.#judgedTarget) this.#balancer.report(this.#judgedTarget, failure)
   }

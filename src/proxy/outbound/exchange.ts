@@ -348,10 +348,10 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     const connection = this.#connection
     const hasBegun = connection?.parser.hasStatus || this.#informationalCount > 0
     // A body that the response before must not have, such as one to HEAD, arrives in place of this response.
-    const isLeftOver = connection?.isReused && !hasBegun
+    const isLeftOver = connection?.isReused === true && !hasBegun
     const isListed = this.#owner.retryRules.afterInvalidHead && !this.#hasHead
-    const repeatable = isLeftOver || isListed ? 'idempotent' : undefined
-    this.#fail('protocol', `the upstream sent an invalid response: ${error.message}`, repeatable)
+    const failure = new UpstreamFailed('protocol', `the upstream sent an invalid response: ${error.message}`)
+    this.#failWith(failure, isLeftOver || isListed ? 'idempotent' : undefined, isLeftOver)
   }
 
   onClose(cause: Error | undefined): void {
@@ -455,14 +455,14 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   /** @param repeatable  default: no request may be sent again */
   #fail(reason: UpstreamFailureReason, message: string, repeatable?: Repeatable, cause?: Error): void {
-    this.#failWith(new UpstreamFailed(reason, message, cause), repeatable)
+    const error = new UpstreamFailed(reason, message, cause)
+    // The upstream can close an idle connection just when a request is sent on it.
+    this.#failWith(error, repeatable, this.#connection?.isReused === true && error.kind === 'invalid')
   }
 
-  #failWith(error: UpstreamFailed, repeatable: Repeatable): void {
+  #failWith(error: UpstreamFailed, repeatable: Repeatable, isHarmless = false): void {
     const connection = this.#connection
     if (!this.#stop()) return
-    // The upstream can close an idle connection just when a request is sent on it.
-    const isHarmless = connection?.isReused === true && error.kind === 'invalid'
     if (connection) this.#pool.onFailure(connection, error.reason)
     connection?.destroy()
     this.#owner.onFailure({ error, repeatable, isHarmless })

@@ -91,6 +91,19 @@ describe('a retry after a status @slow', () => {
     expect(requests.map(({ reason }) => reason)).members(['status', 'status', 'service-error'])
   })
 
+  it('goes on to a standby', async () => {
+    await node.askGateway('PUT', '/upstreams/spare', {})
+    for (const [i, { url }] of targets.slice(0, 2).entries())
+      await node.askGateway('POST', '/upstreams/spare/targets', {
+        target: new URL(url).host,
+        failover: i === 1,
+      })
+    await node.askGateway('PUT', '/services/spare', { host: 'spare' })
+    await node.askGateway('PUT', '/services/spare/routes/spare', { paths: ['/spare'] })
+    expect(await callMany(100, '/spare')).deep.equal(Array(100).fill(200))
+    expect(arrived).length(200)
+  })
+
   it('lets passive health checks take the target out', async () => {
     await addService('checked', { healthchecks: { passive: { unhealthy: { http_failures: 3 } } } })
     expect(await callMany(30, '/checked')).deep.equal(Array(30).fill(200))

@@ -11,6 +11,7 @@ import { status } from '@grpc/grpc-js'
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
+import { retryRules } from '../../../../src/proxy/outbound/retry-rules.ts'
 import { recorderName } from '../../../../src/testing/in-process-proxy.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
@@ -130,6 +131,22 @@ describe('attempts to reach a service', () => {
     addService({ port: server.port, retries: 0 })
     expect([await statusOf(), await statusOf()]).deep.equal([200, 200])
     expect(server.requests).length(3)
+  })
+
+  it('counts an invalid response on a kept connection against `retries`, if it causes a retry', async () => {
+    await gateway.stop()
+    gateway = await new TestGateway({ outbound: { retryRules: retryRules(['invalid_header']) } }).start()
+    const invalid = 'HTTP/1.1 200 OK\r\nbad name: x\r\n\r\n'
+    for (const [retries, status] of [
+      [0, 502],
+      [1, 200],
+    ] as const) {
+      const server = await serve((socket, count) => socket.write(count === 2 ? invalid : fine))
+      gateway.catalog.remove('gateway_routes', () => true)
+      addService({ port: server.port, retries })
+      expect([await statusOf(), await statusOf()]).deep.equal([200, status])
+      expect(server.requests).length(2 + retries)
+    }
   })
 
   it('goes to the next address of the name', async () => {
