@@ -14,7 +14,13 @@ import {
   resetDatabase,
 } from '../datastore/postgres/migrate.ts'
 import { importIfDue, isImportDue, reportKongTables } from '../features/kong-import/kong-tables.ts'
-import { agreeToDatastore, migrateDatastore, migrationModules, openPostgres } from '../node/host/datastore.ts'
+import {
+  agreeToDatastore,
+  migrateDatastore,
+  migrationModules,
+  openPostgres,
+  requireChosenDatabase,
+} from '../node/host/datastore.ts'
 import { loadPlugins } from '../node/host/plugins.ts'
 import type { LoadedConfig } from '../settings/config.ts'
 
@@ -65,6 +71,7 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
     const options = { ...datastore.options, poolSize: 2, queryTimeoutMs: statementLimitMs }
     const database = resources.use('database', new Database(options, { logger }))
     await requirePostgres15(database.primary)
+    await requireChosenDatabase(config, database)
     const requireKey = () => database.sealing.requireKey()
     return await use({
       description: datastore.description,

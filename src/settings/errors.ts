@@ -71,7 +71,7 @@ export function describeFaults(faults: readonly ConfigIssue[]): FaultReport[] {
   }))
 }
 
-function describeFault({ reason, value, place }: ConfigIssue): string {
+export function describeFault({ reason, value, place }: ConfigIssue): string {
   const got = value === undefined ? [] : [`got ${value}`]
   const details = place === undefined ? got : [...got, place]
   return details.length === 0 ? reason : `${reason} (${details.join(', ')})`

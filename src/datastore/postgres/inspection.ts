@@ -81,6 +81,12 @@ export async function inspect(
   }
 }
 
+/** Unlike `Inspection.isWanted`, it ignores a person's agreement. */
+export async function hasRoutes(db: AnyDatabase): Promise<boolean> {
+  const { hasLog, tables } = await one(db, outlineQuery)
+  return hasLog && (await one(db, contentsQuery(tables, new Map()))).hasRoutes
+}
+
 function flawOf({ missing, empty, pending }: Contents): Flaw | undefined {
   if (missing) return { kind: 'incomplete', detail: `it lacks ${missing}` }
   if (empty) return { kind: 'incomplete', detail: `its table ${empty} is empty` }

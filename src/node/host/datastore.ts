@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import type { Clock } from '../../base/clock.ts'
-import { codeOf } from '../../base/errors.ts'
+import { codeOf, TroopError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { NeedsPostgres } from '../../cluster/errors.ts'
@@ -14,7 +14,7 @@ import { addressesOf, primaryOf } from '../../datastore/postgres/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../datastore/postgres/embedded/embedded.ts'
 import { isBusy, isDeadlock, MigrationBlocked } from '../../datastore/postgres/errors.ts'
 import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
-import { inspect } from '../../datastore/postgres/inspection.ts'
+import { hasRoutes, inspect } from '../../datastore/postgres/inspection.ts'
 import {
   hasPendingMigrations,
   inspectBeforeMigrating,
@@ -28,6 +28,7 @@ import { createSchema } from '../../datastore/postgres/schema.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
 import type { Config } from '../../settings/config.ts'
+import { describeFault } from '../../settings/errors.ts'
 import { sealedColumnsOf } from './sealed-columns.ts'
 
 export interface SystemServices {
@@ -121,6 +122,18 @@ function describeServer(options: DatabaseOptions): string {
   const addresses = addressesOf(primary)
   const [hosts, ports] = [addresses.map(({ host }) => host), addresses.map(({ port }) => port)]
   return `postgres host=${hosts} port=${ports} database=${primary.database} user=${primary.user}`
+}
+
+/** @throws {TroopError} if only an empty setting has chosen the embedded Postgres, and that has no routes */
+export async function requireChosenDatabase(
+  { emptyServer: fault }: Config,
+  { ungated }: Database,
+): Promise<void> {
+  if (!fault || (await hasRoutes(ungated))) return
+  // The message has the cause, since a node in the background passes on nothing else.
+  throw new TroopError('configuration-invalid', `${fault.property}: ${describeFault(fault)}`, {
+    hint: fault.remedy,
+  })
 }
 
 /**

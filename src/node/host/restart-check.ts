@@ -17,7 +17,7 @@ import { requireRemoteSchema } from '../../hybrid/remote-datastore.ts'
 import { type Config, type LoadedConfig, runsEmbedded } from '../../settings/config.ts'
 import { readCopyId } from '../control/token.ts'
 import { applicantOf, circumstancesOf, keepsCopy } from './applicant.ts'
-import { describeControlPlanes, openPostgres } from './datastore.ts'
+import { describeControlPlanes, openPostgres, requireChosenDatabase } from './datastore.ts'
 import { withObstacle } from './errors.ts'
 import { parseLinkSources, readLinkSources } from './link-trust.ts'
 import { bringsConfiguration } from './own-configuration.ts'
@@ -83,7 +83,10 @@ async function tryPostgres(config: Config, user: GateUser, resources: CleanupSta
   const { options, description } = await openPostgres(config, services, resources)
   const database = resources.use('database', new Database({ ...options, poolSize: 1 }, services))
   database.gate.attach(user)
-  return { description, run: () => requireUsable(database) }
+  return {
+    description,
+    run: () => requireChosenDatabase(config, database).then(() => requireUsable(database)),
+  }
 }
 
 async function tryControlPlane(config: Config, user: GateUser, resources: CleanupStack): Promise<Trial> {

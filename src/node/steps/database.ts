@@ -7,19 +7,18 @@ import { CarriedLinks } from '../../cluster/relay/carried-links.ts'
 import { parseKeys } from '../../cluster/transport/keys.ts'
 import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
 import { Database } from '../../datastore/postgres/database.ts'
-import { inspect } from '../../datastore/postgres/inspection.ts'
 import { neededMigrations } from '../../datastore/postgres/migrate.ts'
 import { postgresNotes } from '../../datastore/postgres/notes.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import { postgresSuspects } from '../../datastore/rows/suspect-rows.ts'
 import { postgresCounters } from '../../limits/counters/postgres-counters.ts'
-import { ConfigurationInvalid } from '../../settings/errors.ts'
 import type { Agent } from '../agent/agent.ts'
 import { type MeshDatastore, postgresDatastore } from '../agent/agent-datastore.ts'
 import {
   migrationModules,
   openPostgres,
   passwordsOf,
+  requireChosenDatabase,
   requireOwnVersion,
   type SystemServices,
 } from '../host/datastore.ts'
@@ -44,9 +43,7 @@ export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
     needed: () => neededMigrations(migrationModules(setup.plugins)),
   })
   life.resources.defer('database', () => closeDatabase(database, services))
-  const { emptyServer } = setup.config
-  if (emptyServer && !(await inspect(database.ungated, new Map(), 'wait')).isWanted)
-    throw new ConfigurationInvalid([emptyServer])
+  await requireChosenDatabase(setup.config, database)
   // Between datacenters, a new connection costs a request too many round trips.
   if (setup.config['cluster.profile'] === 'wan') database.keepWarm()
   else database.keepOne()
