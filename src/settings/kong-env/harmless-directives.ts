@@ -26,7 +26,8 @@ export const harmlessDirectives: Record<string, Row> = {
   ),
   ...each(
     `GEO SPLIT_CLIENTS LIMIT_REQ_ZONE LIMIT_CONN_ZONE LIMIT_REQ_STATUS LIMIT_CONN_STATUS LIMIT_REQ_DRY_RUN LIMIT_CONN_DRY_RUN
-     SATISFY AUTH_DELAY SSL_VERIFY_DEPTH SSL_CLIENT_CERTIFICATE SSL_TRUSTED_CERTIFICATE`,
+     SATISFY AUTH_DELAY SSL_VERIFY_DEPTH SSL_CLIENT_CERTIFICATE SSL_TRUSTED_CERTIFICATE LIMIT_RATE_AFTER
+     MIRROR_REQUEST_BODY SUB_FILTER_ONCE SUB_FILTER_TYPES SUB_FILTER_LAST_MODIFIED GUNZIP_BUFFERS`,
     unneeded('it only serves another directive of nginx'),
   ),
   ...each(
@@ -75,7 +76,16 @@ export const harmlessDirectives: Record<string, Row> = {
     'rules for addresses would see the proxy in place of the client',
     'add the value to KONG_TRUSTED_IPS, and remove the variable',
   ),
-  MIRROR_REQUEST_BODY: unneeded('it only serves another directive of nginx'),
+  SET: difference("Troop's plugins and logs do not see this variable of nginx"),
+  GUNZIP: difference('Troop does not decompress responses for clients', off),
+  ...each(
+    'PROXY_PASS_REQUEST_HEADERS PROXY_PASS_REQUEST_BODY',
+    guard(
+      'Troop passes on the whole request',
+      'remove its parts with request-transformer, and remove the variable',
+      oneOf('on'),
+    ),
+  ),
   ...each(
     `PROXY_INTERCEPT_ERRORS GRPC_INTERCEPT_ERRORS PROXY_COOKIE_FLAGS PROXY_STORE AUTH_BASIC MIRROR EXPIRES SSI USERID
      SSL_REJECT_HANDSHAKE SSL_OCSP`,
@@ -86,7 +96,7 @@ export const harmlessDirectives: Record<string, Row> = {
     ),
   ),
   ...each(
-    'LIMIT_RATE LIMIT_RATE_AFTER PROXY_LIMIT_RATE PROXY_UPLOAD_RATE PROXY_DOWNLOAD_RATE',
+    'LIMIT_RATE PROXY_LIMIT_RATE PROXY_UPLOAD_RATE PROXY_DOWNLOAD_RATE',
     guard(
       'Troop cannot limit the bytes per second',
       'limit them at a load balancer, and remove the variable',

@@ -6,6 +6,7 @@ import { harmlessDirectives } from './harmless-directives.ts'
 import { retryDirectives } from './retry-rows.ts'
 import {
   difference,
+  durationOf,
   each,
   flag,
   guard,
@@ -116,18 +117,30 @@ export function directiveRow(name: string): Row | undefined {
 }
 
 function commonRow(directive: string): Row {
-  const other = tuningPattern.test(directive) ? tuning : unknownDirective
-  const harmless = harmlessDirectives[directive]
-  if (harmless) return alone(harmless)
-  return commonDirectives[directive] ?? (proxyDirectives[directive] ? proxyOnly : other)
+  return withFollowers(
+    proxyDirectives[directive] && !commonDirectives[directive] ? proxyOnly : ignoredRow(directive),
+  )
 }
 
-/** Kong writes a value as it is, so `off; deny all` is two directives. */
-function alone(row: Row): Row {
-  return {
-    ...row,
-    translate: (text, context) => (/;\s*\S/.test(text) ? unknownDirective : row).translate(text, context),
+function ignoredRow(directive: string): Row {
+  const other = tuningPattern.test(directive) ? tuning : unknownDirective
+  return harmlessDirectives[directive] ?? commonDirectives[directive] ?? other
+}
+
+/** Kong writes a value as it is, so `off; deny all` is two directives, and so is `$a $b {…} deny all`. */
+function withFollowers(row: Row): Row {
+  const translate: Translate = (text, context) => {
+    const unquoted = text.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\$\{\w+\}/gs, 'text')
+    const followers = unquoted
+      .split(/\{[^}]*\}|;/)
+      .slice(1)
+      .filter((statement) => statement.trim() !== '')
+    const outcomes = followers
+      .map(wordsOf)
+      .map(([name = '', ...values]) => ignoredRow(name.toUpperCase()).translate(values.join(' '), context))
+    return outcomes.find(({ refusal }) => refusal) ?? row.translate(text, context)
   }
+  return { ...row, translate }
 }
 
 const proxyProtocol = translated(['stream_proxy_protocol'], '', (text) =>
@@ -164,13 +177,11 @@ function headerBuffers(text: string): Outcome {
   }
 }
 
-/**
- * A time of nginx without a unit is in seconds. Troop has no timeout of 0, so the shortest one stands for it.
- */
+/** Troop has no timeout of 0, so the shortest one stands for it. */
 function timeout(name: SettingName): Row {
   return translated([name], '', (text) => {
     const [time = ''] = wordsOf(text)
     if (/^0+[a-z]*$/.test(time)) return { texts: { [name]: '100ms' } }
-    return { texts: { [name]: /^\d+$/.test(time) ? `${time}s` : time } }
+    return { texts: { [name]: durationOf(time) } }
   })
 }

@@ -1,5 +1,5 @@
 // nginx's directives for the next upstream.
-import { type Row, setting, translated, wordsOf } from './row.ts'
+import { durationOf, type Row, setting, translated, wordsOf } from './row.ts'
 
 export const retryDirectives: Record<string, Row> = {
   PROXY_NEXT_UPSTREAM: translated(['proxy.retry_on'], '', (text) => ({
@@ -12,8 +12,7 @@ export const retryDirectives: Record<string, Row> = {
     },
   })),
   PROXY_NEXT_UPSTREAM_TRIES: setting('proxy.retry_tries_max'),
-  // A time of nginx without a unit is in seconds.
   PROXY_NEXT_UPSTREAM_TIMEOUT: translated(['proxy.retry_timeout'], '', (text) => ({
-    texts: { 'proxy.retry_timeout': /^\d+$/.test(text) ? `${text}s` : text },
+    texts: { 'proxy.retry_timeout': durationOf(text) },
   })),
 }

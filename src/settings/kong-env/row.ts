@@ -1,4 +1,5 @@
 // The kinds of rows in the table of Kong's variables, and how Kong reads a value.
+import { formatDuration, parseDuration } from '../../base/duration.ts'
 import type { Role } from '../roles.ts'
 import type { SettingName } from '../settings.ts'
 import type { Refusal } from '../source.ts'
@@ -130,6 +131,15 @@ export function flag(name: SettingName, help = ''): Row {
  */
 export function each(names: string, row: Row): Record<string, Row> {
   return Object.fromEntries(wordsOf(names).map((name) => [name, row]))
+}
+
+/**
+ * Turns a time of nginx into a duration. Such a time can have several units, and is in seconds without one.
+ */
+export function durationOf(time: string): string {
+  if (!/^(?:\d+(?:ms|[hms]) *)*\d*$/.test(time)) return time
+  const parts = time.replace(/\d$/, '$&s').match(/\d+[a-z]+/g) ?? []
+  return formatDuration(parts.reduce((ms, part) => ms + Number(parseDuration(part)), 0))
 }
 
 export function wordsOf(text: string): string[] {

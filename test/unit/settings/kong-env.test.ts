@@ -595,6 +595,11 @@ describe("Kong's variables", () => {
     const harmless = {
       KONG_NGINX_PROXY_PROXY_REDIRECT: 'off',
       KONG_NGINX_HTTP_LOG_NOT_FOUND: 'off',
+      KONG_NGINX_HTTP_GEO: '$a { default 1; }',
+      KONG_NGINX_HTTP_LUA_SHARED_DICT: 'a 1m; lua_shared_dict b 2m',
+      KONG_NGINX_HTTP_LOG_FORMAT: `json '{"a": "$status"}; deny'`,
+      KONG_NGINX_PROXY_SET: '$a 1',
+      KONG_NGINX_PROXY_PROXY_PASS_REQUEST_HEADERS: 'on',
       KONG_NGINX_ADMIN_SSL_CLIENT_CERTIFICATE: '/ca.crt',
     }
     expect(await configOf(harmless)).to.deep.equal(await configOf({}))
@@ -604,12 +609,12 @@ describe("Kong's variables", () => {
     const config = await configOf({
       KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM: 'error timeout updating http_502 non_idempotent',
       KONG_NGINX_HTTP_PROXY_NEXT_UPSTREAM_TRIES: '2',
-      KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM_TIMEOUT: '5',
+      KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM_TIMEOUT: '1m30',
     })
     expect(config).to.deep.include({
       'proxy.retry_on': ['error', 'timeout', 'http_502', 'non_idempotent'],
       'proxy.retry_tries_max': 2,
-      'proxy.retry_timeout': 5000,
+      'proxy.retry_timeout': 90_000,
     })
     expect(await faultsOf({ KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM: 'http_501' })).to.match(/http_502/)
   })
@@ -627,6 +632,8 @@ describe("Kong's variables", () => {
       KONG_NGINX_PROXY_SSL_VERIFY_CLIENT: 'on',
       KONG_NGINX_PROXY_SET_REAL_IP_FROM: '10.0.0.0/8',
       KONG_NGINX_PROXY_LOG_NOT_FOUND: 'off; deny all',
+      KONG_NGINX_PROXY_SENDFILE: 'on; client_max_body_size 1k',
+      KONG_NGINX_HTTP_MAP: '$a $b { default 1; } deny all',
       KONG_NGINX_ADMIN_ALLOW: '10.0.0.0/8',
       KONG_NGINX_STATUS_DENY: 'all',
       KONG_NGINX_HTTP_INCLUDE: '/more.conf',
