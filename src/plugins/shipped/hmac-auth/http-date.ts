@@ -1,13 +1,13 @@
 // Parses HTTP dates: the standard format and the two obsolete ones that recipients must accept (RFC 9110,
 // 5.6.7). Like nginx, it also accepts the forms that the libraries of Go, Python and Java write.
 
-const month = '(?<month>[A-Z][a-z]{2})'
+const month = '(?<month>[A-Z][A-Za-zä]{2})'
 const time = '(?<time>\\d\\d:\\d\\d:\\d\\d)'
 /** In any language. */
 const weekday = '[^ ,]*'
 /** A date without a zone is in UTC. The names of other zones are ambiguous. */
 const zone =
-  '(?:\\.\\d+)? *(?:GMT|UTC?|Z)?(?:(?<sign>[+-])(?<hours>\\d\\d):?(?<minutes>\\d\\d))?(?: \\(?(?:GMT|UTC)\\)?)?'
+  '(?:\\.\\d+)? *(?:(?:Etc/)?(?:GMT|UTC?)|gmt|utc|Z|Coordinated Universal Time)?(?:(?<sign>[+-])(?<hours>\\d\\d|0)(?::?(?<minutes>\\d\\d))?)?(?: \\(?(?:GMT|UTC)\\)?)?'
 
 const forms = [
   new RegExp(`^${weekday}, *(?<day>\\d\\d?) ${month} (?<year>\\d{4}) ${time}${zone}$`),
@@ -17,6 +17,7 @@ const forms = [
 
 /** Java writes the machine's language. nginx reads only the first letters, which are right in these names. */
 const englishMonths: Readonly<Record<string, string>> = {
+  Mär: 'Mar',
   Mai: 'May',
   Mei: 'May',
   Agu: 'Aug',
@@ -36,7 +37,8 @@ export function parseHttpDate(text: string, now: number): number | undefined {
   if (!parts) return undefined
   const { day = '', month = '', year = '', time, sign, hours = 0, minutes = 0 } = parts
   const wholeYear = year.length === 2 ? yearOf(Number(year), now) : year
-  const standard = `${day.padStart(2, '0')} ${englishMonths[month] ?? month} ${wholeYear} ${time} GMT`
+  const name = month.slice(0, 1) + month.slice(1).toLowerCase()
+  const standard = `${day.padStart(2, '0')} ${englishMonths[name] ?? name} ${wholeYear} ${time} GMT`
   const date = new Date(standard)
   const offsetMs = (sign === '-' ? -60_000 : 60_000) * (60 * Number(hours) + Number(minutes))
   // `Date` turns 31 February into 3 March.

@@ -16,9 +16,21 @@ describe('parseHttpDate', () => {
   })
 
   it('parses the forms that Kong accepts from other libraries', () => {
-    for (const zone of [' UTC', ' +0000', ' -0000', ' GMT+00:00', ' Z', ''])
+    for (const zone of [
+      ' UTC',
+      ' +0000',
+      ' -0000',
+      ' GMT+00:00',
+      ' Z',
+      '',
+      ' gmt',
+      ' +00',
+      ' GMT+0',
+      ' Etc/UTC',
+      ' Coordinated Universal Time',
+    ])
       expect(parseHttpDate(`Sun, 06 Nov 1994 08:49:37${zone}`, now), zone).equal(time)
-    expect(parseHttpDate('So., 6 Nov 1994 08:49:37 GMT', now)).equal(time)
+    expect(parseHttpDate('So., 6 NOV 1994 08:49:37 GMT', now)).equal(time)
     expect(parseHttpDate('Di., 06 Dez 1994 08:49:37 GMT', now)).equal(time + 30 * 86_400_000)
   })
 
