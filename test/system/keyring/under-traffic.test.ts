@@ -43,11 +43,13 @@ const issuers: Readonly<Record<string, Issue>> = {
   '/session': async (node, name) => {
     const login = expectStatus(await node.call('/session', { headers: { apikey: 'key-of-ann' } }), 200)
     const headers = { cookie: login.headers.get('set-cookie')?.split(';')[0] as string }
-    // A login does not wait for its row, which a slow activation can delay for longer than a request waits.
-    await askUntil(
+    // A slow activation can delay the row for longer than a login waits. Its cookie then says that the row is
+    // pending, and the first request that finds the row replaces it.
+    const found = await askUntil(
       () => node.call('/session', { headers }),
       ({ status }) => status === 200,
     )
+    headers.cookie = found.headers.get('set-cookie')?.split(';')[0] ?? headers.cookie
     expectStatus(await node.askGateway('POST', '/consumers', { username: `after-${name}` }), 201)
     return [headers, (other) => other.call('/session?session_logout=1', { method: 'POST', headers })]
   },

@@ -21,7 +21,8 @@ const routes: Record<string, Record<string, JsonObject>> = {
   secret: { 'correlation-id': { header_name: 'Authorization' } },
   closed: { 'request-termination': {} },
   fields: {
-    'file-log': { path, custom_fields_by_lua: { 'route.id': 'return kong.request.get_header("x-a")' } },
+    // Of a repeated header, 0.5.0 logs all lines, where Kong logs the first.
+    'file-log': { path, custom_fields_by_lua: { 'route.id': 'return kong.request.get_header("apikey")' } },
   },
   edited: { 'post-function': { access: ['kong.log.set_serialize_value("request.headers.x-a", "edited")'] } },
   lua: {
