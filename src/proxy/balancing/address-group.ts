@@ -76,7 +76,7 @@ export class AddressGroup {
   }
 
   /** @param tried  must leave at least one available address */
-  choose(tried: readonly TargetAddress[], value: string): TargetAddress | undefined {
+  choose(tried: readonly TargetAddress[], value: string, _leavesZone?: boolean): TargetAddress | undefined {
     const available = this.#available
     if (available.length < 2) return available[0]
     switch (this.#state.settings.algorithm) {

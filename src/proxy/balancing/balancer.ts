@@ -1,5 +1,6 @@
 // Chooses between the addresses of one upstream, in one worker. Standbys get a request only if the primaries
 // do not serve, or if the request could not connect to any of them.
+import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { AddressGroup } from './address-group.ts'
@@ -14,6 +15,7 @@ import {
   type RequestNews,
   type UpstreamState,
 } from './upstream-state.ts'
+import { ZoneComparison } from './zone-comparison.ts'
 import { ZonedGroup } from './zoned-group.ts'
 
 /**
@@ -23,6 +25,9 @@ import { ZonedGroup } from './zoned-group.ts'
 const newsIntervalMs = 1000
 /** A trial that is due waits this long for a request that another address could serve if the trial fails. */
 const trialPatienceMs = 2000
+
+/** Routes of one upstream. A route beyond twice as many has to learn its usual time again. */
+const comparisonsMax = 1000
 
 const noAddresses: readonly TargetAddress[] = []
 
@@ -49,6 +54,9 @@ export class Balancer {
   #serving: readonly AddressGroup[] = []
   #onTrial: readonly TargetAddress[] = []
   #served = 0
+  /** By route. Only an upstream that prefers the zone of this node has any. */
+  #comparisons: QuickLRU<unknown, ZoneComparison> | undefined
+  #availableNear = 0
   /** The promise of `nextChange`. It exists only while a request waits for addresses. */
   #change: PromiseWithResolvers<void> | undefined
   #isRemoved = false
@@ -88,6 +96,18 @@ export class Balancer {
   /** The number of this worker's requests that got a good response. */
   get served(): number {
     return this.#served
+  }
+
+  /** Returns undefined unless the upstream prefers the zone of this node. */
+  comparisonFor(route: unknown): ZoneComparison | undefined {
+    if (!this.#state.preference) return undefined
+    this.#catchUp()
+    this.#comparisons ??= new QuickLRU({ maxSize: comparisonsMax })
+    const known = this.#comparisons.get(route)
+    if (known) return known
+    const comparison = new ZoneComparison()
+    this.#comparisons.set(route, comparison)
+    return comparison
   }
 
   /** Resolves after the next `update` or `wake`. */
@@ -155,12 +175,18 @@ export class Balancer {
    * @param tried  the addresses of earlier attempts, which are chosen again only if no other is left
    * @param value  for consistent hashing
    * @param heldTier  a tier that keeps the request from all higher tiers
+   * @param leavesZone  true to prefer a far address, if the upstream prefers the zone of this node
    */
-  choose(tried: readonly TargetAddress[], value = '', heldTier?: number): TargetAddress | undefined {
+  choose(
+    tried: readonly TargetAddress[],
+    value = '',
+    heldTier?: number,
+    leavesZone = false,
+  ): TargetAddress | undefined {
     this.#catchUp()
     const group = tried.length === 0 ? undefined : this.#findUntried(tried, heldTier)
     if (group) return group.choose(tried, value)
-    return this.#serving[this.#placeOf(heldTier) ?? 0]?.choose(noAddresses, value)
+    return this.#serving[this.#placeOf(heldTier) ?? 0]?.choose(noAddresses, value, leavesZone)
   }
 
   /** True if `choose` would return an address that was not tried. */
@@ -297,6 +323,17 @@ export class Balancer {
     const needed = serving ? groups.slice(0, groups.indexOf(serving) + 1) : groups
     this.#onTrial = needed.flatMap(({ onTrial }) => onTrial)
     this.#epochSeen = epoch
+    if (this.#state.preference) this.#forgiveChangedZone()
+  }
+
+  /** The past says little about a zone that has gained or lost a server. */
+  #forgiveChangedZone(): void {
+    const count = this.#addresses.filter(
+      ({ zone, memory }) => zone === this.preferredZone && memory.isAvailable,
+    ).length
+    if (count !== this.#availableNear)
+      for (const comparison of this.#comparisons?.values() ?? []) comparison.forgive()
+    this.#availableNear = count
   }
 }
 

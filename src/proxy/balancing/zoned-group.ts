@@ -33,8 +33,12 @@ export class ZonedGroup extends AddressGroup {
     this.#far.findAvailable()
   }
 
-  override choose(tried: readonly TargetAddress[], value: string): TargetAddress | undefined {
-    const isNear = this.#wantsNear(tried.at(-1))
+  override choose(
+    tried: readonly TargetAddress[],
+    value: string,
+    leavesZone = false,
+  ): TargetAddress | undefined {
+    const isNear = !leavesZone && this.#wantsNear(tried.at(-1))
     const [wanted, other] = isNear ? [this.#near, this.#far] : [this.#far, this.#near]
     if (wanted.hasUntried(tried)) return wanted.choose(tried, value)
     // Both sides can be empty, if another thread has changed a verdict during `findAvailable`.

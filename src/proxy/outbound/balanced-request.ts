@@ -10,7 +10,8 @@ import type { Balancer } from '../balancing/balancer.ts'
 import { hashValue } from '../balancing/hash-value.ts'
 import type { Failure } from '../balancing/health.ts'
 import type { TargetAddress } from '../balancing/target-address.ts'
-import { CallReset, type UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
+import { failed, type ZoneComparison } from '../balancing/zone-comparison.ts'
+import { CallReset, statusOf, type UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { Upstream } from '../http/upstream.ts'
 import type { OutboundRequest } from './outbound.ts'
 import type { TargetUpstreams } from './target-upstreams.ts'
@@ -83,6 +84,9 @@ export class BalancedRequest {
   #startedAt: number | undefined
   /** The value of `Balancer.served` when the request began. */
   readonly #servedBefore: number
+  readonly #zones: ZoneComparison | undefined
+  /** The start of the attempt; undefined if `#zones` does not get its outcome. */
+  #comparedSince: number | undefined
 
   constructor(context: BalancingContext, balancer: Balancer, request: OutboundRequest) {
     this.#context = context
@@ -92,6 +96,7 @@ export class BalancedRequest {
     this.#service = request.upstream
     const { headers, preservesHost, upstream, origin } = request
     this.#ownsHost = !preservesHost && headers.get('Host') === upstream.authority
+    this.#zones = balancer.comparisonFor(origin?.route?.id ?? upstream.service?.key)
     const { algorithm, hashOn, hashFallback, cookiePath } = balancer.settings
     if (algorithm !== 'consistent-hashing' || !origin) return
     this.#value = hashValue(origin, balancer.settings)
@@ -176,7 +181,8 @@ export class BalancedRequest {
     const before = this.#target
     const stays = staysIfPossible && before !== undefined && !this.isTargetOut
     if (before && !stays) this.#tried = [...this.#tried, before]
-    const target = stays ? before : this.#chooseOfNewest()
+    const leavesZone = !before && this.#zones?.sendsFar(this.#context.clock.monotonic())
+    const target = stays ? before : this.#chooseOfNewest(leavesZone)
     if (!target) return false
     this.#target = target
     // Counted before the last look at its health: a write that removes the target sees either the count, or
@@ -184,6 +190,7 @@ export class BalancedRequest {
     this.#startedAt = this.#balancer.begin(target)
     this.#isOpen = true
     this.#status = undefined
+    if (this.#zones) this.#beginComparison(this.#zones)
     const { settings } = this.#balancer
     const { upstream, hostField } = upstreams.find(target, this.#service, settings)
     this.#request.upstream = upstream
@@ -195,7 +202,7 @@ export class BalancedRequest {
    * The addresses can be replaced during a choice, which then finds no target or only a standby. It is
    * repeated with their successors.
    */
-  #chooseOfNewest(): TargetAddress | undefined {
+  #chooseOfNewest(leavesZone?: boolean): TargetAddress | undefined {
     let searched: readonly TargetAddress[] | undefined
     let target: TargetAddress | undefined
     for (;;) {
@@ -210,9 +217,31 @@ export class BalancedRequest {
           ? balancer.takeTrial(this.#tried, this.#isRepeatable, this.#value)
           : undefined
       this.#isTrial = trial !== undefined
-      target = trial ?? balancer.choose(this.#tried, this.#value, this.#heldTier)
+      target = trial ?? balancer.choose(this.#tried, this.#value, this.#heldTier, leavesZone)
       if (trial || target?.isStandby === false) return target
     }
+  }
+
+  /** Trials and standbys say nothing about the servers that a request would get on either side. */
+  #beginComparison(zones: ZoneComparison): void {
+    const isCompared = !this.#isTrial && this.#judgedTarget?.isStandby === false
+    this.#comparedSince = isCompared ? this.#context.clock.monotonic() : undefined
+    if (this.#comparedSince !== undefined && this.#isNear) zones.onNearRequest(this.#comparedSince)
+  }
+
+  get #isNear(): boolean {
+    return this.#target?.zone === this.#balancer.preferredZone
+  }
+
+  /** @param status  undefined if the attempt has ended without a response */
+  #compare(status: number | undefined): void {
+    const since = this.#comparedSince
+    if (since === undefined) return
+    const now = this.#context.clock.monotonic()
+    if (status === undefined) {
+      if (this.#isNear) this.#zones?.onNearUnanswered(now - since, now)
+    } else if (this.#isNear) this.#zones?.onNearOutcome(costOf(status, now - since), now)
+    else this.#zones?.onFarOutcome(costOf(status, now - since))
   }
 
   get #isRepeatable(): boolean {
@@ -264,6 +293,7 @@ export class BalancedRequest {
     const target = this.#judgedTarget
     if (!target) return
     this.#status = status
+    this.#compare(status)
     if (!this.#isTrial || !this.#balancer.isGood(status)) {
       this.#balancer.onStatus(target, status, this.#startedAt)
       return
@@ -282,8 +312,10 @@ export class BalancedRequest {
     if (outcome >= 500 && error instanceof CallReset && error.isCancellation) this.onFailure(error)
     // `release` and `onStatus` have counted a missing or bad head.
     if (this.#status === undefined) return
-    if (outcome !== this.#status && outcome >= clientClosedRequest) target.memory.raiseDoubt()
-    else if (this.#trialTimer) this.#balancer.onTrialPassed(target)
+    if (outcome !== this.#status && outcome >= clientClosedRequest) {
+      target.memory.raiseDoubt()
+      if (outcome >= 500) this.#compare(outcome)
+    } else if (this.#trialTimer) this.#balancer.onTrialPassed(target)
   }
 
   onFailure(error: UpstreamFailed): void {
@@ -291,16 +323,24 @@ export class BalancedRequest {
     const others = this.#reached.filter((reached) => reached !== target)
     this.#reached = target && !beforeStandby.has(error.reason) ? [...others, target] : others
     const failure = targetFailure(error)
-    if (failure && this.#judgedTarget) this.#balancer.report(this.#judgedTarget, failure)
+    if (!failure || !this.#judgedTarget) return
+    this.#balancer.report(this.#judgedTarget, failure)
+    if (this.#status === undefined) this.#compare(statusOf(error))
   }
 
   release(): void {
     if (!this.#isOpen || !this.#target) return
     this.#isOpen = false
     this.#balancer.end(this.#target)
-    if (this.#status === undefined && this.#judgedTarget)
-      this.#balancer.onUnserved(this.#target, this.#startedAt)
+    if (this.#status !== undefined || !this.#judgedTarget) return
+    this.#balancer.onUnserved(this.#target, this.#startedAt)
+    this.#compare(undefined)
   }
+}
+
+function costOf(status: number, ms: number): number | undefined {
+  if (status >= 500) return failed
+  return status < 400 ? ms : undefined
 }
 
 /** Returns undefined if the target is not at fault. */

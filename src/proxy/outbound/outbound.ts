@@ -44,7 +44,7 @@ export interface OutboundRequest {
   /** Unless this is true, `Host` becomes the name of the target that a balancer chooses. */
   readonly preservesHost?: boolean
   /** For balancers that look at the request. */
-  readonly origin?: HashedRequest
+  readonly origin?: HashedRequest & { readonly route?: { readonly id: string } | null }
 }
 
 export interface FailureReceiver {

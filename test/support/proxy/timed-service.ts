@@ -40,6 +40,9 @@ export type Server =
   | 'vanished'
   | 'busy'
 
+/** A server that decides anew for each request. */
+export type ChangingServer = (route: string) => Server
+
 export interface TimedServiceOptions {
   /** Without it, the servers are the addresses of the service's host. */
   readonly upstream?: Row
@@ -47,11 +50,14 @@ export interface TimedServiceOptions {
   readonly hasBudget?: boolean
   readonly retryRules?: RetryRules
   readonly hasTrials?: boolean
+  /** The number of servers, from the first, that are in the zone of the node. */
+  readonly near?: number
 }
 
 export interface TimedRequest {
   readonly method?: string
   readonly clientAddress?: string
+  readonly route?: string
   /** The client leaves after this time. */
   readonly patienceMs?: number
   readonly onEnd?: () => void
@@ -67,7 +73,7 @@ export class TimedService {
   readonly clock = new ManualClock()
   readonly counters = new ProxyCounters()
   /** A test may replace them. */
-  readonly servers: Server[]
+  readonly servers: (Server | ChangingServer)[]
   /** By server. */
   readonly attempts: number[]
   /** By what the clients got: a status, or the reason of a failure. */
@@ -77,14 +83,26 @@ export class TimedService {
   readonly #upstream: Upstream
   #sent = 0
 
-  constructor(servers: readonly Server[], options: TimedServiceOptions = {}) {
+  constructor(servers: readonly (Server | ChangingServer)[], options: TimedServiceOptions = {}) {
     const { clock, counters } = this
     const { upstream, service, hasBudget = true, hasTrials = true } = options
     this.servers = [...servers]
     this.attempts = servers.map(() => 0)
     const resolver = { resolve: async () => [], resolveServices: async () => [] }
     const logger = collect([])
-    this.monitor = new HealthMonitor({ resolver, workers, hasTrials, clock, logger, tlsFor: () => ({}) })
+    const zones = {
+      own: 'near',
+      ofAddress: (address: string) => (serverOf(address) < (options.near ?? 0) ? 'near' : 'far'),
+    }
+    this.monitor = new HealthMonitor({
+      resolver,
+      zones,
+      workers,
+      hasTrials,
+      clock,
+      logger,
+      tlsFor: () => ({}),
+    })
     if (upstream) this.configure(upstream)
     const row = { id: 's', host: 'up', port: 80, connect_timeout: 1000, read_timeout: 1000, ...service }
     this.#upstream = serviceUpstream(row as ServiceRow, null)
@@ -128,7 +146,7 @@ export class TimedService {
   }
 
   /** The workers take turns. */
-  send({ method = 'GET', clientAddress = '', patienceMs, onEnd }: TimedRequest = {}): void {
+  send({ method = 'GET', clientAddress = '', route = 'route', patienceMs, onEnd }: TimedRequest = {}): void {
     let patience: Timer | undefined
     const end = (result: string | number) => {
       patience?.cancel()
@@ -137,7 +155,15 @@ export class TimedService {
     }
     const headers = new Headers()
     const incoming = { headers, target: '/' }
-    const origin = { clientAddress, consumer: null, credential: null, incoming, headers, query: undefined }
+    const origin = {
+      clientAddress,
+      route: { id: route },
+      consumer: null,
+      credential: null,
+      incoming,
+      headers,
+      query: undefined,
+    }
     const request = { method, target: '/', headers, body: null, trailers: () => [], upgrade: null, origin }
     const attempts: Attempts<Receiver> = new Attempts(
       this.#contexts[this.#sent++ % workers] as AttemptsContext<Receiver>,
@@ -203,7 +229,8 @@ export class TimedService {
 
   #serve(owner: AttemptOwner<Receiver>, index: number): Timer {
     const { clock } = this
-    const server = this.servers[index] as Server
+    const given = this.servers[index] as Server | ChangingServer
+    const server = typeof given === 'function' ? given(String(owner.request.origin?.route?.id)) : given
     const { connectMs, readMs } = owner.timeouts
     const fail = (reason: UpstreamFailureReason, repeatable: Repeatable) => {
       owner.onRelease()

@@ -1,0 +1,142 @@
+// Four near and four far servers without health checks, at 100 POSTs a second, on a manual clock.
+import { expect } from 'chai'
+import { seededRandom } from '../../../simulation/chance.ts'
+import { type ChangingServer, type Server, TimedService } from '../../../support/proxy/timed-service.ts'
+
+type Side = Server | ChangingServer
+
+const quick = { ms: 10 }
+const distant = { ms: 30 }
+const unavailable = { ms: 1, status: 503 }
+const slow = { ms: 800 }
+
+class Pool {
+  /** The clients leave after this time. */
+  patienceMs = 120_000
+  readonly #service: TimedService
+
+  constructor(algorithm = 'round-robin', tags = ['prefer-same-zone'], readMs = 1000) {
+    const options = { upstream: { algorithm, tags }, near: 4, service: { read_timeout: readMs } }
+    this.#service = new TimedService(Array(8).fill(quick), options)
+  }
+
+  /**
+   * Returns the share of requests that have crossed, and the errors and the mean time of those that have
+   * ended.
+   */
+  run(seconds: number, near: Side = quick, far: Side = distant, routes = ['a']) {
+    const service = this.#service
+    const { clock, attempts, results } = service
+    service.servers.fill(near, 0, 4).fill(far, 4)
+    attempts.fill(0)
+    const times: number[] = []
+    const servedBefore = results[200] ?? 0
+    for (let i = 0; i < 100 * seconds; i++) {
+      const start = clock.monotonic()
+      const route = routes[Math.floor(i / 2) % routes.length] as string
+      service.send({
+        method: 'POST',
+        route,
+        patienceMs: this.patienceMs,
+        onEnd: () => times.push(clock.monotonic() - start),
+      })
+      clock.advance(10)
+    }
+    const sum = (numbers: number[]) => numbers.reduce((all, one) => all + one, 0)
+    return {
+      crossed: sum(attempts.slice(4)) / (100 * seconds),
+      served: ((results[200] ?? 0) - servedBefore) / (100 * seconds),
+      meanMs: sum(times) / times.length,
+    }
+  }
+}
+
+const sometimes = (share: number, rare: Server, usual: Server, seed = 1): ChangingServer => {
+  const random = seededRandom(seed)
+  return () => (random.fraction() < share ? rare : usual)
+}
+
+describe('a zone without health checks @slow', () => {
+  const faults = { fails: unavailable, hangs: 'hangs', 'is slow': slow } as const
+  for (const algorithm of ['round-robin', 'least-connections', 'latency'])
+    for (const [fault, server] of Object.entries(faults))
+      it(`loses its requests within 5 s if it ${fault}, and has all back within a minute, by ${algorithm}`, () => {
+        const [tagged, untagged] = [new Pool(algorithm), new Pool(algorithm, [])]
+        const [preferred, even] = [tagged, untagged].map((pool) => {
+          pool.run(10)
+          pool.run(5, server)
+          return pool.run(20, server)
+        }) as [ReturnType<Pool['run']>, ReturnType<Pool['run']>]
+        expect(preferred.crossed).within(0.98, 0.999)
+        expect(preferred.served).at.least(even.served - 0.005)
+        // A failure takes less time than a response.
+        if (fault !== 'fails') expect(preferred.meanMs).at.most(even.meanMs * 1.1)
+        tagged.run(20)
+        expect(tagged.run(10).crossed).equal(0)
+      })
+
+  it('loses its requests before any of them times out', () => {
+    const pool = new Pool('round-robin', undefined, 60_000)
+    pool.run(10)
+    pool.run(5, 'hangs')
+    expect(pool.run(10, 'hangs').crossed).above(0.98)
+  })
+
+  it('loses its requests if their clients give up', () => {
+    const pool = new Pool('round-robin', undefined, 60_000)
+    pool.patienceMs = 500
+    pool.run(10)
+    pool.run(5, 'hangs')
+    expect(pool.run(10, 'hangs').crossed).above(0.98)
+  })
+
+  it('loses its requests if half of them fail, also to servers that are far away', () => {
+    const pool = new Pool()
+    const near = sometimes(0.5, unavailable, quick)
+    pool.run(10)
+    pool.run(20, near, { ms: 400 })
+    expect(pool.run(30, near, { ms: 400 }).crossed).above(0.9)
+  })
+
+  it('loses only the route that fails in it', () => {
+    const pool = new Pool()
+    const near = (route: string) => (route === 'a' ? unavailable : quick)
+    pool.run(15, near, distant, ['a', 'b'])
+    expect(pool.run(10, near, distant, ['a', 'b']).crossed).within(0.48, 0.5)
+  })
+
+  const alike: Record<string, () => Side> = {
+    fail: () => unavailable,
+    hang: () => 'hangs',
+    'are slow': () => slow,
+    'fail on one route': () => (route) => (route === 'a' ? unavailable : quick),
+    ...Object.fromEntries(
+      [0.25, 0.5, 0.8].map((share) => [
+        `fail ${100 * share} % of the requests`,
+        () => sometimes(share, unavailable, quick),
+      ]),
+    ),
+  }
+  for (const [fault, make] of Object.entries(alike))
+    it(`keeps 95 % if all zones ${fault}`, () => {
+      const [pool, side] = [new Pool(), make()]
+      pool.run(10, quick, distant, ['a', 'b'])
+      expect(pool.run(100, side, side, ['a', 'b']).crossed).within(0.001, 0.05)
+    })
+
+  const healthy: Record<string, Side> = {
+    'a 4xx': { ms: 900, status: 429 },
+    'rare failures': sometimes(0.02, unavailable, quick),
+    'a tenth of slow responses': sometimes(0.1, slow, quick),
+    'a route that is always slow': slow,
+  }
+  for (const [what, near] of Object.entries(healthy))
+    it(`keeps all requests despite ${what}`, () => expect(new Pool().run(100, near).crossed).equal(0))
+
+  it('keeps all requests after a short pause', () => {
+    const pool = new Pool()
+    expect([pool.run(10), pool.run(0.3, { ms: 500 }), pool.run(10)].map(({ crossed }) => crossed)).deep.equal(
+      [0, 0, 0],
+    )
+  })
+})
