@@ -34,10 +34,11 @@ describe('page of a cluster with zones', () => {
     await inspect(page, 'zones-explanation')
   })
 
-  it('gives shares by weight, unless requests have preferred a zone', async () => {
+  it('gives shares by requests if the upstream prefers a zone, and by weight otherwise', async () => {
     const page = await open('/upstreams/pool')
     const line = row(page, 'zone ams')
-    expect(await line.innerText()).to.match(/50\s?%/)
+    await page.getByText('Each node prefers the targets of its own zone').waitFor()
+    expect(await line.innerText()).to.not.include('%')
     await ams.call('/orders')
     await line.getByText(/^100\s?%$/).waitFor()
     await inspect(page, 'zones-upstream')

@@ -1,6 +1,7 @@
-// The metrics of zones, and the zones of the other nodes. `ZonedGroup` chooses the targets.
+// The metrics and problems of zones, and the zones of the other nodes. `ZonedGroup` chooses the targets.
 
 import { defineFeature, type FeatureNode } from '../../node/steps/feature.ts'
+import { zoneProblems } from './zone-problems.ts'
 
 export const zones = defineFeature(createZones, [
   {
@@ -27,6 +28,8 @@ function createZones({ agent: { cluster }, zones: { own }, upstreams, life, setu
   return {
     zone: own,
     monitor: upstreams,
+    problems: () =>
+      own ? [...upstreams.upstreams].flatMap(({ state }) => zoneProblems(state, setup.config.zones)) : [],
     /** A failed node cannot tell its zone, so each node is asked as soon as it can answer. */
     start() {
       if (!own && !setup.config.zones) return

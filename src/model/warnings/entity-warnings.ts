@@ -4,17 +4,18 @@ import type { GatewayModel } from '../model.ts'
 import type { CheckedRows, EntityWarning } from './checked-rows.ts'
 import { checkDisabledPlugins } from './disabled-plugins.ts'
 import { checkEqualRoutes } from './equal-routes.ts'
-import { checkHashedZones } from './hashed-zones.ts'
 import { checkPathPatterns } from './path-patterns.ts'
 import { checkPreflights } from './preflights.ts'
 import { checkPorts, checkUpstreamHosts } from './service-addresses.ts'
 import { checkClosedStreams, checkStreamListeners } from './stream-routes.ts'
+import { checkHashedZones, checkZoneTags } from './zone-preference.ts'
 
 export function findEntityWarnings(rows: CheckedRows, model: GatewayModel): EntityWarning[] {
   return [
     ...checkUpstreamHosts(rows),
     ...checkPorts(rows),
     ...checkHashedZones(rows),
+    ...checkZoneTags(rows),
     ...checkPathPatterns(rows),
     ...checkEqualRoutes(rows),
     ...checkStreamListeners(rows, model),

@@ -30,15 +30,17 @@ export const isDatastoreAway = signal(false)
 const previousHead = signal(0)
 
 /**
- * Without those that have left, by name. Data planes come last, so that a failed control plane is named
- * first.
+ * Without those that have left, by zone and name. Data planes come last, so that a failed control plane is
+ * named first.
  */
 export const nodes = computed(() =>
   (cluster.value?.data ?? [])
     .filter(({ status }) => status !== 'left')
     .sort(
       (a, b) =>
-        Number(a.role === 'data_plane') - Number(b.role === 'data_plane') || a.name.localeCompare(b.name),
+        Number(a.role === 'data_plane') - Number(b.role === 'data_plane') ||
+        (a.zone ?? '').localeCompare(b.zone ?? '') ||
+        a.name.localeCompare(b.name),
     ),
 )
 export const failedNodes = computed(() => nodes.value.filter(({ status }) => status === 'failed'))

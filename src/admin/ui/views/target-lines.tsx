@@ -69,13 +69,12 @@ export function TargetLines({ targets, path, prefersZone }: TargetLinesProps) {
 
 /** With zones, a share depends on the nodes that clients reach, so requests count instead of weights. */
 function sharesOf(targets: readonly TargetState[], prefersZone: boolean): (target: TargetState) => string {
-  const isMeasured = prefersZone && targets.some((one) => takesRequests(one) && one.recent.requests > 0)
   const partOf = (target: TargetState) => {
     if (!takesRequests(target)) return 0
-    return isMeasured ? target.recent.requests : target.weight
+    return prefersZone ? target.recent.requests : target.weight
   }
   const total = targets.reduce((sum, target) => sum + partOf(target), 0)
-  return (target) => percent(partOf(target), total || 1)
+  return (target) => (prefersZone && total === 0 ? 'none' : percent(partOf(target), total || 1))
 }
 
 interface LineProps {

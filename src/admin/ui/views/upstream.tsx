@@ -32,9 +32,11 @@ export function UpstreamView({ upstream: key }: { readonly upstream: string }) {
   if (!stored.data || !health) return <Pending error={stored.error ?? error} what="The upstream" />
   const { row, users } = stored.data
   const path = pathOf(upstreams, row)
+  const placeOf = (target: TargetState) => `${target.zone ?? ''} ${labelOf(target)}`
   const targets = health.data.toSorted((one, other) =>
-    labelOf(one).localeCompare(labelOf(other), 'en', { numeric: true }),
+    placeOf(one).localeCompare(placeOf(other), 'en', { numeric: true }),
   )
+  const prefersZone = prefersSameZone(row) && row.algorithm !== 'consistent-hashing'
   const add = (
     <ForWriters>
       <a class="button" href={href(`${path}/targets/new`)}>
@@ -54,7 +56,12 @@ export function UpstreamView({ upstream: key }: { readonly upstream: string }) {
       )}
       <Failure error={stored.error ?? error} />
       <Section title="Targets, last hour" note="a line breaks while the target is out" end={add}>
-        <TargetLines targets={targets} path={path} prefersZone={prefersSameZone(row)} />
+        <TargetLines targets={targets} path={path} prefersZone={prefersZone} />
+        {prefersZone && (
+          <p class="soft">
+            Each node prefers the targets of its own zone, so the shares count recent requests.
+          </p>
+        )}
       </Section>
       <Section
         title="How targets are checked"

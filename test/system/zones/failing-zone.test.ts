@@ -1,0 +1,65 @@
+// A node whose near servers begin to answer 503 or to hang, without health checks.
+import { expect } from 'chai'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { until } from '../../support/wait.ts'
+
+describe('a node whose zone fails without health checks', () => {
+  let group: NodeGroup
+  let node: NodeProcess
+  let near: Upstream
+  let far: Upstream
+
+  before(async () => {
+    group = await NodeGroup.make()
+    near = await new Upstream().start()
+    far = await new Upstream().start()
+    far.answer = (_, response) => void response.end('far')
+    node = await group.start({ workers: 2, zone: 'ams' })
+    await node.askGateway('PUT', '/upstreams/pool', { tags: ['prefer-same-zone'] })
+    for (const [zone, { url }] of Object.entries({ ams: near, fra: far }))
+      await node.askGateway('POST', '/upstreams/pool/targets', {
+        target: new URL(url).host,
+        tags: [`zone:${zone}`],
+      })
+    await node.askGateway('PUT', '/services/shop', { host: 'pool', read_timeout: 1000 })
+    await node.askGateway('PUT', '/services/shop/routes/shop', { paths: ['/'] })
+  })
+  after(async () => {
+    await group?.remove()
+    await Promise.all([near?.stop(), far?.stop()])
+  })
+
+  /** Returns how many of 40 POSTs a side has served. */
+  async function servedBy(side: string): Promise<number> {
+    const answers = await Promise.all(Array.from({ length: 40 }, () => node.call('/', { method: 'POST' })))
+    return answers.filter(({ text }) => text === side).length
+  }
+
+  const faults: Record<string, Upstream['answer']> = {
+    'answers 503': (_, response) => void response.writeHead(503).end(),
+    hangs: () => undefined,
+  }
+  for (const [fault, answer] of Object.entries(faults))
+    it(`sends its requests far while the zone ${fault}, and then takes them back`, async () => {
+      near.answer = answer
+      await until(async () => (await servedBy('far')) >= 38)
+      near.answer = (_, response) => void response.end('near')
+      await until(async () => (await servedBy('near')) === 40)
+    })
+
+  it('names a zone without targets in its problems, and a misspelt tag at the write', async () => {
+    await node.askGateway('PUT', '/upstreams/distant', { tags: ['prefer-same-zone'] })
+    await node.askGateway('POST', '/upstreams/distant/targets', {
+      target: new URL(far.url).host,
+      tags: ['zone:asm'],
+    })
+    const { body } = await node.askGateway('GET', '/cluster/problems')
+    expect(body.data.map(({ name, reason }: Record<string, string>) => `${name}: ${reason}`)).match(
+      /^distant: no target is in this node's zone ams/,
+    )
+    const { headers } = await node.askGateway('PUT', '/upstreams/distant', { tags: ['prefer-same-zones'] })
+    expect(headers.get('x-troop-warning')).include('did you mean prefer-same-zone?')
+  })
+})
