@@ -166,7 +166,7 @@ admin_api_tokens: ['ci:{vault://env/token}']\npostgres: {password: '{vault://fs/
   })
 
   it('calls no variable of nginx a placeholder', async () => {
-    const env = { ...kong, KONG_NGINX_PROXY_SET: '$name ${host}' }
+    const env = { ...kong, KONG_NGINX_PROXY_RETURN: '403 ${host}' }
     expect(await refusal('', env)).to.include('cannot run this directive')
   })
 
