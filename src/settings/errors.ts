@@ -35,13 +35,11 @@ export class ConfigurationUnparsable extends TroopError {
 
 export class ConfigurationInvalid extends TroopError {
   readonly faults: readonly ConfigIssue[]
-  /** True if all faults are in a file. They are then printed in the form of Kong 0.8, which scripts read. */
+  /** True unless a fault is in a variable. The faults then have the form of Kong 0.8, which scripts read. */
   readonly isOfFile: boolean
 
   constructor(faults: readonly ConfigIssue[]) {
-    const isOfFile = faults.every(
-      ({ place }) => place !== undefined && !/^(?:(?:TROOP|KONG)_\w+|environment)$/.test(place),
-    )
+    const isOfFile = !faults.some(({ place = '' }) => /^(?:(?:TROOP|KONG)_\w+|environment)$/.test(place))
     super(
       'configuration-invalid',
       isOfFile ? 'Invalid properties in given configuration file' : 'Invalid settings',

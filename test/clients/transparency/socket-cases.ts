@@ -26,12 +26,6 @@ export const socketCases: readonly Case[] = [
   {
     title: 'a control character in a header',
     run: toDjango(`${upload}Cookie: a=\x01\r\n${hello}`),
-    fails: {
-      troop: {
-        error: /400 Bad Request/,
-        reason: 'Troop refuses invalid HTTP, since a service could read it differently than the plugins did.',
-      },
-    },
   },
   {
     title: 'an upload with trailers to Django',
