@@ -1,5 +1,5 @@
 // String literals of Lua, for the two subsets that run without its runtime.
-import { toBytes } from './runtime/values.ts'
+import { toBytes } from './strings.ts'
 
 const escapes: Readonly<Record<string, string>> = {
   a: '\x07',

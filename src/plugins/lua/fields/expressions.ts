@@ -9,7 +9,8 @@ import { warnOfLua } from '../check/source-check.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
 import { checkSyntax, type LuaRuntime } from '../runtime/runtime.ts'
-import { toData, toText } from '../runtime/values.ts'
+import { toData } from '../runtime/values.ts'
+import { toText } from '../strings.ts'
 
 export interface LuaExpression<Input extends unknown[], Value> {
   /** Returns a warning if the expression uses Lua functions or modules that Troop lacks. */

@@ -1,15 +1,8 @@
 // JSON as OpenResty's lua-cjson writes and reads it. Both directions work on bytes, and neither checks their
 // UTF-8.
 import { LuaFault } from '../runtime/errors.ts'
-import {
-  checkDecodedValues,
-  formatDigits,
-  type HostValue,
-  LuaTable,
-  type LuaValue,
-  toBytes,
-  typeOf,
-} from '../runtime/values.ts'
+import { checkDecodedValues, type HostValue, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
+import { formatDigits, toBytes } from '../strings.ts'
 
 export interface JsonOptions {
   readonly emptyTableAsObject: boolean

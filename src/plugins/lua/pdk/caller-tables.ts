@@ -7,7 +7,8 @@ import { loggedRow } from '../../../model/logged-row.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
-import { fromData, type HostValue, type LuaRef, LuaTable, toData, toText } from '../runtime/values.ts'
+import { fromData, type HostValue, type LuaRef, LuaTable, toData } from '../runtime/values.ts'
+import { toText } from '../strings.ts'
 
 /** `groups` stands in `ngx.ctx`, and `sharedGroups` in `kong.ctx.shared`. */
 export type CallerPart = 'consumer' | 'credential' | 'groups' | 'sharedGroups'

@@ -1,7 +1,8 @@
 // `os.getenv`. The environment has the node's secrets, so only plugins that the operator has installed can
 // read it.
 import type { LuaLibrary } from '../runtime/library.ts'
-import { stringArgument, toBytes, toText } from '../runtime/values.ts'
+import { stringArgument } from '../runtime/values.ts'
+import { toBytes, toText } from '../strings.ts'
 import type { PdkContext } from './context.ts'
 
 export const environment: LuaLibrary<PdkContext> = {

@@ -3,7 +3,8 @@ import type { PluginHeaders } from '../../api/request.ts'
 import { isFieldName } from '../../kit/header-field.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { LuaFault } from '../runtime/errors.ts'
-import { formatNumber, type HostValue, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
+import { type HostValue, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
+import { formatNumber } from '../strings.ts'
 import { percentEncode } from './uri-coding.ts'
 
 export interface Fields {

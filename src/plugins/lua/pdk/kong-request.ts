@@ -1,7 +1,8 @@
 import type { PluginRequest } from '../../api/request.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
-import { type HostValue, LuaTable, type LuaValue, toBytes } from '../runtime/values.ts'
+import { type HostValue, LuaTable, type LuaValue } from '../runtime/values.ts'
+import { toBytes } from '../strings.ts'
 import { text } from './arguments.ts'
 import { isParsedType, parseBody } from './bodies.ts'
 import {

@@ -2,9 +2,10 @@
 import { isVaultReference } from '../../../model/checks/formats.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type HostResult, type LuaLibrary, Results, results } from '../runtime/library.ts'
-import { type LuaValue, toBytes, toText } from '../runtime/values.ts'
+import type { LuaValue } from '../runtime/values.ts'
+import { toBytes, toText, unescapeComponent } from '../strings.ts'
 import type { PdkContext } from './context.ts'
-import { decodeArguments, unescapeComponent } from './uri-coding.ts'
+import { decodeArguments } from './uri-coding.ts'
 
 export const kongVault: LuaLibrary<PdkContext> = {
   name: 'kong.vault',

@@ -3,14 +3,9 @@ import { createHash, createHmac } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
+import { unescapeComponent } from '../strings.ts'
 import type { PdkContext, PdkFunction } from './context.ts'
-import {
-  encodeArguments,
-  escapeComponent,
-  percentEncode,
-  readArguments,
-  unescapeComponent,
-} from './uri-coding.ts'
+import { encodeArguments, escapeComponent, percentEncode, readArguments } from './uri-coding.ts'
 
 /** nginx takes nil for an empty string here, and a boolean for its name. */
 function ofString(

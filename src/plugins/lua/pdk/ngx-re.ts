@@ -7,14 +7,8 @@ import { memoize } from '../../../base/memoize.ts'
 import { compileProgram } from '../../kit/pattern.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaLibrary, results } from '../runtime/library.ts'
-import {
-  type HostValue,
-  LuaTable,
-  type LuaValue,
-  stringArgument,
-  toBytes,
-  toText,
-} from '../runtime/values.ts'
+import { type HostValue, LuaTable, type LuaValue, stringArgument } from '../runtime/values.ts'
+import { toBytes, toText } from '../strings.ts'
 import type { PdkContext } from './context.ts'
 
 /** As nginx's `lua_regex_cache_max_entries`. */

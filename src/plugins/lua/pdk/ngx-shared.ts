@@ -2,7 +2,8 @@
 // declared.
 import type { DictionaryEntry } from '../../../base/threads/shared-dictionary.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
-import { formatNumber, type LuaValue, numberArgument } from '../runtime/values.ts'
+import { type LuaValue, numberArgument } from '../runtime/values.ts'
+import { formatNumber } from '../strings.ts'
 import type { PdkContext, PdkFunction } from './context.ts'
 
 type Stored = string | number | boolean

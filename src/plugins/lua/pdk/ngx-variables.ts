@@ -5,6 +5,7 @@ import { memoize } from '../../../base/memoize.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
+import { unescapeComponent } from '../strings.ts'
 import { hostOf, peerAddressOf, peerPortOf, rawPathOf, schemeOf, socketOf } from './client-request.ts'
 import { type PdkContext, withRequest } from './context.ts'
 import { type Fields, inAllSpellings } from './fields.ts'
@@ -14,7 +15,6 @@ import { knownBodyOf } from './ngx-differences.ts'
 import { isoTime, logTime } from './ngx-time.ts'
 import { workerOf } from './ngx-worker.ts'
 import type { RequestState } from './request-state.ts'
-import { unescapeComponent } from './uri-coding.ts'
 
 type Variable = (state: RequestState, context: PdkContext) => string | number | undefined
 

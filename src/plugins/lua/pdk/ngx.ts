@@ -3,12 +3,12 @@ import { LuaFault } from '../runtime/errors.ts'
 import { endCall, type LuaLibrary } from '../runtime/library.ts'
 import {
   checkDecodedValues,
-  formatNumber,
   LuaTable,
   type LuaValue,
   numberArgument,
   stringArgument,
 } from '../runtime/values.ts'
+import { formatNumber } from '../strings.ts'
 import { statusCode } from './arguments.ts'
 import { beforeHead, beforeUpstream, during, type PdkContext, withRequest } from './context.ts'
 import { assignField, fieldArgument, nameArgument, oneOrList, valuesOf } from './fields.ts'

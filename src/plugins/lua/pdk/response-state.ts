@@ -6,7 +6,7 @@ import { Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { hasOneValue } from '../../kit/header-field.ts'
-import { toBytes, toText } from '../runtime/values.ts'
+import { toBytes, toText } from '../strings.ts'
 import { type Fields, isCoding, isFraming, putHeader } from './fields.ts'
 
 /** A call of `body_filter` works on one. */

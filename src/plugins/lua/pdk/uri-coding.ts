@@ -1,14 +1,8 @@
 // Percent-encoding and query strings as nginx has them. Each character is one byte.
 import { LuaFault } from '../runtime/errors.ts'
 import { type Results, results } from '../runtime/library.ts'
-import {
-  checkDecodedValues,
-  decodedValuesMax,
-  formatNumber,
-  LuaTable,
-  type LuaValue,
-  typeOf,
-} from '../runtime/values.ts'
+import { checkDecodedValues, decodedValuesMax, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
+import { argumentPairs, formatNumber } from '../strings.ts'
 
 export function percentEncode(byte: string): string {
   return `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
@@ -23,12 +17,6 @@ export function escapeTarget(bytes: string): string {
   return bytes.replace(/[^\w\-.~%!$&'()*+,/:;=?@[\]]/g, percentEncode)
 }
 
-export function unescapeComponent(bytes: string): string {
-  return bytes.replace(/\+|%([\da-f]{2})/gi, (_, hex?: string) =>
-    hex === undefined ? ' ' : String.fromCharCode(Number.parseInt(hex, 16)),
-  )
-}
-
 type Argument = string | true
 export type Arguments = Map<string, Argument | Argument[]>
 
@@ -39,12 +27,7 @@ export type Arguments = Map<string, Argument | Argument[]>
 export function decodeArguments(query = ''): Arguments {
   const parts = query.split('&', decodedValuesMax + 1)
   checkDecodedValues(parts.length)
-  const pairs = parts.map((part): [string, Argument] => {
-    const mark = part.indexOf('=')
-    if (mark < 0) return [unescapeComponent(part), true]
-    return [unescapeComponent(part.slice(0, mark)), unescapeComponent(part.slice(mark + 1))]
-  })
-  return groupArguments(pairs.filter(([name]) => name !== ''))
+  return groupArguments(argumentPairs(parts))
 }
 
 /**

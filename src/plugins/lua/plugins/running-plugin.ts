@@ -2,7 +2,8 @@
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import type { Field } from '../../../model/schema.ts'
 import type { LuaPhase, PdkContext } from '../pdk/context.ts'
-import { fromData, type HostValue, type LuaRef, toBytes } from '../runtime/values.ts'
+import { fromData, type HostValue, type LuaRef } from '../runtime/values.ts'
+import { toBytes } from '../strings.ts'
 import { type Handler, loadHandler } from './handler.ts'
 
 /**

@@ -7,7 +7,8 @@ import { Fault } from '../../../model/fault.ts'
 import { httpProtocols, protocols } from '../../../model/fields.ts'
 import type { Format } from '../../../model/schema.ts'
 import { type LuaLibrary, results } from '../runtime/library.ts'
-import { fromData, stringArgument, toBytes, toText } from '../runtime/values.ts'
+import { fromData, stringArgument } from '../runtime/values.ts'
+import { toBytes, toText } from '../strings.ts'
 
 const validators = {
   certificate: formats.certificate,

@@ -1,12 +1,14 @@
 // Runs calls of Lua, each in a coroutine. A call leaves its coroutine in one of three ways: it returns or
 // fails, it waits for a promise, or it is ended from outside. The last two yield, so that `pcall` cannot
 // intercept them.
+
+import { toBytes, toText } from '../strings.ts'
 import { BoundReached, Budget, instructionsPerCheck, type LuaBounds } from './budget.ts'
 import { LuaInstance, longJump, panic, Status, type Thread, Type, typeNames } from './c-api.ts'
 import { LuaError, LuaFault, type LuaPlace, LuaSyntaxError } from './errors.ts'
 import { endCall, type HostFunction, type HostResult, Results } from './library.ts'
 import { Stack } from './stack.ts'
-import { type HostValue, type LuaRef, type LuaValue, toBytes, toText } from './values.ts'
+import type { HostValue, LuaRef, LuaValue } from './values.ts'
 
 /** A function that works on the stack itself, and returns the number of its results. */
 export type NativeFunction = (L: Thread, budget: Budget) => number

@@ -2,6 +2,7 @@
 import type { Clock } from '../../../base/clock.ts'
 import { once } from '../../../base/packages.ts'
 import { systemRandom } from '../../../base/random.ts'
+import { toBytes, toText } from '../strings.ts'
 import { defaultBounds, type LuaBounds } from './budget.ts'
 import type { Thread } from './c-api.ts'
 import { translate } from './compiler.ts'
@@ -11,7 +12,7 @@ import { Machine } from './machine.ts'
 import { patternFunctions } from './pattern-functions.ts'
 import { prelude } from './prelude.ts'
 import { refusalOfMissing, standardLibraries } from './standard-library.ts'
-import { type HostValue, type LuaRef, type LuaValue, stringArgument, toBytes, toText } from './values.ts'
+import { type HostValue, type LuaRef, type LuaValue, stringArgument } from './values.ts'
 
 export interface LuaRuntimeOptions<Context> {
   /** The standard library is always there. */

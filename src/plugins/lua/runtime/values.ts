@@ -1,4 +1,6 @@
 // Values on their way between JavaScript and Lua.
+
+import { formatNumber, toBytes, toText } from '../strings.ts'
 import { LuaError, LuaFault } from './errors.ts'
 
 /**
@@ -61,18 +63,6 @@ export function checkDecodedValues(count: number): void {
     throw new LuaError(`Lua cannot decode more than ${decodedValuesMax} values at once`, undefined, 'memory')
 }
 
-const beyondAscii = /[^\0-\x7f]/
-
-/** The UTF-8 of a text, with one character per byte. */
-export function toBytes(text: string): string {
-  return beyondAscii.test(text) ? Buffer.from(text).toString('latin1') : text
-}
-
-/** Reads a string of Lua as UTF-8. */
-export function toText(bytes: string): string {
-  return beyondAscii.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
-}
-
 /**
  * Prepares JSON-like data for Lua: texts and keys become UTF-8.
  * @param nullAs  the value in the place of null
@@ -96,26 +86,6 @@ export function toData(value: LuaValue): unknown {
   const list = value.list()
   if (list.length === value.size && (list.length > 0 || value.markedAsArray)) return list.map(toData)
   return Object.fromEntries([...value].map(([key, item]) => [toText(String(key)), toData(item)]))
-}
-
-/** Writes a number as LuaJIT does, which is C's `%.14g`. */
-export function formatNumber(value: number): string {
-  if (Number.isInteger(value) && Math.abs(value) < 1e14) return Object.is(value, -0) ? '-0' : String(value)
-  if (Number.isNaN(value)) return 'nan'
-  if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf'
-  return formatDigits(value, 14)
-}
-
-/** C's `%.<digits>g` of a finite number. */
-export function formatDigits(value: number, digits: number): string {
-  const [mantissa = '', power = ''] = value.toExponential(digits - 1).split('e')
-  const exponent = Number(power)
-  if (exponent >= -4 && exponent < digits) return withoutZeros(value.toFixed(digits - 1 - exponent))
-  return `${withoutZeros(mantissa)}e${power[0]}${power.slice(1).padStart(2, '0')}`
-}
-
-function withoutZeros(decimal: string): string {
-  return decimal.includes('.') ? decimal.replace(/\.?0*$/, '') : decimal
 }
 
 /** An argument that must be a string. A number is converted, as Lua's own functions do. */

@@ -1,7 +1,7 @@
 // Lua's values, and the functions of its strings that templates can call (Lua 5.1 manual, 5.4).
 import { regexOf } from '../../../model/regex/lua-pattern.ts'
 import { compileProgram } from '../../kit/pattern.ts'
-import { formatNumber } from '../../lua/runtime/values.ts'
+import { formatNumber } from '../../lua/strings.ts'
 
 /** Undefined is Lua's nil. A string has one character for each byte. */
 export type Value = string | number | boolean | undefined

@@ -16,8 +16,7 @@ import { headerNames, headerPairs, headerRenames, names, pairs } from '../../kit
 import { type Edits, editsOf, headerEditsOf, mapValues } from '../../kit/editing/edits.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
-import { decodeArguments } from '../../lua/pdk/uri-coding.ts'
-import { toBytes } from '../../lua/runtime/values.ts'
+import { argumentPairs, toBytes } from '../../lua/strings.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
 import {
   encodeForUri,
@@ -165,7 +164,7 @@ function inputOf(request: PluginRequest, host: PluginHost): TemplateInput {
     request,
     // Lua names have no hyphens, so nginx takes `user_agent` for `user-agent`.
     headers: (name) => header(spellingIn(headers, name)),
-    query_params: (name) => [decodeArguments(query).get(name)].flat()[0],
+    query_params: (name) => argumentPairs(query?.split('&') ?? []).find(([key]) => key === name)?.[1],
     uri_captures: (name) =>
       captures && Object.hasOwn(captures, name) ? toBytes(captures[name] ?? '') : undefined,
   }

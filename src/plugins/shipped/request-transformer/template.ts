@@ -4,7 +4,7 @@ import type { PluginHost } from '../../api/host.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { compileLuaTemplate } from '../../lua/lua.ts'
-import { toText } from '../../lua/runtime/values.ts'
+import { toText } from '../../lua/strings.ts'
 import { parseExpression, type Tables } from './lua-expression.ts'
 import { describe, isTrue, type Value } from './lua-functions.ts'
 

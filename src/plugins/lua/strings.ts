@@ -1,0 +1,52 @@
+// Strings as Lua and nginx read and write them. The subsets use these too, so this file loads no runtime.
+
+const beyondAscii = /[^\0-\x7f]/
+
+/** The UTF-8 of a text, with one character per byte. */
+export function toBytes(text: string): string {
+  return beyondAscii.test(text) ? Buffer.from(text).toString('latin1') : text
+}
+
+/** Reads a string of Lua as UTF-8. */
+export function toText(bytes: string): string {
+  return beyondAscii.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
+}
+
+/** Writes a number as LuaJIT does, which is C's `%.14g`. */
+export function formatNumber(value: number): string {
+  if (Number.isInteger(value) && Math.abs(value) < 1e14) return Object.is(value, -0) ? '-0' : String(value)
+  if (Number.isNaN(value)) return 'nan'
+  if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf'
+  return formatDigits(value, 14)
+}
+
+/** C's `%.<digits>g` of a finite number. */
+export function formatDigits(value: number, digits: number): string {
+  const [mantissa = '', power = ''] = value.toExponential(digits - 1).split('e')
+  const exponent = Number(power)
+  if (exponent >= -4 && exponent < digits) return withoutZeros(value.toFixed(digits - 1 - exponent))
+  return `${withoutZeros(mantissa)}e${power[0]}${power.slice(1).padStart(2, '0')}`
+}
+
+function withoutZeros(decimal: string): string {
+  return decimal.includes('.') ? decimal.replace(/\.?0*$/, '') : decimal
+}
+
+export function unescapeComponent(bytes: string): string {
+  return bytes.replace(/\+|%([\da-f]{2})/gi, (_, hex?: string) =>
+    hex === undefined ? ' ' : String.fromCharCode(Number.parseInt(hex, 16)),
+  )
+}
+
+/**
+ * Returns the names and values of a query. A name without `=` has the value true.
+ * @param parts  the texts between the `&`
+ */
+export function argumentPairs(parts: readonly string[]): [name: string, value: string | true][] {
+  const pairs = parts.map((part): [string, string | true] => {
+    const mark = part.indexOf('=')
+    if (mark < 0) return [unescapeComponent(part), true]
+    return [unescapeComponent(part.slice(0, mark)), unescapeComponent(part.slice(mark + 1))]
+  })
+  return pairs.filter(([name]) => name !== '')
+}
