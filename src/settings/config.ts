@@ -127,7 +127,7 @@ export async function loadDespiteFaults(
   const { memoryLimitBytes: limitBytes = memoryLimit() } = options
   const config = withDerivedDefaults(read, filesMax, limitBytes)
   const hasAdminApi = adminSettings.some((name) => config[name]?.length)
-  // Without an Admin API, a token that a template has left unfilled admits nobody.
+  // Without an Admin API, a token that a template has left unfilled admits no caller.
   const isIdle = ({ property }: ConfigIssue) =>
     !hasAdminApi && isTokenSetting(property.replace(/_file$/, '') as SettingName)
   const loaded = { ...read, faults: read.faults.filter((fault) => !isIdle(fault)) }

@@ -37,7 +37,7 @@ export function judgeEmptyValues(loaded: Loaded, { hasAdminApi, isEmbedded, home
         }
       })
   const isOpen = hasAdminApi && !requiresToken(values) && !values.admin_api_insecure
-  // Nobody relies on the tokens of readers to protect against writes.
+  // Read tokens do not protect against writes.
   const isOfReaders = (name: string) => isOpen && name === 'admin_api_read_tokens'
   const isOfWriters = (name: string) => isOpen && isTokenSetting(name as SettingName) && !isOfReaders(name)
   const isServer = (name: string) =>

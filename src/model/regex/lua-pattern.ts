@@ -36,7 +36,7 @@ const parts = /([()]|\$$)|(%.|\[\^?(?:%.|[^%])(?:%.|[^%\]])*\]|.)([*+?-])?/gs
 const setMembers = /%.|([^%])-(.)|./gs
 
 /**
- * Returns a regular expression in which `.` has to match line breaks. Its only brackets are those of
+ * Returns a regular expression in which `.` has to match line breaks. It has brackets only for
  * captures.
  * @throws {SyntaxError} as `LuaPattern`
  * @throws {RangeError} for a set without an end

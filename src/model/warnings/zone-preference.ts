@@ -1,4 +1,4 @@
-// Finds upstreams whose tag for their own zone has no effect.
+// Finds upstreams with a tag for their own zone that has no effect.
 import { nearest } from '../../base/text.ts'
 import type { UpstreamRow } from '../entity-rows.ts'
 import { prefersSameZone, sameZoneTag } from '../zone-tags.ts'

@@ -76,7 +76,7 @@ export class CallReset extends UpstreamFailed {
   }
 }
 
-/** An attempt whose response is dropped, since another attempt follows. */
+/** The error of an attempt that drops its response for a retry. */
 export class StatusRejected extends UpstreamFailed {
   readonly status: number
 

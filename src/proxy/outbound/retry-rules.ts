@@ -1,4 +1,4 @@
-// Which failures of an attempt lead to another one. The words are those of nginx's `proxy_next_upstream`.
+// The failures of an attempt that cause a retry. The words come from nginx's `proxy_next_upstream`.
 import type { UpstreamFailed } from '../http/errors.ts'
 
 export interface RetryRules {

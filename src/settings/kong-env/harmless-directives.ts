@@ -1,4 +1,4 @@
-// The directives of nginx's modules that restrict nobody, and so never stop the start. `allow`, `include`,
+// The directives of nginx's modules that restrict no client, and so never stop the start. `allow`, `include`,
 // `return`, the limits, and the directives that set or hide headers are not among them.
 import { difference, each, guard, oneOf, type Row, unneeded } from './row.ts'
 
