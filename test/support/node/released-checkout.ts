@@ -17,6 +17,7 @@ export const releases = {
   '0.4.0': '7fb5500b',
   '0.5.0': 'd894d1b7',
   '0.6.0': '987e8f4c',
+  '0.7.0': 'b4c05d60',
 }
 
 const [version, commit] = Object.entries(releases).at(-1) as [string, string]
