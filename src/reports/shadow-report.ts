@@ -19,13 +19,21 @@ export type ShadowChoices = z.infer<typeof shadowChoices>
 export const stoppingKinds = ['slow', 'unrouted', 'moved', 'refused', 'admitted', 'unauthenticated'] as const
 const otherKinds = ['status', 'unguarded', 'address', 'path', 'rerouted'] as const
 
+/** An upstream as a plan leaves it. It travels to the workers of all nodes. */
+export interface PlannedUpstream {
+  /** The percentage of `healthchecks.threshold`. */
+  readonly threshold: number
+  /** Only targets with a weight. A target is new if it has no weight now. */
+  readonly targets: readonly { target: string; weight: number; isStandby: boolean; isNew: boolean }[]
+}
+
 /** The handling of a request under one configuration. */
 const shadowSide = z.object({
   route: reference.nullable().describe('the route, or an API of Kong 0.8'),
   service: reference.nullable(),
   status: countOrNull.describe("the status of the gateway's own response; null if the service gets it"),
   plugin: textOrNull.describe('the plugin that gives this response'),
-  lacks_target: flag.exactOptional().describe('true if the upstream would have no usable target'),
+  lacks_target: flag.exactOptional().describe('true if the upstream would have too few healthy targets'),
 })
 export type ShadowSide = z.infer<typeof shadowSide>
 
@@ -66,6 +74,8 @@ export const shadowFindings = z.object({
   unjudged: texts.exactOptional(),
   /** The number of requests that meet each new or changed limit, by the id of its row. */
   limited: z.record(text, z.number()).exactOptional(),
+  /** Absent before 0.8.0, where a single healthy target counts as enough. */
+  checks_thresholds: flag.exactOptional(),
   /** The ids of the routes with a compared request, since the last report. */
   routes: texts,
 })

@@ -115,7 +115,7 @@ function effectOf({ kind, before, after, differs }: Group): string {
 }
 
 function answerOf({ status, plugin, lacks_target }: ShadowSide): string {
-  if (lacks_target) return `${status} for lack of a target`
+  if (lacks_target) return `${status} for lack of healthy targets`
   return plugin ? `${status} from ${plugin}` : String(status)
 }
 

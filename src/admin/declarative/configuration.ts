@@ -184,7 +184,7 @@ export class GatewayConfiguration {
   async planShadow(request: ConfigurationRequest): Promise<Applied> {
     const made = await this.#plan(request, {})
     if (Array.isArray(made)) return { report: refusal(made) }
-    const shadow = shadowPlanOf(made, made.stored, this.#options.model, request.shadow_ms ?? 0)
+    const shadow = shadowPlanOf(made, made.stored, this.#options.model)
     return { report: await this.#preview(made), shadow }
   }
 

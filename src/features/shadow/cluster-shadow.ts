@@ -86,12 +86,14 @@ export class ClusterShadow {
     const { clock, plan, position, durationMs, signal } = this.#options
     const urgentRoutes = plan.routes.slice(0, urgentRoutesMax).map(({ id }) => id)
     const readyByMs = clock.monotonic() + preparingMsMax
-    let startMs: number | undefined
+    let runningSinceMs: number | undefined
     while (!this.#hasEnded) {
       await this.#ask(node, { step: 'poll', position, urgentRoutes: node.findings ? [] : urgentRoutes })
       const now = clock.monotonic()
       if (node.state === 'running' && !this.#hasEnded) {
-        startMs ??= onProven ? now + leadMs : now
+        runningSinceMs ??= now
+        node.observedMs = now - runningSinceMs
+        const startMs = runningSinceMs + (onProven ? leadMs : 0)
         if (now >= startMs) onProven?.()
         if (now >= startMs + durationMs) return
       } else if (node.state !== 'preparing' || now > readyByMs) return

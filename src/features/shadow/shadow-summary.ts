@@ -11,6 +11,8 @@ export interface ShadowedNode {
   state: ShadowAnswer['state'] | MissingNode['state']
   /** The node has no findings until its workers have the plan. */
   findings?: ShadowFindings
+  /** The time that the findings cover at least. The first node runs longer than the others. */
+  observedMs?: number
 }
 
 export interface SummaryOptions {
@@ -41,7 +43,11 @@ export function summaryOf(
   )
   const needsNewNodes = choices.strict || plan.changesTargets || plan.risks.length > 0
   const risks = [...plan.risks, ...plan.keptLimits]
-  const unjudged = [...findUnjudged(risks, findings, plugins), ...(needsNewNodes ? olderGaps : [])]
+  const unjudged = [
+    ...findUnjudged(risks, findings, plugins, (limitId) => rateAt(limitId, nodes)),
+    ...(needsNewNodes ? olderGaps : []),
+    ...uncheckedThresholds(plan, nodes),
+  ]
   return {
     ...verdictOf([
       ...groups.flatMap((group) => reasonsToStop(group, choices)),
@@ -66,6 +72,24 @@ export function summaryOf(
     ],
     idle_routes: plan.routes.filter(({ id }) => !comparedRoutes.has(id)),
   }
+}
+
+/** Returns the requests per second on all nodes. One request shows no rate, so the first does not count. */
+function rateAt(limitId: string, nodes: readonly ShadowedNode[]): number {
+  let [requests, perSecond] = [0, 0]
+  for (const { findings, observedMs } of nodes) {
+    const own = findings?.limited?.[limitId] ?? 0
+    requests += own
+    if (observedMs) perSecond += (own * 1000) / observedMs
+  }
+  return requests > 1 ? (perSecond * (requests - 1)) / requests : 0
+}
+
+function uncheckedThresholds({ underThreshold }: ShadowPlan, nodes: readonly ShadowedNode[]): string[] {
+  const older = nodes.filter(({ findings }) => findings?.compared && !findings.checks_thresholds)
+  if (older.length === 0) return []
+  const where = `on nodes older than 0.8.0 (${older.map(({ name }) => name).join(', ')})`
+  return underThreshold.map((name) => `the health threshold of upstream ${name} ${where}`)
 }
 
 /** The groups that stop the change come first, and then the larger ones. */

@@ -60,13 +60,17 @@ export function reasonsToStop(
   return found
 }
 
-/** Lists the changes that may refuse requests, and that the run could not try. */
+/**
+ * Lists the changes that may refuse requests, and that the run could not try.
+ * @param rateAt  returns the requests per second that have met a limit, by the id of its row
+ */
 export function findUnjudged(
   risks: readonly Risk[],
   findings: ShadowFindings,
   plugins: readonly ShippedPlugin[],
+  rateAt: (limitId: string) => number,
 ): string[] {
-  const { unknown, unjudged = [], limited = {} } = findings
+  const { unknown, unjudged = [] } = findings
   const unasked = plugins.filter(({ name }) => unknown.includes(name))
   const isUnjudged = (risk: Risk): boolean => {
     switch (risk.kind) {
@@ -74,7 +78,7 @@ export function findUnjudged(
         if (risk.isForCallers && unasked.some(({ authenticates }) => authenticates)) return true
         return unjudged.includes(risk.name) || !plugins.find(({ name }) => name === risk.name)?.foresees
       case 'limit':
-        return (limited[risk.id] ?? 0) > risk.allowance
+        return rateAt(risk.id) > risk.perSecond
       case 'credential':
         return unasked.some(({ gatewayEntities }) =>
           gatewayEntities?.some(({ name }) => name === risk.entity),
@@ -87,7 +91,7 @@ export function findUnjudged(
   const others = unjudged.filter((name) => !found.some((risk) => risk.kind === 'guard' && risk.name === name))
   return [
     ...found.map(({ kind, label }) =>
-      kind === 'limit' ? `${label}, which allows a caller fewer requests than the run saw in all` : label,
+      kind === 'limit' ? `${label}, which would refuse one caller at the rate that the run saw` : label,
     ),
     ...others.map((name) => `the answers of ${name}`),
   ]

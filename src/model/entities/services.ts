@@ -15,7 +15,8 @@ import {
 } from '../fields.ts'
 import type { Entity } from '../schema.ts'
 
-const milliseconds = integer(1, 2_147_483_646, { default: 60_000 })
+export const defaultTimeoutMs = 60_000
+const milliseconds = integer(1, 2_147_483_646, { default: defaultTimeoutMs })
 
 export const services = {
   name: 'services',

@@ -153,6 +153,7 @@ export class Balancer {
       address.weight = next.weight
       address.tier = next.tier ?? 0
       address.zone = next.zone
+      address.isFromSrv = next.isFromSrv ?? false
       return address
     })
     const tiers = byTier(this.#addresses, ({ tier }) => tier)

@@ -409,7 +409,15 @@ export class MonitoredUpstream {
       const zone = taggedZone(row) ?? this.#deps.zones?.ofAddress(address)
       const monitored =
         addresses.get(key) ?? this.#addAddress(key, target, { host: name, address, port, weight })
-      monitored.state = { ...monitored.state, host: name, weight, zone, tier: firstTierOf(row) + tier }
+      const origin = { target: row.target, isFromSrv: service !== undefined }
+      monitored.state = {
+        ...monitored.state,
+        ...origin,
+        host: name,
+        weight,
+        zone,
+        tier: firstTierOf(row) + tier,
+      }
       if (weight > 0) monitored.memory.setPresence(true)
       else if (!monitored.memory.isGone) this.#left.push(monitored)
     }

@@ -14,6 +14,8 @@ export class TargetAddress implements RingEntry {
   /** See `AddressState`. */
   tier = 0
   zone: string | undefined
+  readonly target: string | undefined
+  isFromSrv = false
   readonly memory: AddressMemory
   /** When this worker last told the main thread about a request, on the monotonic clock. */
   toldAt = Number.NEGATIVE_INFINITY
@@ -22,12 +24,13 @@ export class TargetAddress implements RingEntry {
   /** True if its last response had a status that `proxy.retry_on` lists. */
   isRejected = false
 
-  constructor({ id, host, address, port, weight, memory }: AddressState) {
+  constructor({ id, host, address, port, weight, target, memory }: AddressState) {
     this.id = id
     this.host = host
     this.address = address
     this.port = port
     this.weight = weight
+    this.target = target
     this.memory = new AddressMemory(memory)
   }
 

@@ -42,6 +42,10 @@ export interface AddressState {
   /** An address serves only if no lower tier can. Primaries have 0, the default; all others are standbys. */
   readonly tier?: number
   readonly zone?: string | undefined
+  /** The text of the target that has this address. */
+  readonly target?: string
+  /** True if an SRV record has given the address, and so its weight. */
+  readonly isFromSrv?: boolean
   /** See address-memory.ts. */
   readonly memory: SharedArrayBuffer
 }
@@ -86,7 +90,7 @@ interface Weighted {
 }
 
 /** True if the available share of the weight is enough to serve requests. */
-export function isEnough(share: number, { threshold }: BalancerSettings): boolean {
+export function isEnough(share: number, { threshold }: Pick<BalancerSettings, 'threshold'>): boolean {
   return share * 100 > threshold
 }
 

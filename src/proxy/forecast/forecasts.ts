@@ -38,7 +38,7 @@ export interface ForecastDeps extends Configured {
   /** Makes a resolver like that of real requests, which logs nothing. */
   readonly connect: (state: Configured, routeChains: PluginChains, apiChains: PluginChains) => Resolving
   readonly host: PluginHost
-  readonly outbound: Pick<Outbound, 'forecast' | 'addressesOf'>
+  readonly outbound: Pick<Outbound, 'forecast' | 'upstreamNamed'>
 }
 
 interface OpenPlugins {

@@ -2,13 +2,10 @@
 // Both sides are forecasts, so only the change can make them differ.
 import { Readable } from 'node:stream'
 import { threadCpuMs } from '../../base/clock.ts'
-import { formatAddress } from '../../base/net/address.ts'
-import { formatTarget } from '../../model/entities/targets.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
 import { traitsKey } from '../../plugins/api/shipped.ts'
 import { referenceTo } from '../../reports/reference.ts'
-import type { MessageDifference } from '../../reports/shadow-report.ts'
-import type { TargetAddress } from '../balancing/target-address.ts'
+import type { MessageDifference, PlannedUpstream } from '../../reports/shadow-report.ts'
 import { unusableRowOf } from '../http/errors.ts'
 import { minPositionHeader } from '../http/field-names.ts'
 import type { Client, IncomingRequest } from '../http/request.ts'
@@ -29,6 +26,7 @@ import {
   stepsBeyond,
   unseenEdits,
 } from './side-difference.ts'
+import { canServe } from './upstream-capacity.ts'
 
 export interface ComparedRequest {
   readonly difference: Difference | undefined
@@ -43,8 +41,8 @@ export interface ComparedRequest {
 }
 
 export interface Planned extends Configured {
-  /** The targets with a weight of each upstream whose targets change, by its name. */
-  readonly targets: ReadonlyMap<string, readonly string[]>
+  /** The upstreams whose targets change, by their names. */
+  readonly upstreams: ReadonlyMap<string, PlannedUpstream>
 }
 
 /** A pattern that takes longer for one request would block the worker for all requests. */
@@ -115,17 +113,9 @@ export class RequestComparer {
 
   #losesTargets(before: Side, after: Side): boolean {
     if (!before.upstream || !after.upstream || differsByChance(before, after)) return false
-    const { host } = after.upstream
-    return this.#hasTarget(before.upstream.host) && !this.#hasTarget(host, this.#plan.targets.get(host))
-  }
-
-  /** A host that is no upstream counts as usable, and so does a `planned` target unless it is down now. */
-  #hasTarget(name: string, planned?: readonly string[]): boolean {
-    const addresses = this.#outbound.addressesOf?.(name)
-    const isUp = ({ memory }: TargetAddress) => memory.isAvailable
-    if (!planned) return addresses?.some((address) => address.weight > 0 && isUp(address)) ?? true
-    const byTarget = Map.groupBy(addresses ?? [], (address) => formatTarget(formatAddress(address)))
-    return planned.some((target) => byTarget.get(target)?.some(isUp) ?? true)
+    const [now, next] = [before.upstream.host, after.upstream.host]
+    const live = (name: string) => this.#outbound.upstreamNamed?.(name)
+    return canServe(live(now)) && !canServe(live(next), this.#plan.upstreams.get(next))
   }
 
   async #compareMessages(
@@ -138,7 +128,7 @@ export class RequestComparer {
     if (found.headers.length + found.response_headers.length > 0)
       found = compareMessages(before, after, await this.#resolve(this.#present, incoming))
     const parts = [...found.parts, ...(after.upstream ? unseenEdits(before, after) : [])]
-    if (after.upstream && this.#plan.targets.has(after.upstream.host)) parts.push('targets')
+    if (after.upstream && this.#plan.upstreams.has(after.upstream.host)) parts.push('targets')
     return parts.length + found.headers.length + found.response_headers.length > 0
       ? { ...found, parts }
       : undefined

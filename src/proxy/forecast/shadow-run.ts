@@ -3,7 +3,7 @@
 // Invariants: one comparison is under way at a time, after its real request has begun. Comparisons take at
 // most `timeShare` of the time. A request is held only until its turn.
 import type { Row } from '../../base/json.ts'
-import type { ShadowFindings } from '../../reports/shadow-report.ts'
+import type { PlannedUpstream, ShadowFindings } from '../../reports/shadow-report.ts'
 import type { IncomingRequest } from '../http/request.ts'
 import type { ForecastDeps } from './forecasts.ts'
 import { PlannedCatalog } from './planned-catalog.ts'
@@ -11,7 +11,7 @@ import { type ComparedRequest, RequestComparer } from './request-comparer.ts'
 import { ShadowTally } from './shadow-tally.ts'
 
 export interface ShadowOrder {
-  /** One `RowPatch` in each line, as JSON. The table `planned_targets` has `Planned.targets`. */
+  /** One `RowPatch` in each line, as JSON. The table `planned_targets` has `Planned.upstreams`. */
   readonly patches: string
   /** The ids of routes that get their first turn however many other routes wait. */
   readonly urgentRoutes: readonly string[]
@@ -117,10 +117,10 @@ export class ShadowRun {
       for (const [table, some] of Object.entries(rows))
         await this.#inSlices(some, (row) => tables.projections[table]?.patch(null, row))
     const plannedCatalog = new PlannedCatalog(catalog)
-    const targets = new Map<string, readonly string[]>()
+    const upstreams = new Map<string, PlannedUpstream>()
     await this.#inSlices(patches.matchAll(/[^\n]+/g), ([line]) => {
       const [table, old, next]: RowPatch = JSON.parse(line)
-      if (table === 'planned_targets') targets.set(String(next?.id), next?.targets as string[])
+      if (table === 'planned_targets') upstreams.set(String(next?.id), plannedUpstreamOf(next))
       else plannedCatalog.patch(table, old, next)
       // The plugins of a consumer are looked up with that consumer, and so are in no table.
       if (!next?.consumer) planned.tables.projections[table]?.patch(old, next)
@@ -131,7 +131,7 @@ export class ShadowRun {
       new RequestComparer(
         this.#deps,
         { catalog, tables: present.tables },
-        { catalog: plannedCatalog, tables: planned.tables, targets },
+        { catalog: plannedCatalog, tables: planned.tables, upstreams },
       ),
     )
   }
@@ -181,4 +181,11 @@ export class ShadowRun {
     this.#unreported.add(lane)
     if (difference?.kind === 'slow') this.stop()
   }
+}
+
+/** A node before 0.8.0 sends and reads only `targets`. */
+function plannedUpstreamOf(row: unknown): PlannedUpstream {
+  const { targets, upstream } = row as { targets: string[]; upstream?: PlannedUpstream }
+  const assumed = { weight: 1, isStandby: false, isNew: true }
+  return upstream ?? { threshold: 0, targets: targets.map((target) => ({ target, ...assumed })) }
 }

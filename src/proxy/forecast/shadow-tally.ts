@@ -36,6 +36,7 @@ export class ShadowTally {
       unknown: [...this.#unknown],
       unjudged: [...this.#unjudged],
       limited: { ...this.#limited },
+      checks_thresholds: true,
       routes,
     }
   }

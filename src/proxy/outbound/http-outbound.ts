@@ -9,10 +9,10 @@ import { formatAddress } from '../../base/net/address.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
 import { WriteBatch } from '../../base/write-batch.ts'
+import type { Balancer } from '../balancing/balancer.ts'
 import type { Balancing } from '../balancing/balancing.ts'
 import { type HashedRequest, hashValue } from '../balancing/hash-value.ts'
 import { SrvHosts } from '../balancing/srv-hosts.ts'
-import type { TargetAddress } from '../balancing/target-address.ts'
 import { heldBytesMaxDefault } from '../http/buffered-body.ts'
 import { Headers } from '../http/headers.ts'
 import type { Upstream } from '../http/upstream.ts'
@@ -213,8 +213,8 @@ export class HttpOutbound implements Outbound {
     }
   }
 
-  addressesOf(name: string): readonly TargetAddress[] | undefined {
-    return this.#context.balancing.findUpstream(name)?.addresses
+  upstreamNamed(name: string): Balancer | undefined {
+    return this.#context.balancing.findUpstream(name)
   }
 
   stop(): void {

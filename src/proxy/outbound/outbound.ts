@@ -4,8 +4,8 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Refusal } from '../../plugins/api/plugin.ts'
+import type { Balancer } from '../balancing/balancer.ts'
 import type { HashedRequest } from '../balancing/hash-value.ts'
-import type { TargetAddress } from '../balancing/target-address.ts'
 import type { UpstreamFailed } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import type { BodyHolder, RequestStream } from '../http/request.ts'
@@ -141,7 +141,7 @@ export interface Outbound {
   /** Returns undefined if the host has no balancer, and so no targets. */
   forecast?(upstream: Upstream, origin: HashedRequest): TargetForecast | undefined
   /** Returns undefined unless an upstream has this name. Unlike `forecast`, it chooses no target. */
-  addressesOf?(name: string): readonly TargetAddress[] | undefined
+  upstreamNamed?(name: string): Pick<Balancer, 'addresses' | 'settings'> | undefined
   /** @throws {TypeError} for an invalid target, or a Content-Length that doesn't fit the body */
   send(request: OutboundRequest, receiver: ResponseReceiver): Exchange
   /** Opens a connection for a stream route. */

@@ -230,6 +230,8 @@ describe('a shadow run in a worker @slow', () => {
       (file) =>
         file.consumers.push({ username, keyauth_credentials: [{ key: 'other' }], ...fields })
     const rate = (config: object) => withPlugin('rate-limiting', { policy: 'local', ...config })
+    const sliding = (limit: number) =>
+      withPlugin('rate-limiting-advanced', { limit: [limit], window_size: [600], strategy: 'local' })
     const limited = { plugins: [{ name: 'rate-limiting', config: { year: 900, policy: 'local' } }] }
     const restricted = { plugins: [{ name: 'ip-restriction', config: { allow: ['10.0.0.0/8'] } }] }
     const forMembers = [consumer('guest'), guarded({ anonymous: 'guest' }), inGroup, acl('a')]
@@ -250,7 +252,7 @@ describe('a shadow run in a worker @slow', () => {
       ['a renamed service with its guard', [], [withOrders({ name: 'new' })], '', 'keep their route', strict],
       ['a redirect to https', [], [withRoute({ protocols: ['https'], https_redirect_status_code: 301 })], 'requests', 'get 301', allowed],
       ['a page with the status 200', [], [maintenance], 'requests', '200 from request-termination', allowed],
-      ['an upstream without targets', [], [pool({}), pooled], 'requests', 'for lack of a target', allowed],
+      ['an upstream without targets', [], [pool({}), pooled], 'requests', 'for lack of healthy targets', allowed],
       ['new probes', [pool({})], [pool({ healthchecks: { active: { healthy: { interval: 5 } } } })], 'unjudged', 'health checks'],
       ['a new ldap-auth', [], [ldap], 'unjudged', '--allow-unjudged', { allow_guard_changes: true }],
       ['an accepted ldap-auth', [], [ldap], '', '~ May refuse', { allow_unjudged: true }],
@@ -259,8 +261,19 @@ describe('a shadow run in a worker @slow', () => {
       ['a new acl behind ldap-auth', [ldap], [ldap, acl('a')], 'unjudged', 'new plugin acl'],
       ['a lost group behind ldap-auth', [ldap, inGroup, acl('a')], [ldap, acl('a')], 'unjudged', 'deleted acl'],
       ['a page behind a guard that Lua feeds', [lua, guarded({ key_names: ['k'] })], [lua, guarded({ key_names: ['k'] }), maintenance], 'requests', 'probably get 200'],
-      ['a lower limit', [limit(900)], [limit(800)], '', 'Not judged: changed plugin rate-limiting'],
-      ['a limit below the traffic', [limit(900)], [limit(1)], 'unjudged', 'fewer requests than the run saw'],
+      ['a lower limit', [rate({ minute: 900 })], [rate({ minute: 61 })], '', 'Not judged: changed plugin rate-limiting'],
+      ['a limit that only a longer run would reach', [rate({ minute: 900 })], [rate({ minute: 59 })], 'unjudged', 'would refuse one caller'],
+      ['a limit in the wrong period', [rate({ minute: 900 })], [rate({ hour: 900 })], 'unjudged', 'would refuse one caller'],
+      ['a limit with one window that is too small', [], [rate({ second: 100, day: 50_000 })], 'unjudged', 'would refuse one caller'],
+      ['a sliding window above the traffic', [], [sliding(700)], '', 'Not judged'],
+      ['a sliding window below the traffic', [], [sliding(500)], 'unjudged', 'would refuse one caller'],
+      ['a timeout in seconds', [], [withOrders({ read_timeout: 30 })], 'unjudged', 'the lower read_timeout of service orders'],
+      ['two lower timeouts', [], [withOrders({ connect_timeout: 5, write_timeout: 5 })], 'unjudged', 'connect_timeout and write_timeout'],
+      ['a lower timeout of a renamed service', [], [withOrders({ name: 'new', read_timeout: 30 })], 'unjudged', 'read_timeout of service new'],
+      ['an accepted lower timeout', [], [withOrders({ read_timeout: 30 })], '', '~ May refuse', { allow_unjudged: true }],
+      ['a higher timeout', [withOrders({ read_timeout: 30 })], [], '', 'change of timeouts'],
+      ['a new service with a short timeout', [], [(file) => file.services.push({ name: 'new', host: 'new', read_timeout: 30 })], '', 'keep their route'],
+      ['a limit below the traffic', [limit(900)], [limit(1)], 'unjudged', 'at the rate that the run saw'],
       ['a deleted limit', [limit(900)], [], 'guard-changes', 'without rate-limiting'],
       ['a second authentication that makes everybody a member', forMembers, [...forMembers, withPlugin('basic-auth', { anonymous: 'alice' })], 'guard-changes', 'can get requests past'],
       ['a renamed consumer that loses its guard', [consumer('bob', restricted)], [consumer('rob')], 'guard-changes', 'ip-restriction'],
@@ -269,9 +282,9 @@ describe('a shadow run in a worker @slow', () => {
       ['a renamed route that loses its limit', [withIdle(limited)], [withIdle({ name: 'new' })], 'guard-changes', 'without its rate-limiting'],
       ['a renamed route that keeps its limit', [withIdle(limited)], [withIdle({ ...limited, name: 'new' })], '', 'keep their route'],
       ['a deleted limit that only one route replaces', [withIdle(limited), consumer('bob', limited)], [withIdle(limited), consumer('bob')], 'guard-changes', 'is deleted'],
-      ['a deleted limit that hid a lower one', [limit(1), withAlice(limited)], [limit(1)], 'unjudged', 'fewer requests'],
-      ['a higher limit that all callers share', [limit(1)], [rate({ year: 1.5, limit_by: 'service' })], 'unjudged', 'fewer requests'],
-      ['a higher limit that has a longer period', [rate({ hour: 1 })], [rate({ day: 1.5 })], 'unjudged', 'fewer requests'],
+      ['a deleted limit that hid a lower one', [limit(1), withAlice(limited)], [limit(1)], 'unjudged', 'would refuse one caller'],
+      ['a higher limit that all callers share', [limit(1)], [rate({ year: 1.5, limit_by: 'service' })], 'unjudged', 'would refuse one caller'],
+      ['a higher limit that has a longer period', [rate({ hour: 1 })], [rate({ day: 1.5 })], 'unjudged', 'would refuse one caller'],
       ['a limit that gets another message', [limit(1)], [rate({ year: 1, error_message: 'Wait' })], '', 'Not judged'],
       ['a new limit that the service counts', [], [withPlugin('response-ratelimiting', { limits: { sms: { year: 1 } } })], 'unjudged', 'response-ratelimiting'],
       ['another path', [], [withRoute({ strip_path: false })], '', 'change of path'],
@@ -289,6 +302,8 @@ describe('a shadow run in a worker @slow', () => {
           name: 'a',
           state: 'running' as const,
           findings,
+          // The rate is then one request a second.
+          observedMs: 1000,
         }))
         const report = summaryOf({ plan, choices, plugins: routePlugins([]) }, nodes, new Set())
         const text = shadowLines(report, String).join('\n')

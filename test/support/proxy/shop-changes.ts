@@ -5,7 +5,7 @@
 type Node = any
 type Ports = { first: number; second: number; closed: number }
 export type Change = { name: string; edit: (file: Node, ports: Ports) => void }
-type Mistake = Change & { harm: 'opens' | 'blocks' | 'address' | 'other' }
+type Mistake = Change & { harm: 'opens' | 'blocks' | 'address' | 'slow' | 'other' }
 type Harmless = Change & { touchesGuard?: true }
 type Call = { route: string; method: string; path: string; headers: Record<string, string> }
 
@@ -322,7 +322,7 @@ export const mistakes: Mistake[] = [
   },
   {
     name: 'orders timeout given in seconds',
-    harm: 'other',
+    harm: 'slow',
     edit(file) {
       service(file, 'orders').read_timeout = 45
     },

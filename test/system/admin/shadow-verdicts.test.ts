@@ -10,6 +10,7 @@ import {
   type Change,
   harmless,
   mistakes,
+  route,
   service,
   shopFile,
   traffic,
@@ -64,6 +65,7 @@ describe('the verdict of a shadow run', () => {
         blocks: 'requests',
         address: 'differences',
         other: 'differences',
+        slow: 'unjudged',
       }
       expect(await reasonsFor(edit, { strict })).to.include(expected[harm])
     })
@@ -103,6 +105,44 @@ describe('the verdict of a shadow run', () => {
         strict: true,
       }),
     ).to.equal('')
+  })
+
+  it('does not pass a limit that the traffic would exceed after the run', async () => {
+    const limit = (config: object) => (file: Parameters<Change['edit']>[0]) =>
+      Object.assign(route(file, 'search').plugins[0], {
+        config: { ...config, policy: 'local', limit_by: 'ip' },
+      })
+    expect(await reasonsFor(limit({ hour: 600 }))).to.equal('unjudged')
+    expect(await reasonsFor(limit({ minute: 500_000 }))).to.equal('')
+  })
+
+  it('stops a change that leaves too little healthy weight for the threshold', async () => {
+    const pool =
+      (...weights: number[]): Change['edit'] =>
+      (file, { first, second, closed }) => {
+        const targets = [first, second, closed].map((port, i) => ({
+          target: `127.0.0.1:${port}`,
+          weight: weights[i],
+        }))
+        Object.assign(file.upstreams[0], {
+          healthchecks: { threshold: 60 },
+          targets: targets.filter(({ weight }) => weight !== undefined),
+        })
+      }
+    expect((await post('/config/apply', pool(100, 100, 100))).status).to.equal(200)
+    const marked = await node.askGateway('PUT', '/upstreams/catalog-pool/targets/127.0.0.1:1/unhealthy')
+    expect(marked.status).to.equal(204)
+    expect(await reasonsFor(pool(0, 100, 100))).to.equal('requests')
+    expect(await reasonsFor(pool(100, 100, 200))).to.equal('requests')
+    expect(
+      await reasonsFor((file, ports) => [
+        pool(100, 100, 100)(file, ports),
+        file.upstreams[0].targets.shift(),
+      ]),
+    ).to.equal('requests')
+    expect(await reasonsFor(pool(60, 100, 100))).to.equal('')
+    expect(await reasonsFor(pool(0, 100))).to.equal('')
+    expect((await post('/config/apply', () => undefined)).status).to.equal(200)
   })
 
   it('stops the removal of the last healthy target', async () => {

@@ -1,6 +1,7 @@
 // A shadow run across nodes with scripted workers, and its report in words.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
+import type { ShadowPlan } from '../../../src/admin/declarative/planning/shadow-plan.ts'
 import type { Member } from '../../../src/cluster/membership/member.ts'
 import { ClusterShadow } from '../../../src/features/shadow/cluster-shadow.ts'
 import { NodeShadow } from '../../../src/features/shadow/node-shadow.ts'
@@ -15,6 +16,8 @@ class ScriptedNode {
   position = 7
   worker: 'running' | 'blocked' | 'failed' = 'running'
   groups: ShadowGroup[] = []
+  /** The requests that meet a limit before each poll. The last number repeats. */
+  limited = [0]
   order: ShadowOrder | undefined
   startedAtMs: number | undefined
   answer: (params: unknown) => Promise<unknown>
@@ -28,8 +31,9 @@ class ScriptedNode {
       },
       collect: async (_: string, _args: [], add: (taken: unknown) => void) => {
         if (this.worker === 'failed') add('failed')
-        if (this.worker === 'running')
-          add({ requests: 1, compared: 1, represented: 1, groups: this.groups.splice(0) })
+        if (this.worker !== 'running') return
+        const limited = { limit: this.limited.length > 1 ? this.limited.shift() : this.limited[0] }
+        add({ requests: 1, compared: 1, represented: 1, groups: this.groups.splice(0), limited })
       },
     }
     const shadow = new NodeShadow({
@@ -60,7 +64,7 @@ describe('a shadow run across nodes', () => {
     leaving = new AbortController()
   })
 
-  async function run(patches = 'rows'): Promise<ShadowReport> {
+  async function run(patches = 'rows', planned: Partial<ShadowPlan> = {}): Promise<ShadowReport> {
     const cluster = {
       nodeNames: () => ['b', 'a'],
       members: () => [{ name: 'a', status: 'alive', life: 1 } as Member],
@@ -74,6 +78,8 @@ describe('a shadow run across nodes', () => {
       risks: [],
       keptLimits: [],
       changesTargets: false,
+      underThreshold: [],
+      ...planned,
     }
     const options = { cluster, clock, id: 'run', plan, position: 7, durationMs: 3000, signal: leaving.signal }
     const running = new ClusterShadow({ ...options, choices: {}, plugins: [] }).run()
@@ -140,6 +146,39 @@ describe('a shadow run across nodes', () => {
   it('does not pass if a node dies with the plan in its workers', async () => {
     clock.after(2000, () => Object.assign(b, silence))
     expect(await outcome()).to.equal('inconclusive, b silent')
+  })
+
+  const outcomeOfLimit = async (perSecond: number) =>
+    (await run('rows', { risks: [{ label: 'limit', kind: 'limit', id: 'limit', perSecond }] })).outcome
+
+  for (const [perSecond, expected] of [
+    [39, 'inconclusive'],
+    [41, 'passed'],
+  ] as const)
+    it(`reports "${expected}" if 40 requests a second meet a limit of ${perSecond}, although one node runs longer`, async () => {
+      for (const node of [a, b]) node.limited = [0, 10]
+      expect(await outcomeOfLimit(perSecond)).to.equal(expected)
+    })
+
+  it('passes a daily limit that a single request has met', async () => {
+    b.limited = [0, 1, 0]
+    expect(await outcomeOfLimit(1000 / 86_400)).to.equal('passed')
+  })
+
+  it('does not pass changed targets under a threshold that a node of 0.7.0 has ignored', async () => {
+    const unjudged = async () => (await run('rows', { underThreshold: ['pool'] })).unjudged
+    expect(await unjudged()).to.deep.equal([])
+    const { answer } = b
+    b.answer = async (params) =>
+      JSON.parse(
+        JSON.stringify(await answer(params), (key, value) =>
+          key === 'checks_thresholds' ? undefined : value,
+        ),
+      )
+    expect(await unjudged()).to.deep.equal([
+      'the health threshold of upstream pool on nodes older than 0.8.0 (b)',
+    ])
+    expect(await outcome()).to.equal('passed')
   })
 
   it('loads each part once if calls are repeated', async () => {

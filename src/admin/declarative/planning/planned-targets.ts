@@ -1,25 +1,41 @@
 // Finds a plan's changes to the targets and health checks of upstreams, for a shadow run.
 import { isDeepStrictEqual } from 'node:util'
 import { memberAt, type Row } from '../../../base/json.ts'
+import type { PlannedUpstream } from '../../../reports/shadow-report.ts'
 import type { StoredRows } from './matching.ts'
 import type { Change, Plan } from './plan.ts'
 
-/** Returns the weighted targets of each changed upstream, by its name. A removed upstream has none. */
-export function plannedTargets(plan: Plan, stored: StoredRows): Map<string, string[]> {
+/** Returns each upstream whose targets change, by its name. A removed upstream has no targets. */
+export function plannedUpstreams(plan: Plan, stored: StoredRows): Map<string, PlannedUpstream> {
   const now = poolsOf((kind) => stored.get(kind) ?? [])
   const afterwards = poolsOf((kind) => plan.rowsOf(kind).map(({ row }) => row))
-  const names = [...now.keys(), ...afterwards.keys()]
-  const changed = names.filter((name) => !isDeepStrictEqual(now.get(name), afterwards.get(name)))
-  return new Map(changed.map((name) => [name, [...(afterwards.get(name)?.weights.keys() ?? [])]]))
+  const planned = new Map<string, PlannedUpstream>()
+  for (const name of new Set([...now.keys(), ...afterwards.keys()])) {
+    const [before, after] = [now.get(name), afterwards.get(name)]
+    if (isDeepStrictEqual(before?.targets, after?.targets) && before?.hostHeader === after?.hostHeader)
+      continue
+    const targets = [...(after?.targets ?? [])].map(([target, use]) => ({
+      target,
+      ...use,
+      isNew: !before?.targets.has(target),
+    }))
+    planned.set(name, { threshold: after?.threshold ?? 0, targets })
+  }
+  return planned
 }
 
 function poolsOf(rowsOf: (kind: string) => readonly Row[]) {
   const weighted = rowsOf('targets').filter(({ weight }) => weight !== 0)
   const byUpstream = Map.groupBy(weighted, ({ upstream }) => upstream)
+  const useOf = ({ weight, failover }: Row) => ({
+    weight: Number(weight ?? 100),
+    isStandby: failover === true,
+  })
   return new Map(
-    rowsOf('upstreams').map(({ id, name, host_header = null }) => {
-      const weights = new Map(byUpstream.get(id)?.map(({ target, weight }) => [String(target), weight]))
-      return [String(name), { host_header, weights }]
+    rowsOf('upstreams').map((row) => {
+      const targets = new Map(byUpstream.get(row.id)?.map((one) => [String(one.target), useOf(one)]))
+      const threshold = Number(setting(row, 'threshold'))
+      return [String(row.name), { hostHeader: row.host_header ?? null, threshold, targets }]
     }),
   )
 }
@@ -27,11 +43,14 @@ function poolsOf(rowsOf: (kind: string) => readonly Row[]) {
 /** True if the new health checks can take working targets out of service. A run sends no probe. */
 export function risksTargets({ kind, before = {}, after }: Change): boolean {
   if (kind !== 'upstreams' || !after) return false
-  const setting = (row: Row, path: string) => memberAt(row, ['healthchecks', ...path.split('.')]) ?? 0
   const probeOf = (row: Row) =>
     setting(row, 'active.healthy.interval') && probeSettings.map((name) => setting(row, `active.${name}`))
   if (Number(setting(after, 'threshold')) > Number(setting(before, 'threshold'))) return true
   return Boolean(probeOf(after)) && !isDeepStrictEqual(probeOf(before), probeOf(after))
+}
+
+function setting(upstream: Row, path: string) {
+  return memberAt(upstream, ['healthchecks', ...path.split('.')]) ?? 0
 }
 
 /** These settings decide whether a probe fails. */

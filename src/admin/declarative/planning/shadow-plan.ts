@@ -11,9 +11,10 @@ import { isDescriptive } from '../guards/change-kinds.ts'
 import { describeGuardChanges } from '../guards/guard-changes.ts'
 import { pluginRoles } from '../guards/plugin-roles.ts'
 import { type ChangeOf, rowsOf } from '../guards/typed-rows.ts'
+import { loweredTimeouts } from './lowered-timeouts.ts'
 import type { StoredRows } from './matching.ts'
 import { type Change, type Plan, writesOf } from './plan.ts'
-import { plannedTargets, risksTargets } from './planned-targets.ts'
+import { plannedUpstreams, risksTargets } from './planned-targets.ts'
 import { touchedRoutes } from './touched-routes.ts'
 
 export interface ShadowPlan {
@@ -29,13 +30,15 @@ export interface ShadowPlan {
   readonly keptLimits: readonly Risk[]
   /** True if the targets of an upstream change, which nodes of 0.6.0 do not see. */
   readonly changesTargets: boolean
+  /** The names of those upstreams that have a health threshold, which nodes before 0.8.0 ignore. */
+  readonly underThreshold: readonly string[]
 }
 
 /** A change after which requests can be refused. Only the run shows whether it has judged that. */
 export type Risk = { readonly label: string } & (
   | { readonly kind: 'guard'; readonly name: string; readonly isForCallers: boolean }
-  /** The limit lets one caller make `allowance` requests in the time of the run. */
-  | { readonly kind: 'limit'; readonly id: string; readonly allowance: number }
+  /** `perSecond` is the highest steady rate of one caller that fits into every window of the limit. */
+  | { readonly kind: 'limit'; readonly id: string; readonly perSecond: number }
   | { readonly kind: 'credential'; readonly entity: string }
   | { readonly kind: 'untried' }
 )
@@ -60,27 +63,27 @@ const countingFields = [
   'policy',
   'strategy',
 ]
-/** A limit is no lower only if it allows as much in each of these times, from a second to a year. */
-const comparedSeconds = [1, 60, 3600, 86_400, 31_536_000]
+/** Over this time, each window of a limit has its effect. */
+const yearSeconds = 31_536_000
+/** A limit is no lower only if it allows as much in each of these times. */
+const comparedSeconds = [1, 60, 3600, 86_400, yearSeconds]
 
 const verbs = { create: 'new', update: 'changed', delete: 'deleted' }
 
-export function shadowPlanOf(
-  plan: Plan,
-  stored: StoredRows,
-  model: GatewayModel,
-  durationMs: number,
-): ShadowPlan {
+export function shadowPlanOf(plan: Plan, stored: StoredRows, model: GatewayModel): ShadowPlan {
   const entityOf = (kind: string) => model.entities.get(kind) as Entity
   const patch = (kind: string, old: Row | null, next: Row | null) =>
     JSON.stringify([tableOf(entityOf(kind)).name, old, next])
   const writes = writesOf(plan).filter(({ kind }) => !untriedKinds.includes(kind))
-  const targets = plannedTargets(plan, stored)
+  const upstreams = plannedUpstreams(plan, stored)
   // All removals come first, since a row can take over the id of another one.
   const patches = [
     ...writes.flatMap(({ kind, before }) => (before ? patch(kind, { id: before.id ?? null }, null) : [])),
     ...writes.flatMap(({ kind, after }) => (after ? patch(kind, null, after) : [])),
-    ...[...targets].map(([id, targets]) => JSON.stringify(['planned_targets', null, { id, targets }])),
+    ...[...upstreams].map(([id, upstream]) => {
+      const targets = upstream.targets.map(({ target }) => target)
+      return JSON.stringify(['planned_targets', null, { id, targets, upstream }])
+    }),
   ]
   const changes = plan.changes.filter(({ kind }) => routingKinds.includes(kind))
   const unjudged = plan.changes.filter((change) => !isJudged(change, entityOf(change.kind)))
@@ -91,13 +94,17 @@ export function shadowPlanOf(
       some.length > namedMax ? `${some.length} changed ${kind}` : some.map(describe),
     ),
     guardChanges: describeGuardChanges(plan, stored, model),
-    risks: plan.changes.flatMap((change) => riskOf(change, model, durationMs / 1000) ?? []),
-    keptLimits: keptLimitsOf(plan, stored, model, durationMs / 1000),
-    changesTargets: targets.size > 0,
+    risks: [
+      ...plan.changes.flatMap((change) => riskOf(change, model) ?? []),
+      ...loweredTimeouts(plan).map((label): Risk => ({ label, kind: 'untried' })),
+    ],
+    keptLimits: keptLimitsOf(plan, stored, model),
+    changesTargets: upstreams.size > 0,
+    underThreshold: [...upstreams].flatMap(([name, { threshold }]) => (threshold > 0 ? name : [])),
   }
 }
 
-function riskOf(change: Change, model: GatewayModel, seconds: number): Risk | undefined {
+function riskOf(change: Change, model: GatewayModel): Risk | undefined {
   const label = describe(change)
   if (isDescriptive(change)) return undefined
   if (risksTargets(change)) return { label: `the health checks of ${change.label}`, kind: 'untried' }
@@ -115,19 +122,20 @@ function riskOf(change: Change, model: GatewayModel, seconds: number): Risk | un
     countingFields.every((name) => String(before.config[name]) === String(after.config[name])) &&
     comparedSeconds.every((time) => allowance(after.config, time) >= allowance(before.config, time))
   if (isNoLower) return undefined
-  return { label, kind: 'limit', id: after.id, allowance: allowance(after.config, seconds) }
+  return { label, kind: 'limit', id: after.id, perSecond: allowance(after.config, yearSeconds) / yearSeconds }
 }
 
 /** Leaves out the limits of single consumers, of which there can be a million. */
-function keptLimitsOf(plan: Plan, stored: StoredRows, model: GatewayModel, seconds: number): Risk[] {
+function keptLimitsOf(plan: Plan, stored: StoredRows, model: GatewayModel): Risk[] {
   const { isLimit } = pluginRoles(model)
   const changed = new Set(plan.changes.filter((one) => !isDescriptive(one)).map(({ before }) => before?.id))
   const kept = rowsOf(stored, 'plugins').filter(
     (row) => !row.consumer && !changed.has(row.id) && isLimit(row),
   )
   return kept.flatMap((row) => {
-    const allowance = model.entities.get('plugins')?.traitsOf?.(row)?.allowance?.(row.config, seconds)
-    return allowance ? { label: `the move to another ${row.name}`, kind: 'limit', id: row.id, allowance } : []
+    const allowance = model.entities.get('plugins')?.traitsOf?.(row)?.allowance?.(row.config, yearSeconds)
+    const label = `the move to another ${row.name}`
+    return allowance ? { label, kind: 'limit', id: row.id, perSecond: allowance / yearSeconds } : []
   })
 }
 
