@@ -266,6 +266,7 @@ export class Database {
       const value = await scope.run(() => work(createKysely(scope), sealing))
       return { value, ...(await transaction.commit()), hasSkippedStandbys: transaction.hasSkippedStandbys }
     } catch (error) {
+      this.gate.noteFailedWrite(error)
       await transaction.rollback()
       throw error
     } finally {

@@ -51,6 +51,8 @@ export interface GateUser {
   heldCluster(): Promise<string | undefined>
   /** Called when an incomplete datastore is whole again. Its rows may have changed without events. */
   onMended(): void
+  /** Called when a write has failed for lack of disk space. */
+  onFull?(refusal: DatastoreUnusable): void
   /** Called if the node lacks the key of a whole datastore that takes writes, and so cannot register. */
   onKeyMissing(cluster: string | null, error: unknown): Promise<void>
 }
@@ -98,6 +100,12 @@ export class Gate {
   noteIncomplete(): void {
     this.close()
     this.#wasIncomplete = true
+  }
+
+  /** Only a failed write shows a full disk: reads and heartbeats need no new page, and so go on. */
+  noteFailedWrite(error: unknown): void {
+    const refusal = asRefusalOfWrites(error)
+    if (refusal?.condition === 'full') this.#user?.onFull?.(refusal)
   }
 
   /** Without a user, any cluster counts as ours. */

@@ -14,7 +14,8 @@ import { FileApplier } from './file-applier.ts'
 export const configFiles = defineFeature((node) => {
   const { options, setup, life, agent, waitingRoom } = node
   const { abilities } = node.features.named('abilities')
-  const processes = new ConfigurationProcesses(() => childSetupOf(node), abilities)
+  const onFailure = (error: unknown) => databaseOf(node.datastore).gate.noteFailedWrite(error)
+  const processes = new ConfigurationProcesses(() => childSetupOf(node), abilities, onFailure)
   let applier: FileApplier | undefined
   return {
     processes,

@@ -79,6 +79,7 @@ function heapFlags(mbMax: number): string[] {
 export class ConfigurationProcesses {
   readonly #setup: () => ConfigurationSetup
   readonly #abilities: NodeAbilities
+  readonly #onFailure: (error: unknown) => void
   /**
    * One at a time, as each takes much memory, and the datastore applies one at a time anyway. Readers have
    * their own queue.
@@ -86,8 +87,16 @@ export class ConfigurationProcesses {
   readonly #limiters = { writer: new ConcurrencyLimiter(1), reader: new ConcurrencyLimiter(1) }
   readonly #children = new Set<ConfigurationProcess>()
 
-  /** @param setup  that of the last reload */
-  constructor(setup: () => ConfigurationSetup, abilities: NodeAbilities) {
+  /**
+   * @param setup  that of the last reload
+   * @param onFailure  gets the errors of the processes, which have connections of their own
+   */
+  constructor(
+    setup: () => ConfigurationSetup,
+    abilities: NodeAbilities,
+    onFailure = (_error: unknown) => {},
+  ) {
+    this.#onFailure = onFailure
     this.#setup = setup
     this.#abilities = abilities
   }
@@ -120,6 +129,9 @@ export class ConfigurationProcesses {
       this.#children.add(child)
       try {
         return await ask(child)
+      } catch (error) {
+        this.#onFailure(error)
+        throw error
       } finally {
         this.#children.delete(child)
         // Not awaited: the kernel takes a moment for the memory, and other nodes wait for the change.

@@ -194,12 +194,37 @@ describe('full disk', () => {
       503,
       'The datastore has no room left on its disk; nothing was changed',
     ])
+    const condition = async () => (await running.ask('GET', '/health')).body.datastore.condition
+    const heartbeat = async () =>
+      String((await database.query('select last_seen::text from nodes'))[0].last_seen)
+    const last = await heartbeat()
+    await until(async () => (await heartbeat()) !== last)
+    expect(await condition()).to.equal('full')
+    const status = await promisify(execFile)(process.execPath, [
+      troopProgram,
+      'status',
+      '-c',
+      node.configPath,
+    ])
+    expect(status.stdout + status.stderr).to.include('the database has no room left on its disk')
+    expect((await node.ask('GET', '/health')).status).to.equal(200)
     expect((await node.ask('GET', '/apis/b0')).status).to.equal(200)
     expect((await node.call('/b0')).status).to.equal(200)
     expect((await node.ask('GET', '/ready')).status).to.equal(200)
     await database.query('drop table filler')
     expect((await write(i)).status).to.equal(201)
     expect((await node.call(`/b${i}`)).status).to.equal(200)
+    expect(await condition()).to.equal(undefined)
+
+    // A child process applies a large file. A change from elsewhere ends the condition too.
+    const consumers = Array.from({ length: 5000 }, (_, n) => ({ username: `user-${n}`.padEnd(1000, '-') }))
+    const files = [{ name: 'kong.json', text: JSON.stringify({ _format_version: '3.0', consumers }) }]
+    const applied = await node.askGateway('POST', '/config/apply', { files })
+    expect([applied.status, applied.body.message]).to.deep.equal([503, refused.body.message])
+    expect(await condition()).to.equal('full')
+    execFileSync('mount', ['-o', 'remount,size=8m', dir])
+    await database.query(`delete from apis where name = 'b0'`)
+    await until(async () => (await condition()) === undefined)
     await node.remove()
     for (const table of ['apis', 'events'])
       await database.query(`alter table ${table} set tablespace pg_default`)
