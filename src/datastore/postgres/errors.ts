@@ -41,7 +41,7 @@ const hints = {
   'read-only':
     'if postgres.host is a standby, name the primary or list all servers in postgres.url; else check default_transaction_read_only',
   denied:
-    'make postgres.user the owner of the tables, or grant it all rights on them; after a restore, repeat it with --no-owner as that user',
+    'make postgres.user the owner of the tables, or grant it the rights in docs/reference/postgres.md; after a restore, repeat it with --no-owner as that user',
   'key-missing':
     'add that key to keyring_keys; nothing is changed or deleted without it (docs/reference/secrets.md)',
   full: 'free some space on the disk of the server',

@@ -4,7 +4,7 @@ import { CompiledQuery, sql } from 'kysely'
 import type { Migration } from 'kysely/migration'
 import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../../../migrations/migrations.ts'
 import type { Clock } from '../../base/clock.ts'
-import { describeError } from '../../base/errors.ts'
+import { codeOf, describeError } from '../../base/errors.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { DatastoreTooNew, MigrationFailed, PostgresTooOld } from './errors.ts'
 import type { Inspection } from './gate.ts'
@@ -66,6 +66,8 @@ const recordTablePrefix = 'migrations_'
  * versions can run side by side.
  */
 const requirementPrefix = 'requires-'
+
+const insufficientPrivilege = '42501'
 
 /** A NOTIFY channel has 63 bytes at most, and is named `troop_<schema>`. */
 const schemaBytesMax = 57
@@ -134,9 +136,12 @@ export async function migrateUp(
       const comparisons = await findPending(trx, modules)
       const [first] = comparisons
       if (!first) return []
-      await requireSchema(trx)
+      const otherOwner = await findOtherOwner(trx)
+      await requireSchema(trx, otherOwner)
       report.migrating?.(first.module.name)
-      await whenUnlocked(trx, wait, () => runModule(trx, first))
+      await whenUnlocked(trx, wait, () => runModule(trx, first)).catch((error) => {
+        throw otherOwner && isDenied(error) ? ownerNeeded(otherOwner, error.cause) : error
+      })
       return comparisons
     })
     if (!done) return executed
@@ -203,8 +208,32 @@ export function requireVersion(records: readonly string[]): void {
   }
 }
 
+interface OtherOwner {
+  readonly owner: string
+  readonly user: string
+}
+
+/** Returns undefined if the tables do not exist yet, or if the user has the rights of their owner. */
+async function findOtherOwner(db: AnyDatabase): Promise<OtherOwner | undefined> {
+  const query = sql<OtherOwner>`
+    select relowner::regrole::text as owner, quote_ident(current_user) as user from pg_class
+    where oid = to_regclass(${recordTable(coreModule)}) and not pg_has_role(relowner, 'usage')`
+  return (await query.execute(db)).rows[0]
+}
+
+function ownerNeeded({ owner, user }: OtherOwner, cause?: unknown): MigrationFailed {
+  return new MigrationFailed(`migrations are pending, and the user ${user} does not own the tables`, {
+    cause,
+    hint: `run "troop migrations up" as their owner, the Postgres user ${owner} (docs/reference/postgres.md)`,
+  })
+}
+
+function isDenied(error: unknown): boolean {
+  return error instanceof Error && (codeOf(error) === insufficientPrivilege || isDenied(error.cause))
+}
+
 /** @throws {MigrationFailed} if the schema cannot hold the tables, with a hint */
-async function requireSchema(db: AnyDatabase): Promise<void> {
+async function requireSchema(db: AnyDatabase, otherOwner: OtherOwner | undefined): Promise<void> {
   const found = await one<
     { name: string | null; bytes: number; mayCreate: boolean } & Record<string, string>
   >(
@@ -225,6 +254,7 @@ async function requireSchema(db: AnyDatabase): Promise<void> {
     })
   }
   if (!mayCreate) {
+    if (otherOwner) throw ownerNeeded(otherOwner)
     const hint = `alter database ${database} owner to ${user}, or: grant create on schema ${schema} to ${user}`
     throw new MigrationFailed(`the user ${user} may not create tables in the schema ${name}`, { hint })
   }

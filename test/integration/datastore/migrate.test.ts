@@ -306,6 +306,26 @@ describe('database migrations', () => {
     )
   })
 
+  it('sends a user who does not own the tables to their owner, whether it may create tables or not @slow', async () => {
+    await up()
+    await owned.query(`create role writer; grant usage on schema public to writer;
+      grant select, insert, update, delete on all tables in schema public to writer`)
+    const later = {
+      up: (trx: Kysely<unknown>) => sql`alter table nodes add later int`.execute(trx).then(() => {}),
+    }
+    const newer = { name: 'core', migrations: { ...coreModule.migrations, '9999_later': later } }
+    const there = open(owned.database, '-c role=writer')
+    const errors = [await failure(migrateUp(there, [newer], systemClock))]
+    await owned.query('grant create on schema public to writer')
+    errors.push(await failure(migrateUp(there, [newer], systemClock)))
+    await there.destroy()
+    await owned.query('drop owned by writer; drop role writer')
+    for (const { message, hint } of errors as MigrationFailed[]) {
+      expect(message).to.equal('migrations are pending, and the user writer does not own the tables')
+      expect(hint).to.include(`"troop migrations up" as their owner, the Postgres user ${owned.user}`)
+    }
+  })
+
   it('runs migrations under any default isolation level @slow', async () => {
     await owned.query(`alter database ${owned.database} set default_transaction_isolation = 'serializable'`)
     await db.destroy()
