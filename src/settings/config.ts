@@ -229,7 +229,7 @@ export async function rotatedConfig(before: Config): Promise<{
   warnings: readonly ConfigIssue[]
 }> {
   const { values, faults, warnings } = await readSecretFiles(before, 'watch')
-  const after = { ...before, ...values } as Config
+  const after = { ...before, ...shownUser(before, values['postgres.url']), ...values } as Config
   const { applied, restart } = changedSettings(before, after)
   const reason = 'this change takes effect on a restart'
   return {
@@ -240,19 +240,32 @@ export async function rotatedConfig(before: Config): Promise<{
   }
 }
 
+/** If `postgres.user` only shows the user of the URL, it follows a new URL. */
+function shownUser(before: Config, url: string | undefined): Partial<Values> {
+  const [former, next] = [before['postgres.url'], url].map((text) => shownParts(text)['postgres.user'])
+  return next && former === before['postgres.user'] ? { 'postgres.user': next } : {}
+}
+
 function isReloadable(name: SettingName, before: Config, after: Config): boolean {
   // The new role may drop settings that the running one needs, such as the tokens of the Admin API.
   if (before.role !== after.role) return false
   if (name === 'postgres.url' || name === 'postgres.read_url') {
-    // Another address or user could mean another datastore.
+    // Another address could mean another datastore.
     const parse = name === 'postgres.url' ? parsePostgresUrl : parseReplicaUrl
-    const [one, other] = [before[name], after[name]].map((url) => url && { ...parse(url), password: '' })
-    return isDeepStrictEqual(one, other)
+    const withoutLogin = (url: string | undefined) => url && { ...parse(url), user: '', password: '' }
+    return isDeepStrictEqual(withoutLogin(before[name]), withoutLogin(after[name]))
   }
+  // The user of a new server or database may not exist in the one that the node uses until its restart.
+  if (name === 'postgres.user' || name === 'postgres.user_file')
+    return (
+      isReloadable('postgres.url', before, after) && placeSettings.every((one) => before[one] === after[one])
+    )
   // Keys can be replaced, but a node cannot switch between them and the key in Postgres.
   if (name === 'cluster.encrypt') return before[name].length > 0 && after[name].length > 0
   return (settings[name] as Setting).reload ?? false
 }
+
+const placeSettings = ['database', 'postgres.host', 'postgres.port', 'postgres.database'] as const
 
 const connectionSettings: readonly SettingName[] = [
   'database',

@@ -37,6 +37,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: [
       'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,former-copy}',
       'system/catalog/{resume,full-disk}',
+      'system/settings/postgres-roles',
     ],
   },
   keys: {

@@ -4,6 +4,7 @@ import type { PostgresPool } from 'kysely'
 import { systemClock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { Connection } from './connection.ts'
+import type { DatabaseOptions } from './database-options.ts'
 import { DatastoreAway, DatastoreError, NoFreeConnection, ServerFull } from './errors.ts'
 import { isReadOnly, isServerFull, toDatastoreError } from './failure.ts'
 import { ListeningClient } from './listening-client.ts'
@@ -12,6 +13,7 @@ import { keepPoolWarm } from './pool-warmer.ts'
 import type { ServerFinder } from './server-finder.ts'
 import { PostgresSession, type SessionConfig } from './session.ts'
 import { type PoolUse, type Purpose, SessionPool, type Thrift, WaitTimeout } from './session-pool.ts'
+import type { SchemaUse } from './session-settings.ts'
 
 export type { PoolUse }
 
@@ -42,6 +44,8 @@ export interface PoolConfig extends SessionConfig {
   readonly max: number
   /** Time for which a statement waits for locks, all attempts together. */
   readonly lockWaitMs: number
+  /** Called for each new session, since the login can change. */
+  readonly login: () => Pick<DatabaseOptions, 'user' | 'formerSchema'>
 }
 
 /** All errors are {DatastoreAway} or {DatastoreError}. */
@@ -57,6 +61,7 @@ export class ConnectionPool implements PostgresPool {
   #roomWaitMs = 0
   /** Responses of the server on all connections. */
   #answers = 0
+  #lastSession: SchemaUse | undefined
   readonly #ended = new AbortController()
 
   constructor(config: PoolConfig, servers: ServerFinder, logger: Logger) {
@@ -64,13 +69,17 @@ export class ConnectionPool implements PostgresPool {
     this.#config = config
     this.logins = new LoginMonitor(() => this.#tryLogin(), logger)
     this.#pool = new SessionPool({
-      create: () => new PostgresSession({ ...config, link: servers.link() }),
+      create: () =>
+        new PostgresSession({ ...config, formerSchema: config.login().formerSchema, link: servers.link() }),
       max: config.max,
       waitMs: config.connectionTimeoutMillis ?? 3000,
       fullWaitMs: config.query_timeout ?? 0,
       idleMs,
       onIdleLost: (error) => logger.debug('idle connection lost', { error }),
-      onOpened: () => this.logins.onAccepted(),
+      onOpened: (session) => {
+        this.#lastSession = session.settings.schemaUse
+        if (this.#adopt(session)) this.logins.onAccepted()
+      },
       onNotOpened: (error) => {
         this.logins.onFailed(error)
         if (!isServerFull(error)) servers.doubt()
@@ -81,6 +90,29 @@ export class ConnectionPool implements PostgresPool {
 
   get use(): PoolUse {
     return this.#pool.use
+  }
+
+  /** Undefined until a session has opened. */
+  get lastSession(): SchemaUse | undefined {
+    return this.#lastSession
+  }
+
+  /** Call it when the user or the password has changed. Never rejects. */
+  async changeLogin(): Promise<void> {
+    // A search that runs already has the former login.
+    await this.servers.find().catch(() => undefined)
+    await this.logins.checkChanged()
+  }
+
+  /**
+   * Replaces the sessions of a former user, which lose their rights when that role is dropped. They stay
+   * until a login as the present user has succeeded. Returns false if `accepted` is no such login.
+   */
+  #adopt(accepted: PostgresSession): boolean {
+    const { user } = this.#config.login()
+    if (accepted.user !== user) return false
+    this.#pool.retireAll((session) => session.user !== user)
+    return true
   }
 
   /** Keeps some connections open until `end`; see pool-warmer.ts. */
@@ -182,6 +214,7 @@ export class ConnectionPool implements PostgresPool {
     const session = new PostgresSession({ ...this.#config, settings: {}, link: this.servers.link() })
     using _onEnd = addAbortListener(this.#ended.signal, () => session.connection.stream.destroy())
     await session.connect()
+    this.#adopt(session)
     await session.close()
   }
 

@@ -18,6 +18,8 @@ export interface DatabaseOptions {
    * of the user.
    */
   readonly schema?: string | undefined
+  /** The schema that was in use before the login changed. It overrides the default schema of a new user. */
+  readonly formerSchema?: string | undefined
   /**
    * Connections per pool. Default 10. Higher runs more reads and writes at once, and uses more of the
    * server's `max_connections`: up to nodes × poolSize, and as many on a replica.
@@ -39,3 +41,6 @@ export interface DatabaseOptions {
   /** Shown in pg_stat_activity. Default `troop`. */
   readonly applicationName?: string | undefined
 }
+
+/** The options that can change while connections are open. The URLs may differ only in their logins. */
+export type LoginOptions = Partial<Pick<DatabaseOptions, 'user' | 'password' | 'url' | 'readUrl'>>

@@ -8,7 +8,7 @@ import { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { ConnectionPool, type PoolUse } from './connection-pool.ts'
 import { clientConfig } from './connection-target.ts'
-import type { DatabaseOptions } from './database-options.ts'
+import type { DatabaseOptions, LoginOptions } from './database-options.ts'
 import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
 import { DatastoreUnusable, OutcomeUnknown } from './errors.ts'
 import { asRefusalOfWrites, Gate } from './gate.ts'
@@ -212,12 +212,18 @@ export class Database {
     }
   }
 
-  /** Open connections stay, and new ones use the new passwords. The URLs must differ in nothing else. */
-  changePasswords(secrets: Pick<DatabaseOptions, 'password' | 'url' | 'readUrl'>): void {
-    const options = { ...this.#options, ...secrets }
+  /** New connections use the new login. Those of a former user close once the server has accepted it. */
+  changeLogin(login: LoginOptions): void {
+    const options = { ...this.#options, ...login }
     if (isDeepStrictEqual(options, this.#options)) return
-    this.#options = options
-    for (const pool of [this.#pool, this.#replicaPool]) pool.servers.doubt()
+    this.#options = { ...options, formerSchema: this.#pool.lastSession?.schema }
+    for (const pool of new Set([this.#pool, this.#replicaPool])) void pool.changeLogin()
+  }
+
+  /** The schema in use, if the present user would get another one after a restart. */
+  get keptSchema(): string | undefined {
+    const session = this.#pool.lastSession
+    return session?.isSchemaKept ? session.schema : undefined
   }
 
   changeKeys(keyringKeys: readonly string[]): void {
@@ -321,12 +327,13 @@ export class Database {
   }
 }
 
-/** @param destination  called again for each search, since passwords change */
+/** @param destination  called again for each search, since the login changes */
 function createPool(destination: () => Destination, logger: Logger): ConnectionPool {
   const config = {
     ...sessionConfig(destination()),
     max: destination().poolSize ?? 10,
     lockWaitMs: lockWaitMsOf(destination()),
+    login: destination,
   }
   const servers = new ServerFinder({
     candidates: () => listCandidates(destination()),
@@ -363,6 +370,7 @@ function sessionConfig(options: Destination): SessionConfig {
       default_transaction_isolation: 'read committed',
     },
     schema: options.schema,
+    formerSchema: options.formerSchema,
     types: { getTypeParser },
   }
 }

@@ -9,7 +9,7 @@ import { remedyFor } from './remedy.ts'
 /** Time from one login to the next trial, which costs the server a process. */
 const trialIntervalMs = 300_000
 
-/** The same after a refusal. It bounds how long the warning outlives the repair. */
+/** The same while a login is refused or unproven. It bounds how long the warning outlives the repair. */
 const refusedIntervalMs = 10_000
 
 export class LoginMonitor {
@@ -18,6 +18,7 @@ export class LoginMonitor {
   #refusal: LoginRefused | undefined
   #timer: Timer | undefined
   #isRunning = false
+  #isUnproven = false
 
   /** @param logIn  opens a connection and closes it */
   constructor(logIn: () => Promise<void>, logger: Logger) {
@@ -48,7 +49,14 @@ export class LoginMonitor {
     )
   }
 
+  /** Tries a login that has just changed, until the server accepts it. Never rejects. */
+  checkChanged(): Promise<void> {
+    this.#isUnproven = true
+    return this.check()
+  }
+
   onAccepted(): void {
+    this.#isUnproven = false
     if (this.#refusal) this.#logger.info('the datastore accepts the login again')
     this.#refusal = undefined
     this.#schedule()
@@ -70,7 +78,7 @@ export class LoginMonitor {
     this.#timer?.cancel()
     if (!this.#isRunning) return
     this.#timer = systemClock.after(
-      this.#refusal ? refusedIntervalMs : trialIntervalMs,
+      this.#refusal || this.#isUnproven ? refusedIntervalMs : trialIntervalMs,
       () => void this.check(),
     )
   }

@@ -24,7 +24,7 @@ export interface SessionPoolOptions {
   /** A session that is unused for this long is closed, or tested if it is to stay warm. */
   readonly idleMs: number
   readonly onIdleLost: (error: unknown) => void
-  readonly onOpened?: () => void
+  readonly onOpened?: (session: PostgresSession) => void
   /** Called when a further session did not open, and its caller waits for an existing one. */
   readonly onNotOpened?: (error: unknown) => void
 }
@@ -166,8 +166,8 @@ export class SessionPool {
   /**
    * Closes each session as soon as it is free, also a listening one. New sessions may reach another server.
    */
-  retireAll(): void {
-    for (const session of [...this.#sessions]) this.#retire(session)
+  retireAll(isOutdated = (_session: PostgresSession) => true): void {
+    for (const session of [...this.#sessions].filter(isOutdated)) this.#retire(session)
   }
 
   /**
@@ -262,7 +262,7 @@ export class SessionPool {
     try {
       await session.connect()
       this.#opening.delete(session)
-      this.#options.onOpened?.()
+      this.#options.onOpened?.(session)
       this.#offer(session)
     } catch (error) {
       this.#opening.delete(session)

@@ -10,6 +10,13 @@ import { beginOf, type Statement, sendStatement } from './statement.ts'
 /** Null stands for the value that a new session has. */
 export type Settings = Readonly<Record<string, string | number | null>>
 
+export interface SchemaUse {
+  /** The first schema of the search path, whether Troop has set that or not. */
+  readonly schema: string | undefined
+  /** True if the session would have another schema without `DatabaseOptions.formerSchema`. */
+  readonly isSchemaKept: boolean
+}
+
 type Scope = 'session' | 'transaction'
 
 const unknownSetting = '42704'
@@ -46,7 +53,9 @@ const readCommitted = `set transaction_isolation = 'read committed'`
 export class SessionSettings {
   readonly #client: pg.Client
   readonly #settings: Settings
+  readonly #formerSchema: string | undefined
   #placement: Placement
+  #use: SchemaUse = { schema: undefined, isSchemaKept: false }
   #isPooled = false
   /** Undefined behind a pooler, and once a prepared statement was stale, which would else happen again. */
   #prepared: PreparedStatements | undefined = new PreparedStatements()
@@ -54,7 +63,8 @@ export class SessionSettings {
   #sendsAllowWrites = false
 
   /** @param schema  the only one of the search path, unless it has Kong's tables */
-  constructor(client: pg.Client, settings: Settings, schema?: string) {
+  constructor(client: pg.Client, settings: Settings, schema?: string, formerSchema?: string) {
+    this.#formerSchema = formerSchema
     this.#client = client
     this.#settings = settings
     this.#placement = { schema }
@@ -63,6 +73,10 @@ export class SessionSettings {
   /** The schema that `apply` has chosen. */
   get placement(): Placement {
     return this.#placement
+  }
+
+  get schemaUse(): SchemaUse {
+    return this.#use
   }
 
   /** True if `apply` has found a pooler between the client and the server. */
@@ -94,8 +108,17 @@ export class SessionSettings {
     this.#isPooled = changed.rows.length === 0
     if (this.#isPooled) this.#prepared = undefined
     const { schema: configured } = this.#placement
-    this.#placement = choosePlacement(schemas.rows[0] as Schemas, configured, session.rows[0].name)
+    this.#place(schemas.rows[0] as Schemas, session.rows[0].name)
     if (this.#placement.schema !== configured) await this.#client.query(change())
+  }
+
+  /** A search path can depend on the user, and another schema would be an empty or a foreign cluster. */
+  #place(schemas: Schemas, ofSession: string | null): void {
+    const chosen = choosePlacement(schemas, this.#placement.schema, ofSession)
+    const schema = chosen.schema ?? schemas.path[0]
+    const kept = schemas.ofTroop.find((name) => name === this.#formerSchema && name !== schema)
+    this.#placement = kept ? { schema: kept } : chosen
+    this.#use = { schema: kept ?? schema, isSchemaKept: kept !== undefined }
   }
 
   /**

@@ -23,8 +23,9 @@ export interface SessionConfig extends pg.ClientConfig {
   readonly link?: Link
   /** Server settings of the session. */
   readonly settings?: Settings
-  /** See `DatabaseOptions`. It counts only together with `settings`. */
+  /** See `DatabaseOptions`. These two count only together with `settings`. */
   readonly schema?: string | undefined
+  readonly formerSchema?: string | undefined
 }
 
 type Connected = (error: Error | null, client?: PostgresSession) => void
@@ -46,7 +47,7 @@ export class PostgresSession extends pg.Client {
     super({ ...config, ...(link && clientConfig(link.route, link.socket)) })
     this.#link = link
     if (this.password === null) Object.assign(this, { password: defaultPassword })
-    this.settings = new SessionSettings(this, config.settings ?? {}, config.schema)
+    this.settings = new SessionSettings(this, config.settings ?? {}, config.schema, config.formerSchema)
     // The current or next statement fails with the same error. Without a listener, it would end the process.
     this.on('error', () => {})
   }

@@ -1,7 +1,7 @@
 import { describeError } from '../../base/errors.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import { isServerEntry } from '../../plugins/api/plugin-server.ts'
-import type { RowProblem } from '../../reports/row-problem.ts'
+import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
 import type { Config } from '../../settings/config.ts'
 import { type CertificateOwner, settingOf } from '../../settings/key-pairs.ts'
 import { takesTraffic } from '../../settings/roles.ts'
@@ -41,4 +41,11 @@ export function loginProblems(refusal: Error | undefined): RowProblem[] {
   if (!refusal) return []
   const reason = `${describeError(refusal)}; the node has only its open connections, and none after a restart`
   return [{ entity: 'datastore', id: 'login', name: null, field: null, closes: false, reason }]
+}
+
+/** @param kept  see `Database.keptSchema` */
+export function schemaProblems(kept: string | undefined): RowProblem[] {
+  if (kept === undefined) return []
+  const remedy = `set postgres.schema to ${kept} before the node restarts`
+  return [datastoreProblem('schema', `the default schema of the new Postgres user is not ${kept}; ${remedy}`)]
 }

@@ -16,7 +16,7 @@ import { IdlePlugins } from './idle-plugins.ts'
 import { lagProblems } from './lag-problems.ts'
 import type { ProblemSources } from './problem-monitor.ts'
 import { ProblemMonitor } from './problem-monitor.ts'
-import { loginProblems, problemSources } from './problem-sources.ts'
+import { loginProblems, problemSources, schemaProblems } from './problem-sources.ts'
 
 /**
  * The start waits this long for the check of stored rows, so that `troop status` has its result. A large one
@@ -84,6 +84,7 @@ function problemsOfNode(node: FeatureNode): RowProblem[] {
     ...node.lostChanges.problems,
     ...(node.vault?.problems ?? []),
     ...loginProblems(node.datastore.database?.logins.refusal),
+    ...schemaProblems(node.datastore.database?.keptSchema),
     ...(node.linkCertificates?.problems ?? []),
   ]
 }

@@ -7,18 +7,19 @@ import { applicantOf, circumstancesOf, modeOf } from '../host/applicant.ts'
 import type { CopyFolder } from '../host/copy-folder.ts'
 import type { AgentOptions } from './agent.ts'
 
-/**
- * @param datastore  its description
- * @param plugins    returns the plugins of the last reload
- */
+/** @param plugins  returns the plugins of the last reload */
 export function copyOptions(
   folder: CopyFolder | undefined,
   config: Config,
-  datastore: string,
+  datastore: { readonly description: string },
   plugins: () => readonly Plugin[],
 ): Pick<AgentOptions, 'copy' | 'resumption'> {
   if (!folder) return {}
-  const describe = memoize((loaded: readonly Plugin[]) => circumstancesOf(config, datastore, loaded))
+  const describerOf = (description: string) => ({
+    description,
+    describe: memoize((loaded: readonly Plugin[]) => circumstancesOf(config, description, loaded)),
+  })
+  let describer = describerOf(datastore.description)
   const isCarried = config.role === 'data_plane'
   const isFar = config['cluster.profile'] === 'wan' || isCarried
   return {
@@ -32,7 +33,10 @@ export function copyOptions(
       receipts: folder.receipts,
       mode: modeOf(config),
       self: () => applicantOf(config),
-      circumstances: () => describe(plugins()),
+      circumstances() {
+        if (describer.description !== datastore.description) describer = describerOf(datastore.description)
+        return describer.describe(plugins())
+      },
     },
   }
 }

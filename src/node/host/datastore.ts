@@ -10,6 +10,7 @@ import { NeedsPostgres } from '../../cluster/errors.ts'
 import { prepareKeyring } from '../../datastore/keyring/keyring.ts'
 import { recordAgreement } from '../../datastore/postgres/agreement.ts'
 import type { Database, DatabaseOptions } from '../../datastore/postgres/database.ts'
+import type { LoginOptions } from '../../datastore/postgres/database-options.ts'
 import { addressesOf, primaryOf } from '../../datastore/postgres/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../datastore/postgres/embedded/embedded.ts'
 import { isBusy, isDeadlock, MigrationBlocked } from '../../datastore/postgres/errors.ts'
@@ -76,14 +77,13 @@ export async function openPostgres(
     schema: config['postgres.schema'],
     keyringKeys: config.keyring_keys,
   }
-  const inSchema = common.schema === undefined ? '' : ` schema=${common.schema}`
   if (config.database === undefined) {
     const dir = config['postgres.embedded_dir'] ?? (await embeddedDirOf(config))
     const server = resources.use('embedded postgres', new EmbeddedPostgres({ dir, clock, random, logger }))
     const address = await server.start(signal)
     return {
       options: { ...address, ...common, ssl: false },
-      description: `embedded postgres on port ${address.port} in ${dir}${inSchema}`,
+      description: `embedded postgres on port ${address.port} in ${dir}${inSchema(common)}`,
     }
   }
   const { 'postgres.host': host, 'postgres.port': port, 'postgres.user': user } = config
@@ -95,9 +95,9 @@ export async function openPostgres(
     ssl: config['postgres.ssl.enabled'] && { rejectUnauthorized: config['postgres.ssl.verify'] },
     authorityPath: config['postgres.ssl.certificate_authority'],
     ...common,
-    ...passwordsOf(config),
+    ...loginOf(config),
   }
-  return { options, description: describeServer(options) + inSchema }
+  return { options, description: describeServer(options) }
 }
 
 /** Describes the datastore of a data plane. */
@@ -110,18 +110,25 @@ async function embeddedDirOf({ kong_env, working_dir }: Config): Promise<string>
   return kong_env ? join(working_dir, 'postgres') : defaultEmbeddedDir()
 }
 
-/** The options that a running node can take over. The embedded server has its own password. */
-export function passwordsOf(config: Config): Pick<DatabaseOptions, 'password' | 'url' | 'readUrl'> {
-  const server = { password: config['postgres.password'], url: config['postgres.url'] }
-  return { ...(config.database && server), readUrl: config['postgres.read_url'] }
+/** The options that a running node can take over. The embedded server has its own login. */
+export function loginOf(config: Config): LoginOptions {
+  const readUrl = config['postgres.read_url']
+  if (config.database === undefined) return { readUrl }
+  const { 'postgres.user': user, 'postgres.password': password, 'postgres.url': url } = config
+  return { user, password, url, readUrl }
 }
 
 /** Names all hosts, so that a failover does not change the text. */
-function describeServer(options: DatabaseOptions): string {
+export function describeServer(options: DatabaseOptions): string {
   const primary = primaryOf(options)
   const addresses = addressesOf(primary)
   const [hosts, ports] = [addresses.map(({ host }) => host), addresses.map(({ port }) => port)]
-  return `postgres host=${hosts} port=${ports} database=${primary.database} user=${primary.user}`
+  const { database, user } = primary
+  return `postgres host=${hosts} port=${ports} database=${database} user=${user}${inSchema(options)}`
+}
+
+function inSchema({ schema }: Pick<DatabaseOptions, 'schema'>): string {
+  return schema === undefined ? '' : ` schema=${schema}`
 }
 
 /** @throws {TroopError} if only an empty setting has chosen the embedded Postgres, and that has no routes */

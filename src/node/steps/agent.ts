@@ -49,7 +49,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
   const upstreams = life.resources.use('upstreams', createMonitor(node, resolver, zones))
   const lostChanges = new LostChangesFiles(node.dir, () => setup.plugins)
   const agent: Agent = new Agent({
-    ...copyOptions(folder, config, datastore.description, () => setup.plugins),
+    ...copyOptions(folder, config, datastore, () => setup.plugins),
     datastore,
     entities: entitiesOf(setup.plugins),
     heartbeatIntervalMs: config['cluster.heartbeat_interval'],

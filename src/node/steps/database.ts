@@ -15,9 +15,10 @@ import { postgresCounters } from '../../limits/counters/postgres-counters.ts'
 import type { Agent } from '../agent/agent.ts'
 import { type MeshDatastore, postgresDatastore } from '../agent/agent-datastore.ts'
 import {
+  describeServer,
+  loginOf,
   migrationModules,
   openPostgres,
-  passwordsOf,
   requireChosenDatabase,
   requireOwnVersion,
   type SystemServices,
@@ -32,13 +33,9 @@ const databaseStopMs = 2000
 export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
   const { setup, services, life } = node
   const logger = services.logger.scope('database')
-  const { options, description } = await openPostgres(
-    setup.config,
-    services,
-    life.resources,
-    life.interruption,
-  )
-  const database = new Database(options, {
+  const opened = await openPostgres(setup.config, services, life.resources, life.interruption)
+  let { description } = opened
+  const database = new Database(opened.options, {
     logger,
     needed: () => neededMigrations(migrationModules(setup.plugins)),
   })
@@ -51,7 +48,9 @@ export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
   const links = setup.config.role === 'control_plane' ? new CarriedLinks() : undefined
   return {
     ...datastore,
-    description,
+    get description() {
+      return description
+    },
     database,
     links,
     notes: postgresNotes(database),
@@ -61,7 +60,8 @@ export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
     writerOf: (agent) => writerOf(node, database, agent),
     requireSchema: (plugins) => requireOwnVersion(database, plugins),
     takeSecrets(config) {
-      database.changePasswords(passwordsOf(config))
+      database.changeLogin(loginOf(config))
+      if (config.database) description = describeServer(database.options)
       database.changeKeys(config.keyring_keys)
     },
   }

@@ -26,7 +26,7 @@ export interface WithPlugins extends WithStatus {
 
 /** All that a node asks of its datastore. */
 export interface NodeDatastore extends AgentDatastore {
-  /** The description has no secrets. */
+  /** The description has no secrets. It changes with the Postgres user. */
   readonly description: string
   /** Undefined on a data plane, which leaves migrations, upkeep, jobs and the Admin API to other nodes. */
   readonly database: Database | undefined
@@ -50,7 +50,7 @@ export interface NodeDatastore extends AgentDatastore {
    * @throws unless the node could serve with these plugins
    */
   readonly requireSchema: (plugins: readonly Plugin[]) => Promise<void>
-  /** Applies rotated passwords and keys. */
+  /** Applies rotated logins and keys. */
   readonly takeSecrets: (config: Config) => void
 }
 

@@ -39,7 +39,15 @@ export const postgresSettings = {
   'postgres.user': {
     type: 'text',
     defaultText: 'troop',
-    help: 'The user as which the node logs in to Postgres. This user must own the schema: Troop creates tables and triggers.',
+    reload: true,
+    help: 'The user as which the node logs in to Postgres. It needs the right to create tables, unless [another user runs the migrations](postgres.md#a-role-with-limited-rights). It can [change while the node runs](postgres.md#a-new-password-or-user).',
+  },
+  'postgres.user_file': {
+    type: 'secret-file',
+    holds: 'postgres.user',
+    defaultText: 'none',
+    reload: true,
+    help: '[File](#secrets-from-files) with the value of `postgres.user`, for a login whose user name rotates.',
   },
   'postgres.password': {
     type: 'text',

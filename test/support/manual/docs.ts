@@ -109,7 +109,7 @@ the two forms. If you change the path, run \`troop reload\`. Line ends after the
 
 A node reads the files of secrets every second, so a rotation needs no reload. That includes a Secret that Kubernetes mounts, unless it is mounted
 with \`subPath\`. If a file is missing, empty or not valid, a node does not start; a running node keeps the former secret and logs a warning.
-If the file holds a URL of Postgres, a new password in it applies at once, and any other change needs a restart.
+If the file holds a Postgres URL, a new user or password in it applies at once, and any other change needs a restart.
 
 Files of admin tokens and of keys have one entry in each line, or several with commas between them. Empty lines are ignored, and a
 \`#\` at the start of a line or after a blank begins a comment. \`admin_api_token_file\` holds a single token, which may contain commas.

@@ -2,7 +2,14 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { loadConfig, maskConfiguration, rotatedConfig, withoutSecrets } from '../../../src/settings/config.ts'
+import {
+  type Config,
+  loadConfig,
+  maskConfiguration,
+  reloadedConfig,
+  rotatedConfig,
+  withoutSecrets,
+} from '../../../src/settings/config.ts'
 import type { ConfigurationInvalid } from '../../../src/settings/errors.ts'
 
 const [one, two] = ['hush-0123456789abcdef', 'hush#fedcba9876543210']
@@ -184,6 +191,42 @@ describe('secrets in the settings', () => {
     expect((await rotatedConfig(config)).config['postgres.url']).to.equal('postgres://me:new@db/x')
     await write('url', 'postgres://me:new@other/x')
     expect((await rotatedConfig(config)).config['postgres.url']).to.equal('postgres://me:old@db/x')
+  })
+
+  it('take a new user from a URL and from its own file', async () => {
+    await write('url', 'postgres://me:old@db/x')
+    await write('replica', 'postgres://reader:old@replica/x')
+    const { config } = await load({ TROOP_POSTGRES_URL_FILE: 'url', TROOP_POSTGRES_READ_URL_FILE: 'replica' })
+    await write('url', 'postgres://you:new@db/x')
+    await write('replica', 'postgres://viewer:new@replica/x')
+    expect((await rotatedConfig(config)).config).to.include({
+      'postgres.url': 'postgres://you:new@db/x',
+      'postgres.read_url': 'postgres://viewer:new@replica/x',
+      'postgres.user': 'you',
+    })
+    await write('user', 'me')
+    const separate = (await load({ TROOP_POSTGRES_USER_FILE: 'user' })).config
+    await write('user', 'you')
+    expect([separate.database, (await rotatedConfig(separate)).config['postgres.user']]).to.deep.equal([
+      'postgres',
+      'you',
+    ])
+  })
+
+  it('keep the user until a restart if it comes with another server', async () => {
+    const userAfter = async (...envs: Record<string, string>[]) => {
+      const [before, after] = await Promise.all(envs.map(load))
+      return reloadedConfig(before?.config as Config, after?.config as Config)['postgres.user']
+    }
+    const me = { TROOP_POSTGRES_USER: 'me' }
+    expect(await userAfter(me, { TROOP_POSTGRES_USER: 'you' })).to.equal('you')
+    expect(await userAfter(me, { TROOP_POSTGRES_USER: 'you', TROOP_POSTGRES_HOST: 'other' })).to.equal('me')
+    expect(
+      await userAfter(
+        { TROOP_POSTGRES_URL: 'postgres://db/x' },
+        { TROOP_POSTGRES_URL: 'postgres://you@other/x' },
+      ),
+    ).to.equal('troop')
   })
 
   it('name the settings that a URL leaves without effect', async () => {
