@@ -1,7 +1,10 @@
-// Faults that strike a node right at a commit that several of its writes share.
+// Faults that strike a node while several of its writes are under way.
 import { Ends, servingBut } from './ambush-steps.ts'
+import { chanceFor } from './chance.ts'
 import type { FaultSpec } from './faults.ts'
+import { ImpatientClient } from './impatient-client.ts'
 import type { SimulatedNode } from './node.ts'
+import { logLock } from './session.ts'
 import type { World } from './world.ts'
 
 export const crowdFaults = {
@@ -31,7 +34,38 @@ export const crowdFaults = {
         ends.add(() => node.process.resume())
       }),
   },
+  'log held while a client gives up': {
+    forMs: [1000, 7500],
+    isLong: true,
+    begin: (world, draws) => duringStall(world, draws, () => holdLog(world)),
+  },
+  'standby stalled while a client gives up': {
+    forMs: [1000, 7500],
+    isLong: true,
+    begin: (world, draws) => duringStall(world, draws, () => world.server.stallStandby()),
+  },
 } as const satisfies Readonly<Record<string, FaultSpec>>
+
+/** Stalls all commits, and starts clients that give up and write again. */
+function duringStall(world: World, draws: readonly number[], stall: () => () => void): () => void {
+  const clients = [0, 1].map((i) => new ImpatientClient(world, chanceFor(world.plan.seed, `${draws} ${i}`)))
+  const ends = new Ends()
+  ends.add(world.disturb())
+  ends.add(stall())
+  for (const client of clients) void client.run()
+  return ends.call
+}
+
+function holdLog({ server }: World): () => void {
+  const holder = {}
+  let isOver = false
+  const grab = () => isOver || server.lock(logLock, holder, grab)
+  grab()
+  return () => {
+    isOver = true
+    server.unlock(logLock, holder)
+  }
+}
 
 /** Sends a node many writes at once. `strike` runs before the answer to their first shared commit leaves. */
 function atSharedCommit(

@@ -208,7 +208,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
   write(
     actor: string | null,
     work: (transaction: StoreTransaction) => Promise<unknown>,
-    { beforeCommit }: WriteOptions = {},
+    { beforeCommit, subjects }: WriteOptions = {},
   ): Promise<WriteResult> {
     return this.#session.transaction(async (execute) => {
       const transaction = new SimulatedTransaction(this.#session.server.datastore, execute)
@@ -217,8 +217,9 @@ export class SimulatedStore extends SimulatedReader implements Store {
         if (error !== transaction.failure) throw error
       })
       if (transaction.failure === undefined) beforeCommit?.(transaction.written)
-      return () => transaction.commit(actor)
-    })
+      const hasChanges = transaction.failure === undefined && transaction.written.length > 0
+      return { hasChanges, finish: () => transaction.commit(actor) }
+    }, subjects)
   }
 
   protected look<T>(look: (tables: Tables) => T): Promise<T> {

@@ -45,6 +45,7 @@ export type Claim =
   | 'kept'
   | 'start'
   | 'once'
+  | 'order'
   | 'counted'
   | 'remembered'
   | 'closed'

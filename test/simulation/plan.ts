@@ -77,7 +77,13 @@ export function planOf(options: PlanOptions): Plan {
   // A large seed is costly, so it is not drawn: any hundred seeds in a row have exactly one.
   const isLarge = options.seed % 100 === 20
   const plan = withCrowds(withFleet(plainPlanOf(options, isLarge), isLarge, options))
-  return options.faults ? plan : withCrowdFaults(plan)
+  return withTickets(options.faults ? plan : withCrowdFaults(plan))
+}
+
+/** Clients that give up write tickets, which nodes otherwise know only in hybrid mode. */
+function withTickets(plan: Plan): Plan {
+  const hasTickets = plan.faults.some(({ kind }) => kind.endsWith('a client gives up'))
+  return { ...plan, settings: { ...plan.settings, hasTickets } }
 }
 
 /** Gives some writes company within a few ms, mostly on their own node, so that batches form. */

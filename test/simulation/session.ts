@@ -50,6 +50,9 @@ export class Server {
   readonly refused: string[] = []
   /** Above 0, each process has only one connection, since the server refuses further ones. */
   crowds = 0
+  /** Above 0, a commit keeps the log and its other locks, and stays invisible. */
+  #standbyStalls = 0
+  readonly #unreplicated: (() => void)[] = []
   /** Told each shared commit, before its answer leaves. */
   readonly sharedCommits = new Set<(host: string, made: number, of: number) => void>()
   readonly random: Random
@@ -73,6 +76,19 @@ export class Server {
     if (this.mode === 'full') return new DatastoreError('could not extend file', undefined, '53100')
     if (this.mode !== 'read-only') return undefined
     return new DatastoreError('cannot execute in a read-only transaction', undefined, '25006')
+  }
+
+  /** Stalls the synchronous standby, until the call that is returned. */
+  stallStandby(): () => void {
+    this.#standbyStalls++
+    return () => {
+      if (--this.#standbyStalls === 0) for (const finish of this.#unreplicated.splice(0)) finish()
+    }
+  }
+
+  whenReplicated(finish: () => void): void {
+    if (this.#standbyStalls > 0) this.#unreplicated.push(finish)
+    else finish()
   }
 
   /** Breaks the connections of one machine, or of all. */
@@ -163,6 +179,16 @@ export interface SessionWatcher {
 /** Locks `key`, unless it is null, and returns the result of `look`. */
 export type Statement = <T>(key: string | null, look: () => T) => Promise<T>
 
+export interface Commit<T> {
+  /** False if the commit does not wait for the log. */
+  readonly hasChanges: boolean
+  readonly finish: () => T
+}
+
+type Transaction<T> = (execute: Statement, tryLock: (key: string) => boolean) => Promise<Commit<T>>
+
+export const logLock = 'log'
+
 export class Session {
   readonly server: Server
   readonly watcher: SessionWatcher
@@ -217,21 +243,25 @@ export class Session {
 
   /**
    * Runs the statements of `work`, then the commit that it returns. Locks are held until then, or until the
-   * server ends the transaction because its client stands still or is cut off.
+   * server ends the transaction because its client stands still or is cut off. A commit that has arrived
+   * goes on without its client.
+   * @param subjects  locked by the first statement
    */
-  transaction<T>(work: (execute: Statement) => Promise<() => T>): Promise<T> {
-    return this.#connected(() => this.#transact(work))
+  transaction<T>(work: Transaction<T>, subjects: readonly string[] = []): Promise<T> {
+    return this.#connected(() => this.#transact(work, subjects))
   }
 
   #connected<T>(work: () => Promise<T>): Promise<T> {
     return this.server.crowds > 0 ? this.#only.use(work) : work()
   }
 
-  async #transact<T>(work: (execute: Statement) => Promise<() => T>): Promise<T> {
+  async #transact<T>(work: Transaction<T>, subjects: readonly string[]): Promise<T> {
     const { scheduler, datastore } = this.server
     const holder = {}
     const locks = new Set<string>()
+    let isCommitting = false
     const release = () => {
+      if (isCommitting) return
       for (const key of locks) this.server.unlock(key, holder)
     }
     const forget = this.#process.onDeath(release)
@@ -255,6 +285,40 @@ export class Session {
       }
       return guard === undefined ? this.#pass(this.gate, kind, run) : this.#send(run, kind)
     }
+    /** Waits for each lock in turn. */
+    const lock = (
+      [key, ...rest]: readonly string[],
+      onLocked: () => void,
+      onTimeout: Reply<never>['reject'],
+    ) => {
+      if (key === undefined) return onLocked()
+      let isWaiting = true
+      let tooLong: { cancel(): void } | undefined
+      const grab = () => {
+        if (!isWaiting || !(locks.has(key) || this.server.lock(key, holder, grab))) return
+        isWaiting = false
+        tooLong?.cancel()
+        locks.add(key)
+        lock(rest, onLocked, onTimeout)
+      }
+      grab()
+      if (!isWaiting) return
+      tooLong = scheduler.after(lockTimeoutMs, () => {
+        isWaiting = false
+        isCommitting = false
+        release()
+        onTimeout(new DatastoreError('canceling statement due to lock timeout', undefined, '55P03'))
+      })
+    }
+    const tryLock = (key: string) => {
+      if (!this.server.isLocked(key))
+        lock(
+          [key],
+          () => {},
+          () => {},
+        )
+      return locks.has(key)
+    }
     const statement: Statement = (key, look) =>
       send((reply) => {
         const answer = () => {
@@ -265,33 +329,27 @@ export class Session {
             reply.reject(error as Error)
           }
         }
-        if (key === null || locks.has(key)) return answer()
-        let isWaiting = true
-        const tooLong = scheduler.after(lockTimeoutMs, () => {
-          isWaiting = false
-          reply.reject(new DatastoreError('canceling statement due to lock timeout', undefined, '55P03'))
-        })
-        const grab = () => {
-          if (!isWaiting || !this.server.lock(key, holder, grab)) return
-          isWaiting = false
-          tooLong.cancel()
-          locks.add(key)
-          answer()
-        }
-        grab()
+        lock([...subjects.toSorted(), ...(key === null ? [] : [key])], answer, reply.reject)
       }, 'read')
     try {
-      const commit = await work(statement)
+      const { hasChanges, finish } = await work(statement, tryLock)
       return await send<T>((reply) => {
-        try {
-          if (guard !== datastore.fingerprint)
-            throw new DatastoreUnusable('incomplete', 'the tables of the database are changing')
-          const result = commit()
-          this.watcher.commits()
-          reply.resolve(result)
-        } finally {
+        const commit = () => {
+          try {
+            if (guard !== datastore.fingerprint)
+              throw new DatastoreUnusable('incomplete', 'the tables of the database are changing')
+            const result = finish()
+            this.watcher.commits()
+            reply.resolve(result)
+          } catch (error) {
+            reply.reject(error as Error)
+          }
+          isCommitting = false
           release()
         }
+        isCommitting = true
+        if (hasChanges) lock([logLock], () => this.server.whenReplicated(commit), reply.reject)
+        else commit()
       }, 'commit')
     } finally {
       forget()

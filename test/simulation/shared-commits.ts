@@ -1,10 +1,11 @@
 // Shared commits as migrations/gateway/0031_shared_commits.ts makes them.
 import type { Row } from '../../src/base/json.ts'
-import { RunAlone } from '../../src/datastore/rows/shared-commits.ts'
+import { findLockedOut, RunAlone } from '../../src/datastore/rows/shared-commits.ts'
 import type {
   AuthoredWrite,
   Filter,
   MadeWrite,
+  OnLocked,
   SharedCommit,
   SharedCommits,
 } from '../../src/datastore/rows/store.ts'
@@ -29,17 +30,22 @@ export class SimulatedSharedCommits implements SharedCommits {
     })
   }
 
-  commit(writes: readonly AuthoredWrite[]): Promise<SharedCommit> {
+  commit(writes: readonly AuthoredWrite[], onLocked: OnLocked): Promise<SharedCommit> {
     const { server, host } = this.#session
-    return this.#session.transaction(async (execute) => {
-      await execute(null, () => undefined)
-      return () => {
+    return this.#session.transaction(async (execute, tryLock) => {
+      const subjects = writes.flatMap((write) => write.subjects)
+      const taken = await execute(null, () => subjects.filter((subject) => !tryLock(subject)))
+      const lockedOut = findLockedOut(writes, taken)
+      onLocked(lockedOut)
+      if (lockedOut.length === writes.length) throw new RunAlone()
+      const finish = () => {
         const { value: made, ...committed } = server.datastore.commitTogether(() =>
-          writes.map((write) => this.#make(write)),
+          writes.map((write, i) => (lockedOut.includes(i) ? undefined : this.#make(write))),
         )
         for (const tell of server.sharedCommits) tell(host, made.filter(Boolean).length, writes.length)
         return { ...committed, made }
       }
+      return { hasChanges: true, finish }
     })
   }
 

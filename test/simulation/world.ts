@@ -72,6 +72,8 @@ export class World {
   nodes: SimulatedNode[] = []
   /** True from the loss of the datastore until a person has dealt with it. */
   isRestoring = false
+  /** The number of faults that have begun or ended. */
+  faultSteps = 0
   readonly #seats: string[]
   readonly #hostNames = new Map<string, string>()
   readonly #incarnations = new Map<string, number>()
@@ -312,12 +314,14 @@ export class World {
     if (!end) return () => undefined
     if (breaksLeases || losesWrites) this.oracle.restarts.breakLeases()
     this.#isSettled = false
+    this.faultSteps++
     this.trace.say('fault', `${kind} begins`, { id, forMs: Math.round(forMs) })
     this.marks.note(`fault: ${kind}`)
     this.#lastFaultMs = this.scheduler.now
     const mendLinks = sparesLinks ? undefined : this.breakLinks()
     const stop = () => {
       if (!this.#ends.delete(stop)) return
+      this.faultSteps++
       this.#lastFaultMs = this.scheduler.now
       this.trace.say('fault', `${kind} ends`, { id })
       mendLinks?.()

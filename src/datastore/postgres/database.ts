@@ -260,10 +260,10 @@ export class Database {
   ): Promise<Committed<T> & Pick<WriteTransaction, 'hasSkippedStandbys'>> {
     const { timeoutMs } = options
     const connection = await this.#gatedPool.connectFor('write')
-    if (timeoutMs !== undefined) connection.lockWaitMs = timeoutMs
     const transaction = new WriteTransaction(connection, options, sealing, this.#logger)
     try {
       if (timeoutMs !== undefined) {
+        connection.lockWaitMs = timeoutMs
         // A silent server must show within the usual time.
         await transaction.open()
         connection.timeoutMs = timeoutMs + answerGraceMs

@@ -2,6 +2,7 @@
 // commits it, if the row is still as it was read. A row that is not logged needs no lock of the log, and is
 // written alone.
 import assert from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -39,15 +40,14 @@ export class OneRowTransaction implements StoreTransaction {
   }
 
   /**
-   * @throws {RunAlone} also if nothing was to be written, since such a write must still learn the head of the
-   *   log, and wait for the synchronous standbys
+   * @throws {RunAlone} also if the work refuses or finds nothing to write. Its reads held no lock, so they
+   *   may have missed an earlier write that is still committing.
    */
   async run(work: (transaction: StoreTransaction) => Promise<unknown>): Promise<void> {
     await work(this).catch((error) => {
-      this.#failure = this.#failure instanceof RunAlone ? this.#failure : error
+      if (this.#state === 'written') throw error
     })
-    if (this.#failure !== undefined) throw this.#failure
-    if (this.#state !== 'written') throw new RunAlone()
+    if (this.#state !== 'written') throw this.#failure ?? new RunAlone()
   }
 
   async read(entity: Table, where: Filter): Promise<Row | null> {
@@ -74,7 +74,9 @@ export class OneRowTransaction implements StoreTransaction {
     revise: (current: Row) => Row | Promise<Row>,
   ): Promise<Row | null> {
     const before = await this.#findToWrite(entity, where)
-    return before && this.#commit({ entity, before, after: await revise(before.row) })
+    if (!before) return null
+    const after = await revise(before.row)
+    return changesNothing(before.row, after) ? this.#giveUp() : this.#commit({ entity, before, after })
   }
 
   async remove(
@@ -130,4 +132,9 @@ export class OneRowTransaction implements StoreTransaction {
     }
     throw this.#failure
   }
+}
+
+/** Such an update has no event, so a shared commit would leave it out after waiting for the log. */
+function changesNothing(before: Row, after: Row): boolean {
+  return isDeepStrictEqual({ ...before, updated_at: null }, { ...after, updated_at: null })
 }

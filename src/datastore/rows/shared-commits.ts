@@ -2,10 +2,20 @@
 //
 // Invariant: a shared write equals the same write committed alone at its position. In any unusual case it
 // leaves nothing behind, and runs alone.
-import type { RowWrite } from './store.ts'
+import type { AuthoredWrite, RowWrite } from './store.ts'
 
 /** Nothing was written, and the write must start over in a transaction of its own. */
 export class RunAlone extends Error {}
+
+/** A commit held the write's subjects, but did not make it. Writes that waited for them now go first. */
+export class LeftOut extends RunAlone {
+  readonly lockedMs: number
+
+  constructor(lockedMs: number) {
+    super()
+    this.lockedMs = lockedMs
+  }
+}
 
 /**
  * Each write is a subtransaction, and more than 64 slow all snapshots of the server. The events come back
@@ -19,4 +29,17 @@ export const commitMax = { writes: 60, bytes: 24_000 }
  */
 export function bytesOf({ before, after }: RowWrite): number {
   return 300 + Math.ceil(JSON.stringify([before?.row, after]).length * 1.15)
+}
+
+/**
+ * Returns the indexes of the writes that must run alone, because another transaction or an earlier write of
+ * the same commit has one of their subjects.
+ */
+export function findLockedOut(writes: readonly AuthoredWrite[], takenByOthers: readonly string[]): number[] {
+  const taken = new Set(takenByOthers)
+  return writes.flatMap(({ subjects }, index) => {
+    const isLockedOut = subjects.some((subject) => taken.has(subject))
+    for (const subject of subjects) taken.add(subject)
+    return isLockedOut ? [index] : []
+  })
 }

@@ -208,7 +208,7 @@ export class PluginJobs {
       await rows.count()
       value = await work(openedRows(this.#deps.database.keyring, rows))
     }
-    const written = await agent.store.write(onBehalfOfCaller(actor), run, { subject })
+    const written = await agent.store.write(onBehalfOfCaller(actor), run, { subjects: [subject] })
     const isLogged = (name: string) => entitiesOf(plugins()).find((one) => one.name === name)?.logged ?? true
     if (!written.rows.some(({ entity }) => isLogged(entity))) return { value, lagging: [] }
     const { lagging } = await agent.publish(written, config()['cluster.ack_timeout'])

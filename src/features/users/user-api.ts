@@ -114,10 +114,12 @@ export class UserApi {
   ): Promise<T> {
     let result!: T
     const { store } = this.#options
+    const run = async (rows: StoreTransaction) => {
+      result = await work(rows)
+    }
+    // Users rarely change, so one subject orders all of their writes.
     const written = await store
-      .write(actor, async (rows) => {
-        result = await work(rows)
-      })
+      .write(actor, run, { subjects: [usersTable.name] })
       .catch((error) => confirmRefusal(ctx, error, store, actor))
     await deliver(ctx, written, this.#options)
     return result

@@ -7,7 +7,6 @@ import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../../admin/server/entity-tag.ts'
 import { badRequest, notFound } from '../../admin/server/errors.ts'
 import { type Parameter, parseName } from '../../admin/server/form.ts'
-import { asOneRow } from '../../admin/server/one-row.ts'
 import { nest } from '../../admin/server/parameters.ts'
 import type { Redaction } from '../../admin/server/redaction.ts'
 import { send } from '../../admin/server/reply.ts'
@@ -20,7 +19,14 @@ import type { Json, JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import { refuseSealed } from '../../base/sealed-row.ts'
 import { isStorable } from '../../base/text.ts'
-import type { Filter, Store, StoreTransaction, WriteResult } from '../../datastore/rows/store.ts'
+import type {
+  Filter,
+  Store,
+  StoreTransaction,
+  WriteOptions,
+  WriteResult,
+} from '../../datastore/rows/store.ts'
+import { subjectsOf } from '../../datastore/rows/subjects.ts'
 import { describeUnmet, type NodeAbilities, needsOf } from '../../model/row-needs.ts'
 import { readersColumns } from '../../model/secrets/masked-table.ts'
 import { SecretHasher } from '../../model/secrets/secret-hasher.ts'
@@ -95,35 +101,32 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     return applySeals(row, seals, current)
   }
 
+  /** @param keys  the values by which the request addresses its row */
   const write = async (
     ctx: RouterContext,
     entity: Table,
+    keys: Row,
     work: (rows: StoreTransaction) => Promise<unknown>,
-  ) => store.write(actorOf(ctx), work, { ...asOneRow(ctx), ...(await abilities.guardWrite(entity)) })
+  ) => store.write(actorOf(ctx), work, { ...oneRow(entity, keys), ...(await abilities.guardWrite(entity)) })
 
   const insert = (ctx: RouterContext, { entity }: Collection, row: Row) =>
-    write(ctx, entity, (rows) => rows.insert(entity, row))
+    write(ctx, entity, row, (rows) => rows.insert(entity, row))
 
-  /** Retries the update if a concurrent PUT has inserted the row in between. */
-  const replaceOrInsert = async (ctx: RouterContext, collection: Collection, given: Draft) => {
+  /** Starts over if a writer that does not lock the subject, such as an older node, has inserted the row. */
+  const replaceOrInsert = (ctx: RouterContext, collection: Collection, given: Draft) => {
+    const { entity, scope } = collection
     const newRow = check(collection, given, { mode: 'replace' })
-    const where = { ...collection.scope, id: newRow.id as string }
     const revise = (current: Row) => {
-      checkIfMatch(ctx, toReply(collection.entity, current))
+      checkIfMatch(ctx, toReply(entity, current))
       return check(collection, given, { mode: 'replace', current })
     }
-    const replace = () =>
-      write(ctx, collection.entity, (rows) => rows.update(collection.entity, where, revise))
-    const replaced = await replace()
-    if (replaced.rows.length > 0) return replaced
-    checkIfMatch(ctx, null)
-    try {
-      return await insert(ctx, collection, newRow)
-    } catch (error) {
-      const retried = isDuplicate(error, 'id') ? await replace() : undefined
-      if (!retried?.rows.length) throw error
-      return retried
-    }
+    const run = () =>
+      write(ctx, entity, newRow, async (rows) => {
+        if (await rows.update(entity, { ...scope, id: newRow.id as string }, revise)) return
+        checkIfMatch(ctx, null)
+        await rows.insert(entity, newRow)
+      })
+    return run().catch((error) => (isDuplicate(error, 'id') ? run() : Promise.reject(error)))
   }
 
   /** @throws 404 if no row was written */
@@ -194,7 +197,9 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
         return check(collection, given, { mode: 'patch', current })
       }
       const found = { ...where, ...scope }
-      const written = await write(ctx, entity, (rows) => rows.update(entity, found, revise))
+      const written = await write(ctx, entity, { ...given.input, ...found }, (rows) =>
+        rows.update(entity, found, revise),
+      )
       await respond(ctx, collection, written)
     },
 
@@ -205,11 +210,15 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       const written = await store.write(
         actorOf(ctx),
         (rows) => rows.remove(entity, found, agree),
-        asOneRow(ctx),
+        oneRow(entity, found),
       )
       await respond(ctx, collection, written)
     },
   }
+}
+
+function oneRow(entity: Table, keys: Row): WriteOptions {
+  return { isOneRow: true, subjects: subjectsOf(entity, keys) }
 }
 
 function isDuplicate(error: unknown, attribute: string): boolean {
@@ -220,8 +229,10 @@ function isDuplicate(error: unknown, attribute: string): boolean {
 export async function whereNamed(store: Store, entity: Table, name: string): Promise<Filter> {
   // Postgres refuses such text with an error; no row can contain it.
   if (!isStorable(name)) throw notFound()
-  const isId = isUuid(name) && (await store.read(entity, { id: name })) !== null
-  return isId ? { id: name } : { [entity.alias ?? 'id']: name }
+  const [byId, byAlias] = [{ id: name }, { [entity.alias ?? 'id']: name }]
+  if (!isUuid(name)) return byAlias
+  // If neither exists, a row with this id may still be committing.
+  return (await store.read(entity, byId)) || !(await store.read(entity, byAlias)) ? byId : byAlias
 }
 
 /** @throws {ValidationError} if `id` is not a UUID */

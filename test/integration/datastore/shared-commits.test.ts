@@ -3,6 +3,7 @@ import pg from 'pg'
 import type { Actor } from '../../../src/base/actor.ts'
 import type { Row } from '../../../src/base/json.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
+import { lockKeyOf } from '../../../src/datastore/postgres/write-transaction.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import { commitMax, RunAlone } from '../../../src/datastore/rows/shared-commits.ts'
 import type { AuthoredWrite, VersionedRow } from '../../../src/datastore/rows/store.ts'
@@ -38,6 +39,7 @@ describe('a shared commit', () => {
     entity: consumers,
     after: { username },
     actor,
+    subjects: [],
   })
   const find = async (username: string) => (await store.shared.find(consumers, { username })) as VersionedRow
   const change = (before: VersionedRow, values?: Row): AuthoredWrite => ({
@@ -45,9 +47,10 @@ describe('a shared commit', () => {
     before,
     ...(values && { after: { ...before.row, ...values } }),
     actor: 'test',
+    subjects: [],
   })
   const madeOf = async (...writes: AuthoredWrite[]) =>
-    (await store.shared.commit(writes)).made.map((one) => one?.row.username)
+    (await store.shared.commit(writes, () => {})).made.map((one) => one?.row.username)
   const stored = async () =>
     (await test.query('select username from gateway_consumers order by 1')).map(({ username }) => username)
 
@@ -59,7 +62,10 @@ describe('a shared commit', () => {
       made,
       events = [],
       stamp,
-    } = await store.shared.commit([create('ann', 'one'), create('ann', 'two'), create('bo', 'three')])
+    } = await store.shared.commit(
+      [create('ann', 'one'), create('ann', 'two'), create('bo', 'three')],
+      () => {},
+    )
     const logged =
       'select position::int, first::int, encode(digest, $2) as digest, body from events where position >= $1 order by 1'
     expect(events).to.deep.equal(await test.query(logged, [stamp.position - 1, 'hex']))
@@ -128,6 +134,21 @@ describe('a shared commit', () => {
     )
     await psql.query('commit')
     expect(await made).to.deep.equal(['bo'])
+  })
+
+  it('locks its subjects before it waits for the log, and reports at once those that are taken', async () => {
+    const about = (name: string, ...subjects: string[]) => ({ ...create(name), subjects })
+    const isFree = async (subject: string) =>
+      (await test.query('select pg_try_advisory_xact_lock($1) as free', [lockKeyOf(subject)]))[0]?.free
+    await psql.query(`begin; select pg_advisory_xact_lock(hashtextextended('troop:public', 0))`)
+    await psql.query('select pg_advisory_xact_lock($1)', [lockKeyOf('taken')])
+    const lockedOut = Promise.withResolvers<readonly number[]>()
+    const writes = [about('ann', 'a'), about('bo', 'b', 'taken'), about('cy', 'c', 'a'), about('di')]
+    const commit = store.shared.commit(writes, lockedOut.resolve)
+    expect([await lockedOut.promise, await isFree('a')]).to.deep.equal([[1, 2], false])
+    await psql.query('rollback')
+    await commit
+    expect([await stored(), await isFree('a')]).to.deep.equal([['ann', 'di'], true])
   })
 
   it('leaves out a write of a revoked user, and one with a value that cannot be stored', async () => {

@@ -134,7 +134,7 @@ describe('a write transaction @slow', () => {
     const lockRow = sql`select from gateway_consumers where username = ${'ann'} for update`
     const write = () =>
       writers
-        .transaction((trx) => lockRow.execute(trx), { actor: null, subject: 'ann' })
+        .transaction((trx) => lockRow.execute(trx), { actor: null, subjects: ['ann'] })
         .catch((error) => error.sqlState ?? String(error))
     const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
     const holding = database.transaction(

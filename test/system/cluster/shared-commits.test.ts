@@ -26,7 +26,7 @@ describe('a shared commit', () => {
   }
 
   const untilWaiting = (database: TestDatabase, count: number) =>
-    until(async () => (await database.query(`select ${waiting}`)).length === count)
+    until(async () => (await database.query(`select ${waiting}`)).length >= count)
 
   it('reaches the other nodes by NOTIFY if its writer is killed before the push', async () => {
     const group = releases.adopt(await NodeGroup.make(), (made) => made.remove())

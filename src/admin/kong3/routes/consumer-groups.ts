@@ -11,7 +11,7 @@ import { isUuid } from '../../../model/tables/uuid.ts'
 import { type AdminOperation, jsonResponse, queryParameter } from '../../server/admin-operation.ts'
 import { entityTag, sendTagged } from '../../server/entity-tag.ts'
 import { send } from '../../server/reply.ts'
-import { EntityApi, type EntityApiOptions } from '../entity-api.ts'
+import { EntityApi, type EntityApiOptions, type Work } from '../entity-api.ts'
 import type { EntityReader } from '../entity-reader.ts'
 import { parentParameters } from '../entity-routes.ts'
 import { pageBody, parseOffset, parseSize, queryOf } from '../listing.ts'
@@ -135,7 +135,7 @@ class MembershipApi {
 
   #add(ctx: RouterContext): Promise<void> {
     const [own, other] = [this.#own, this.#other]
-    return this.#api.write(ctx, 201, memberships, async (writer, _params, body) => {
+    const add: Work = async (writer, _params, body) => {
       const owner = await findIn(ctx, writer, own)
       const added: Row[] = []
       for (const key of parseKeys(other.input, body.input[other.input])) {
@@ -145,7 +145,8 @@ class MembershipApi {
         added.push(row)
       }
       return { [own.field]: owner, [other.entity.name]: added }
-    })
+    }
+    return this.#api.write(ctx, 201, memberships, add, { itemField: other.input })
   }
 
   #remove(ctx: RouterContext): Promise<void> {

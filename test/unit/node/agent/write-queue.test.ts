@@ -3,7 +3,7 @@ import { nextTurn } from '../../../../src/base/event-loop.ts'
 import { DatastoreAway } from '../../../../src/datastore/postgres/errors.ts'
 import { commitMax } from '../../../../src/datastore/rows/shared-commits.ts'
 import { gatewayTables } from '../../../../src/model/stored.ts'
-import { heldMsMax, lingerMsMax, WriteQueue } from '../../../../src/node/agent/write-queue.ts'
+import { heldMsMax, lingerMsMax, queuedMsMax, WriteQueue } from '../../../../src/node/agent/write-queue.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('the queue of writes', () => {
@@ -17,8 +17,9 @@ describe('the queue of writes', () => {
   beforeEach(() => {
     clock = new ManualClock()
     batches = []
-    queue = new WriteQueue(async (writes) => {
+    queue = new WriteQueue(async (writes, onLocked) => {
       const names = writes.map(({ after }) => String(after?.username))
+      onLocked(names.flatMap((name, i) => (name === 'taken' ? [i] : [])))
       batches.push(names.map((name) => name[0]).join(''))
       commit = Promise.withResolvers()
       await commit.promise
@@ -31,8 +32,8 @@ describe('the queue of writes', () => {
     Promise.all(
       names.map((username) =>
         queue
-          .add({ entity: gatewayTables.consumers, after: { username }, actor: null })
-          .catch((error) => error.constructor.name),
+          .add({ entity: gatewayTables.consumers, after: { username }, actor: null, subjects: [] })
+          .catch((error) => [error.constructor.name, error.lockedMs].join(' ').trim()),
       ),
     )
 
@@ -81,17 +82,32 @@ describe('the queue of writes', () => {
     expect(await add('y'.repeat(commitMax.bytes))).to.deep.equal(['RunAlone'])
   })
 
-  it('lets a write that was not made run alone', async () => {
+  it('reports how long a commit has held the subjects of a write that it leaves out', async () => {
     await commitTwo()
     const results = add('!', 'd')
     await nextTurn()
+    await batchesAfter(() => clock.advance(700))
     commit.resolve()
-    expect(await results).to.deep.equal(['RunAlone', 'd'])
+    expect(await results).to.deep.equal(['LeftOut 700', 'd'])
   })
 
-  it('gives an error to the writes of its batch, and lets those behind it run alone', async () => {
+  it('lets a write whose subject is taken run alone before its commit ends', async () => {
+    expect(await add('taken')).to.deep.equal(['RunAlone'])
+  })
+
+  it('sends all waiting writes in time while earlier commits stall', async () => {
+    void add('a', 'b')
+    expect(await batchesAfter(() => clock.advance(queuedMsMax - 1))).to.equal('a')
+    void add(...'x'.repeat(commitMax.writes))
+    expect(await batchesAfter(() => clock.advance(1))).to.match(/^a bx+ x$/)
+    void add('c')
+    expect(await batchesAfter(() => clock.advance(queuedMsMax))).to.match(/ x c$/)
+  })
+
+  it('gives an error only to the writes of its batch', async () => {
     const results = add('a', 'b')
-    commit.reject(new DatastoreAway(undefined))
-    expect([await results, queue.isBusy]).to.deep.equal([['DatastoreAway', 'RunAlone'], false])
+    await batchesAfter(() => commit.reject(new DatastoreAway(undefined)))
+    await batchesAfter(() => commit.resolve())
+    expect([await results, queue.isBusy]).to.deep.equal([['DatastoreAway', 'b'], false])
   })
 })

@@ -1,0 +1,37 @@
+// The subjects of a write request, which order it with other requests for the same row.
+import type { RouterContext } from '@koa/router'
+import type { JsonObject } from '../../base/json.ts'
+import { subjectOf, subjectsOf } from '../../datastore/rows/subjects.ts'
+import type { Entity } from '../../model/schema.ts'
+import { tableOf } from '../../model/stored.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
+
+/** Each subject takes a slot in the server's lock table, which has 64 per connection by default. */
+const itemKeysMax = 16
+
+/**
+ * The path of a row is a subject, and the only one that nodes before 0.8.0 lock. So is the whole of a POST:
+ * unique constraints are deferrable, so concurrent inserts of one value could otherwise deadlock.
+ *
+ * @param itemField  the field of a POST's body whose values complete the paths of the new rows
+ */
+export function requestSubjects(
+  { method, path, params }: RouterContext,
+  entity: Entity,
+  input: JsonObject,
+  itemField = entity.name === 'certificates' ? 'snis' : entity.keyWithin,
+): string[] {
+  const table = tableOf(entity)
+  const ofBody = subjectsOf(table, input)
+  if (method === 'POST') {
+    const keys = itemField ? [input[itemField]].flat().filter((key) => typeof key === 'string') : []
+    const itemPaths = keys
+      .slice(0, itemKeysMax)
+      .map((key) => `${path}/${encodeURIComponent(key.toWellFormed())}`)
+    return [`request ${path} ${JSON.stringify(input)}`, ...itemPaths, ...ofBody]
+  }
+  const key = params[entity.name]
+  // A name that is unique only within its parent, such as an ACL group, is shared by many rows.
+  const isKey = key !== undefined && (entity.keyWithin === undefined || isUuid(key.toLowerCase()))
+  return [path, ...(isKey ? [subjectOf(table, key)] : []), ...ofBody]
+}
