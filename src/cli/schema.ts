@@ -48,7 +48,10 @@ export interface Schema {
   reportKongTables(report: (line: string) => void): Promise<void>
   /** See `agreeToDatastore`. */
   agree(): Promise<void>
-  /** See `foundCluster`. */
+  /**
+   * Gives a new datastore its cluster id and secret, as the start of a node does. Running nodes create
+   * neither, so the next node to start would have a secret that the others do not know yet.
+   */
   foundCluster(): Promise<void>
   /** Builds the missing indexes of the log, unless a node is doing that. */
   index(report: (line: string) => void): Promise<void>
@@ -88,8 +91,8 @@ export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) 
       },
       agree: () => agreeToDatastore(database),
       foundCluster: async () => {
-        const { foundCluster } = await import('../node/host/stored-configuration.ts')
-        await foundCluster(database, services)
+        const { openCopyDetector } = await import('../node/host/claim-file.ts')
+        await openCopyDetector(config, database, datastore.description, services).separateCopy()
       },
       index: async (report) => {
         const onBuilding = (name: string) => report(`Building the index ${name}; writes go on meanwhile`)

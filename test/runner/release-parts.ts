@@ -33,6 +33,7 @@ const parts: Readonly<Record<string, Part>> = {
     ],
     except: ['system/upgrades/last-release'],
   },
+  postgres: { files: ['clients/postgres-upgrade'] },
   outages: {
     files: [
       'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,former-copy}',

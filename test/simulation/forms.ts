@@ -480,20 +480,10 @@ export class SimulatedRegistry implements Registry {
     return 'simulated'
   }
 
-  async isSettled(): Promise<boolean> {
-    return true
-  }
-
-  async settle(): Promise<void> {}
-
   announce(name: string, life: number, { plugins }: Announcement): Promise<void> {
     return this.#session.ask((datastore) => {
       if (datastore.nodes.get(name)?.life === life) datastore.touchNode(name, { announcement: { plugins } })
     }, 'commit')
-  }
-
-  async separate(): Promise<boolean> {
-    return false
   }
 
   credentials(offered: string): Promise<{ id: string; secret: string }> {

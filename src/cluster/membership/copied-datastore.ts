@@ -1,14 +1,54 @@
-// Tells a copied datastore from a moved one. A copy contains the cluster id, secret and node addresses of the
-// original, and its nodes must not join the original's. After a move, however, nodes must stay in their
-// cluster. Heartbeats decide: the original's nodes write none into a copy.
+// Tells a copied datastore from a moved one, such as one that Postgres has upgraded. A copy contains the
+// cluster id, secret and node addresses of the original, and its nodes must not join the original's. After a
+// move, however, nodes must stay in their cluster, and writes must go on counting them.
+//
+// A datastore on another server has moved if a node's claim holds there, or if nodes write heartbeats into
+// it. Otherwise it counts as a copy, and drops all registrations. A node whose claim comes late puts them
+// back.
 import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { makeKey } from '../transport/keys.ts'
-import type { RegisteredNode, Registry } from './registry.ts'
+import type { HeartbeatResult, RegisteredNode, Registry } from './registry.ts'
 
-export interface SeparationDeps {
-  readonly registry: Registry
+/** States that this machine has run the node in the cluster, with the datastore at its present address. */
+export interface Claim {
+  readonly cluster: string
+  readonly node: string
+}
+
+/** Keeps the claim in the working directory. */
+export interface ClaimStorage {
+  read(): Promise<Claim | undefined>
+  write(cluster: string): Promise<void>
+}
+
+/** Binds a cluster to a server and a database. All methods throw as those of `Registry` do. */
+export interface DatastoreIdentity {
+  /** Returns true if `settle` or `separate` last recorded this server and database. */
+  isSettled(): Promise<boolean>
+  /** Returns true if the datastore has the claim's cluster id, and a row of its node in any status. */
+  confirms(claim: Claim): Promise<boolean>
+  /** Records this server and database as the cluster's own. */
+  settle(): Promise<void>
+  /**
+   * Starts a cluster with a new id, the given secret and no nodes, unless another node has just done so.
+   * @returns true if it replaced another cluster
+   */
+  separate(secret: string): Promise<boolean>
+  /**
+   * Undoes the removal of nodes by `separate`, if the datastore would have confirmed the claim before it.
+   * Skips those that had left, have expired, or have a row again.
+   * @returns the names of the restored nodes
+   */
+  readmit(claim: Claim): Promise<readonly string[]>
+}
+
+export interface CopyDetectorDeps {
+  readonly identity: DatastoreIdentity
+  readonly claims: ClaimStorage
+  readonly registry: Pick<Registry, 'rows'>
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -18,27 +58,98 @@ export interface SeparationDeps {
 const watchMs = 15_000
 const pollIntervalMs = 500
 
-/**
- * Gives a copied datastore its own cluster id and secret. Must run before id, secret or addresses are used.
- */
-export async function separateCopy({ registry, clock, random, logger }: SeparationDeps): Promise<void> {
-  if (await registry.isSettled()) return
-  const first = (await registry.rows()).filter(mayRun)
-  if (first.length > 0)
-    logger.info('datastore may be a copy: waiting for heartbeats of its nodes', { watchMs })
-  const endMs = clock.monotonic() + watchMs
-  for (let rows = first; rows.length > 0 && clock.monotonic() < endMs; ) {
-    await clock.sleep(pollIntervalMs)
-    const next = (await registry.rows()).filter(mayRun)
-    if (next.some((row) => hasHeartbeat(row, rows))) return registry.settle()
-    rows = next
+export class CopyDetector {
+  readonly #deps: CopyDetectorDeps
+  /** The instance and the cluster id that were last checked. */
+  #checked: string | undefined
+  #isChecking = false
+
+  constructor(deps: CopyDetectorDeps) {
+    this.#deps = deps
   }
-  const isReplaced = await registry.separate(makeKey(random))
-  if (!isReplaced) return
-  const dropped = first.map(({ name }) => name)
-  // Expected after an update from version 0.1.0, which recorded no server. Then no nodes are dropped.
-  const level = dropped.length > 0 ? 'warn' : 'info'
-  logger[level]('datastore may be a copy: it now has a cluster id and a secret of its own', { dropped })
+
+  /**
+   * Gives a copied datastore its own cluster id and secret. Must run before id, secret or addresses are used.
+   */
+  async separateCopy(): Promise<void> {
+    const { identity, registry, random, logger } = this.#deps
+    if (await this.#settleByClaim()) return
+    const running = (await registry.rows()).filter(mayRun)
+    if (await this.#seesHeartbeat(running)) return identity.settle()
+    const isReplaced = await identity.separate(makeKey(random))
+    if (!isReplaced) return
+    const dropped = running.map(({ name }) => name)
+    // Expected after an update from version 0.1.0, which recorded no server. Then no nodes are dropped.
+    const level = dropped.length > 0 ? 'warn' : 'info'
+    logger[level]('datastore may be a copy: it now has a cluster id and a secret of its own', { dropped })
+  }
+
+  /**
+   * Makes the cluster of a settled datastore the one that this node claims.
+   * @param instance  see `Registry.instance`
+   */
+  async adopt(cluster: string, instance: string): Promise<void> {
+    const { claims, logger } = this.#deps
+    const claim = await claims.read()
+    if (claim && claim.cluster !== cluster) await this.#readmit(claim)
+    await claims.write(cluster).catch((error) => {
+      logger.warn('cluster id not stored in the working directory', { error })
+    })
+    this.#checked = `${cluster} ${instance}`
+  }
+
+  /** Lets a running node settle a moved datastore, so that later nodes need no claim of their own. */
+  onHeartbeat({ credentials, instance }: Pick<HeartbeatResult, 'credentials' | 'instance'>): void {
+    if (!credentials || this.#isChecking || this.#checked === `${credentials.id} ${instance}`) return
+    this.#isChecking = true
+    void this.#check(credentials.id, instance)
+      .catch((error) => this.#deps.logger.debug('datastore not checked for a move', { error }))
+      .finally(() => {
+        this.#isChecking = false
+      })
+  }
+
+  /** A copy that was restored under running nodes must not become their claim, or no start separates it. */
+  async #check(cluster: string, instance: string): Promise<void> {
+    if (await this.#settleByClaim()) await this.adopt(cluster, instance)
+  }
+
+  /** Returns true if the datastore is settled afterwards. */
+  async #settleByClaim(): Promise<boolean> {
+    const { identity, claims, logger } = this.#deps
+    if (await identity.isSettled()) return true
+    const claim = await claims.read()
+    if (!claim || !(await identity.confirms(claim))) return false
+    await identity.settle()
+    logger.info('datastore has moved to another server: it keeps its cluster id and its nodes')
+    return true
+  }
+
+  async #seesHeartbeat(first: readonly RegisteredNode[]): Promise<boolean> {
+    const { registry, clock, logger } = this.#deps
+    if (first.length > 0)
+      logger.info('datastore may be a copy: waiting for heartbeats of its nodes', { watchMs })
+    const endMs = clock.monotonic() + watchMs
+    for (let rows = first; rows.length > 0 && clock.monotonic() < endMs; ) {
+      await clock.sleep(pollIntervalMs)
+      const next = (await registry.rows()).filter(mayRun)
+      if (next.some((row) => hasHeartbeat(row, rows))) return true
+      rows = next
+    }
+    return false
+  }
+
+  /** The datastore refuses the row of a node that has become too old for it, which must not end the start. */
+  async #readmit(claim: Claim): Promise<void> {
+    const { identity, logger } = this.#deps
+    try {
+      const nodes = await identity.readmit(claim)
+      if (nodes.length > 0) logger.warn('datastore was no copy: dropped registrations restored', { nodes })
+    } catch (error) {
+      if (codeOf(error) !== 'datastore-error') throw error
+      logger.warn('dropped registrations not restored', { error })
+    }
+  }
 }
 
 function mayRun({ status, expired }: RegisteredNode): boolean {

@@ -18,10 +18,7 @@ import type {
 } from './registry.ts'
 
 /** Actor of registration events. */
-const actor = 'cluster'
-
-/** SQLSTATEs of a function that is denied or missing (42), or that the server does not support (0A). */
-const deniedStates = /^(42|0A)/
+export const actor = 'cluster'
 
 export class PostgresRegistry implements Registry {
   readonly #database: Database
@@ -164,42 +161,6 @@ export class PostgresRegistry implements Registry {
     return row?.instance ?? ''
   }
 
-  async isSettled(): Promise<boolean> {
-    const query = sql<{
-      server: string
-    }>`select server from datastore_identity where database = ${databaseOid}`
-    const [{ rows }, server] = await Promise.all([
-      query.execute(this.#database.primary),
-      this.#systemIdentifier(),
-    ])
-    return rows[0]?.server === server
-  }
-
-  async settle(): Promise<void> {
-    await recordIdentity(await this.#systemIdentifier()).execute(this.#database.primary)
-  }
-
-  async separate(secret: string): Promise<boolean> {
-    const server = await this.#systemIdentifier()
-    const { value } = await this.#database.transaction(
-      async (trx, sealing) => {
-        // Serializes nodes that start at the same time. Heartbeats can still read the table.
-        await sql`lock table cluster in share row exclusive mode`.execute(trx)
-        const { rows } = await sql`select from datastore_identity where ${matchesServer(server)}`.execute(trx)
-        if (rows.length > 0) return false
-        await sql`delete from nodes`.execute(trx)
-        const { rows: replaced } = await sql`select from cluster`.execute(trx)
-        await sql`
-          insert into cluster (id, secret) values (gen_random_uuid()::text, ${sealing.seal('cluster', { secret }).secret})
-          on conflict (one) do update set id = excluded.id, secret = excluded.secret`.execute(trx)
-        await recordIdentity(server).execute(trx)
-        return replaced.length > 0
-      },
-      { actor, seals: true },
-    )
-    return value
-  }
-
   async rows(): Promise<readonly RegisteredNode[]> {
     const query = sql<RegisteredNode>`
       select name, cluster_listening_address as address, status, forced_at is not null as forced, life, applied,
@@ -240,35 +201,13 @@ export class PostgresRegistry implements Registry {
     const { secret } = openLiveRow(this.#database.keyring, 'cluster', { ...stored })
     return isSealed(secret) ? null : { id: stored.id, secret: secret as string }
   }
-
-  /** Equal on physical replicas. Empty if this user may not read it. */
-  async #systemIdentifier(): Promise<string> {
-    const query = sql<{ id: string }>`select system_identifier::text as id from pg_control_system()`
-    try {
-      return (await query.execute(this.#database.primary)).rows[0]?.id ?? ''
-    } catch (error) {
-      // A failing server must not pass for another one, whose datastore would count as a copy.
-      if (error instanceof DatastoreError && deniedStates.test(error.sqlState ?? '')) return ''
-      throw error
-    }
-  }
 }
 
 /** A database restored under the same name has another oid. */
-const databaseOid = sql`(select oid::text from pg_database where datname = current_database())`
+export const databaseOid = sql`(select oid::text from pg_database where datname = current_database())`
 
 /** A copy of the server's files has the same system identifier, but another start time. */
 const instance = sql<string>`${databaseOid} || '@' || extract(epoch from pg_postmaster_start_time())`
-
-function matchesServer(server: string): RawBuilder<boolean> {
-  return sql`server = ${server} and database = ${databaseOid}`
-}
-
-function recordIdentity(server: string): RawBuilder<unknown> {
-  return sql`
-    insert into datastore_identity (server, database) values (${server}, ${databaseOid})
-    on conflict (one) do update set server = excluded.server, database = excluded.database`
-}
 
 function insertNode(node: NodeIdentity, life: Position | null): RawBuilder<unknown> {
   const { name, address, ttlSeconds, version, refusesAfterMs } = node
@@ -283,4 +222,4 @@ const replacingColumns = sql`
   applied = null, last_seen = clock_timestamp(), ttl_on_failure = excluded.ttl_on_failure,
   version = excluded.version, refuses_after_ms = excluded.refuses_after_ms, forced_at = null, rejoined_at = null`
 
-const expired = sql<boolean>`last_seen < clock_timestamp() - make_interval(secs => ttl_on_failure)`
+export const expired = sql<boolean>`last_seen < clock_timestamp() - make_interval(secs => ttl_on_failure)`

@@ -141,15 +141,6 @@ export interface Registry {
    * files, and changes when the server restarts.
    */
   instance(): Promise<string>
-  /** Returns true if `settle` or `separate` last recorded this server and database. */
-  isSettled(): Promise<boolean>
-  /** Records this server and database as the cluster's own. */
-  settle(): Promise<void>
-  /**
-   * Starts a cluster with a new id, the given secret and no nodes, unless another node has just done so.
-   * @returns true if it replaced another cluster
-   */
-  separate(secret: string): Promise<boolean>
   /** Returns false if the node does not exist. */
   forceLeave(name: string): Promise<boolean>
   /** Newest registration first. */

@@ -10,7 +10,7 @@ const expectations = ['other-cluster', 'import-refused'] as const
 export type Expectation = (typeof expectations)[number]
 
 /** The names are stored, so the list only ever grows. */
-export type NoteName = Expectation | 'imported'
+export type NoteName = Expectation | 'imported' | 'dropped-nodes'
 
 /** Access to the stored expectations, for a running node. */
 export interface Notes {

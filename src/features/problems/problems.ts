@@ -2,6 +2,7 @@
 // features.
 
 import { waitAtMost } from '../../base/clock.ts'
+import { PostgresIdentity } from '../../cluster/membership/postgres-identity.ts'
 import { api } from '../../kong08/entities/api.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
@@ -11,6 +12,7 @@ import { hasOnlyRoutes } from '../../node/steps/readiness.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import { appliedNames, isDbless } from '../../settings/config.ts'
 import { bodyProblems } from './body-problems.ts'
+import { DroppedDataPlanes } from './dropped-data-planes.ts'
 import { ExpectedConfiguration } from './expected-configuration.ts'
 import { IdlePlugins } from './idle-plugins.ts'
 import { lagProblems } from './lag-problems.ts'
@@ -33,6 +35,12 @@ export const problems = defineFeature((node) => {
     log: agent.events,
     hasOnlyRoutes: () => hasOnlyRoutes(node),
   })
+  const identity = datastore.database && new PostgresIdentity(datastore.database)
+  const dropped = new DroppedDataPlanes({
+    read: async () => (await identity?.readDropped()) ?? [],
+    log: agent.events,
+    clock,
+  })
   // Before a node has read the datastore, its lack of a configuration or of an active key is no problem.
   let isStarted = false
   const monitor = new ProblemMonitor({
@@ -48,11 +56,18 @@ export const problems = defineFeature((node) => {
     expected,
     monitor,
     all: () => monitor.problems,
-    problems: () => [...expected.problems, ...idlePlugins.problems, ...problemsOfNode(node)],
+    problems: () => [
+      ...expected.problems,
+      ...dropped.problems,
+      ...idlePlugins.problems,
+      ...problemsOfNode(node),
+    ],
     async start() {
       const firstRead = life.resources.use('expected configuration', expected).start()
-      if (expected.lack && !agent.isAway()) await firstRead
-      for (const { reason } of expected.problems) options.report(`Warning: ${reason}`)
+      const droppedRead = life.resources.use('dropped data planes', dropped).start()
+      if (!agent.isAway()) await Promise.all([expected.lack && firstRead, droppedRead])
+      for (const { reason } of [...expected.problems, ...dropped.problems])
+        options.report(`Warning: ${reason}`)
       if (datastore.database) life.resources.use('idle plugins', idlePlugins).start()
       isStarted = true
       await waitAtMost(clock, firstScanMs, life.resources.use('problems', monitor).start(sourcesOf(setup)))

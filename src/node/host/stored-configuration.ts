@@ -2,8 +2,6 @@
 // the log.
 
 import { GatewayConfiguration } from '../../admin/declarative/configuration.ts'
-import { separateCopy } from '../../cluster/membership/copied-datastore.ts'
-import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
 import { GatewayModel } from '../../model/model.ts'
@@ -21,12 +19,4 @@ export function openConfiguration(
   const tables = importedTables(plugins)
   const store = new PostgresStore(database)
   return new GatewayConfiguration({ model, clock, random, tables, store, abilities: uncheckedAbilities })
-}
-
-/**
- * Gives a new datastore its cluster id and secret, as the start of a node does. Running nodes create neither,
- * so the next node to start would have a secret that the others do not know yet.
- */
-export function foundCluster(database: Database, services: SystemServices): Promise<void> {
-  return separateCopy({ registry: new PostgresRegistry(database), ...services })
 }

@@ -14,6 +14,7 @@ import { postgresSuspects } from '../../datastore/rows/suspect-rows.ts'
 import { postgresCounters } from '../../limits/counters/postgres-counters.ts'
 import type { Agent } from '../agent/agent.ts'
 import { type MeshDatastore, postgresDatastore } from '../agent/agent-datastore.ts'
+import { openCopyDetector } from '../host/claim-file.ts'
 import {
   describeServer,
   loginOf,
@@ -46,6 +47,10 @@ export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
   else database.keepOne()
   const datastore = postgresDatastore(database, services.clock, logger)
   const links = setup.config.role === 'control_plane' ? new CarriedLinks() : undefined
+  const copyDetector = openCopyDetector(setup.config, database, description, {
+    ...services,
+    logger: services.logger.scope('cluster'),
+  })
   return {
     ...datastore,
     get description() {
@@ -56,7 +61,7 @@ export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
     notes: postgresNotes(database),
     suspects: postgresSuspects(database),
     countAll: postgresCounters(database),
-    attach: (host) => new Mesh({ ...meshOptions(node, datastore), links }, host),
+    attach: (host) => new Mesh({ ...meshOptions(node, datastore), copyDetector, links }, host),
     writerOf: (agent) => writerOf(node, database, agent),
     requireSchema: (plugins) => requireOwnVersion(database, plugins),
     takeSecrets(config) {
@@ -83,7 +88,10 @@ export function writerOf(
   })
 }
 
-function meshOptions({ setup, services }: WithPlugins, { registry, log }: MeshDatastore): MeshOptions {
+function meshOptions(
+  { setup, services }: WithPlugins,
+  { registry, log }: MeshDatastore,
+): Omit<MeshOptions, 'copyDetector'> {
   const { config } = setup
   const logger = services.logger.scope('cluster')
   const keys =

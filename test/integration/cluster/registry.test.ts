@@ -4,7 +4,6 @@ import { isJoin, nodeChanges } from '../../../src/cluster/membership/joins.ts'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
 import type { NodeIdentity } from '../../../src/cluster/membership/registry.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
-import { NoFreeConnection } from '../../../src/datastore/postgres/errors.ts'
 import type { Page } from '../../../src/event-log/event-log.ts'
 import { PostgresEventLog } from '../../../src/event-log/postgres-event-log.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
@@ -52,20 +51,6 @@ describe('node registry', () => {
   }
   const grow = (name: string, by: string) =>
     test.query(`update nodes set last_seen = last_seen - $2::interval where name = $1`, [name, by])
-
-  it('takes a busy server for no other one', async () => {
-    await registry.settle()
-    const busy = new NoFreeConnection('no database connection was free in time')
-    const primary = database.primary.withPlugin({
-      transformQuery: ({ node }) => {
-        if (JSON.stringify(node).includes('pg_control_system')) throw busy
-        return node
-      },
-      transformResult: async ({ result }) => result,
-    })
-    const starved = new PostgresRegistry({ primary } as Database)
-    expect(await starved.isSettled().catch((error) => error)).to.equal(busy)
-  })
 
   it("uses the position of the registration's event as generation, so that later ones are higher", async () => {
     const life = await register(node)
@@ -218,42 +203,6 @@ describe('node registry', () => {
     for (const [i, name] of names.entries()) {
       expect(rows.find((row) => row.name === name)?.life).to.equal(lives[i])
     }
-  })
-
-  describe('node registry of a copied datastore', () => {
-    const credentials = () => registry.credentials('unused')
-
-    it('starts a copied datastore with a new cluster id and secret, and without nodes, once @slow', async () => {
-      await registry.settle()
-      const original = await registry.credentials('original')
-      await register(node)
-      expect(await registry.isSettled()).to.equal(true)
-      expect(await registry.separate('ignored'), 'where it was').to.equal(false)
-      expect(await credentials()).to.deep.equal(original)
-
-      await test.query(`update datastore_identity set database = '1'`)
-      expect(await registry.isSettled()).to.equal(false)
-      const separated = await Promise.all([registry.separate('copy'), registry.separate('copy')])
-      expect(separated.sort()).to.deep.equal([false, true])
-      expect(await registry.isSettled()).to.equal(true)
-      expect(await registry.rows()).to.deep.equal([])
-      const { id, secret } = await credentials()
-      expect(id).not.to.equal(original.id)
-      expect(secret).to.equal('copy')
-    })
-
-    it('gives running nodes the new id and secret with their next heartbeat', async () => {
-      const life = await register(node)
-      await registry.separate('first')
-      const before = await credentials()
-      expect(await registry.heartbeat('a', life, 1)).to.deep.include({ state: 'gone', credentials: before })
-      await test.query(`update datastore_identity set server = 'elsewhere'`)
-      await registry.separate('second')
-      const { credentials: after, instance } = await registry.heartbeat('a', life, 1)
-      expect(after).to.deep.equal(await credentials())
-      expect(after?.secret).to.equal('second')
-      expect(instance).to.equal(await registry.instance())
-    })
   })
 })
 

@@ -7,6 +7,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { PostgresIdentity } from '../../../src/cluster/membership/postgres-identity.ts'
 import { Database } from '../../../src/datastore/postgres/database.ts'
 import { noteExpectation, readExpectations } from '../../../src/datastore/postgres/notes.ts'
 import { waitForNodes } from '../../../src/features/kong-import/confirmation.ts'
@@ -16,7 +17,6 @@ import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { isSecret } from '../../../src/model/tables/secret-hash.ts'
 import { agreeToDatastore, migrateDatastore } from '../../../src/node/host/datastore.ts'
 import { loadPlugins } from '../../../src/node/host/plugins.ts'
-import { foundCluster } from '../../../src/node/host/stored-configuration.ts'
 import type { Config } from '../../../src/settings/config.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
@@ -336,7 +336,7 @@ describe("the import of Kong's tables @slow", () => {
     expect(await start({}, withCopy), 'agreed to be empty').to.equal(0)
     await kong.query('drop sequence troop_beside_public.troop_may_be_empty')
 
-    await foundCluster(database, services)
+    await new PostgresIdentity(database).separate('secret')
     await noteExpectation(database.primary, 'other-cluster')
     expect(await start(), 'other nodes hold a newer configuration').to.equal(0)
     await kong.query(

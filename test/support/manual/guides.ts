@@ -9,8 +9,14 @@ export const allGuides = readdirSync(join(root, 'docs/guides'))
 /** test/clients/production.test.ts follows these guides on its three nodes. */
 export const guidesForProduction = ['upgrade.md', 'backup.md', 'lost-database.md']
 
-/** The tests production, vault-agent, zones/guide and plugin-servers each follow one of these. */
-const guidesWithOwnTest = ['nodes.md', 'vault.md', 'two-datacenters.md', 'go-plugin.md']
+/** The tests production, vault-agent, zones/guide, plugin-servers and postgres-upgrade each follow one. */
+const guidesWithOwnTest = [
+  'nodes.md',
+  'vault.md',
+  'two-datacenters.md',
+  'go-plugin.md',
+  'upgrade-postgres.md',
+]
 
 const others = allGuides.filter((guide) => ![...guidesForProduction, ...guidesWithOwnTest].includes(guide))
 

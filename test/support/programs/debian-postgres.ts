@@ -26,11 +26,12 @@ export class DebianPostgres {
   /** Also the directory of the Unix socket, and of `root.pem` with the authority of the server. */
   readonly dir: string
   readonly port: number
-  readonly #bin: string
+  /** The directory of its programs. */
+  readonly bin: string
   readonly #place: ServerPlace
 
   private constructor(bin: string, place: ServerPlace, port: number) {
-    this.#bin = bin
+    this.bin = bin
     this.#place = place
     this.dir = place.root
     this.port = port
@@ -72,7 +73,7 @@ export class DebianPostgres {
   }
 
   async makeStandby(): Promise<DebianPostgres> {
-    const standby = await DebianPostgres.#prepare(this.#bin)
+    const standby = await DebianPostgres.#prepare(this.bin)
     const source = `host=${this.dir} port=${this.port} user=troop`
     await standby.#run('pg_basebackup', '-d', source, '-R', '-c', 'fast', '--no-sync', '-D', standby.#data)
     await standby.start()
@@ -145,7 +146,7 @@ export class DebianPostgres {
   /** Postgres refuses to run as root. */
   async #run(program: string, ...args: string[]): Promise<void> {
     const account = isRoot() ? await postgresAccount() : {}
-    await run(join(this.#bin, program), args, { cwd: this.dir, ...account })
+    await run(join(this.bin, program), args, { cwd: this.dir, ...account })
   }
 }
 

@@ -1,4 +1,6 @@
 // A datastore that is restored elsewhere, while nodes of the original run and can be reached.
+import { cp } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect } from 'chai'
 import pg from 'pg'
 import { dropDatabase } from '../../support/datastore/postgres.ts'
@@ -69,11 +71,31 @@ describe('copy of a datastore', () => {
     await copy.query(`update datastore_identity set database = '1'`)
     // As of an old dump: its nodes are not waited for.
     await copy.query(`update nodes set last_seen = last_seen - interval '1 day'`)
-    copied = await startCopied()
+    // A staging machine that was cloned with its working directory, and then given the copy's address.
+    copied = await NodeProcess.prepare({ ...group.database, database: `${group.database.database}_copy` })
+    for (const file of ['node-name', 'cluster-id'])
+      await cp(join(original.dir, 'work', file), join(copied.dir, 'work', file))
+    await copied.launch()
     expect(copied.output).to.include('datastore may be a copy')
+    const [{ id }] = await group.database.query('select id from cluster')
+    expect((await copy.query('select id from cluster')).rows).not.to.deep.equal([{ id }])
     expect(await members(copied)).to.have.length(1)
     expect((await write(copied, 'two')).headers.get('x-troop-applied')).to.equal('1/1')
     expect(await members(original)).to.have.length(1)
+  })
+
+  it('keeps the cluster and its silent nodes for a node that finds its database moved', async () => {
+    const idsOf = () => group.database.query(`select id, name from cluster, nodes where name like 'far%'`)
+    await group.database.query(`insert into nodes (name, cluster_listening_address, status, ttl_on_failure, version)
+      values ('far_data-plane_1', '192.0.2.1', 'alive', 3600, '0.7.0')`)
+    const before = await idsOf()
+    original.signal('SIGTERM')
+    await original.ended()
+    await group.database.query(`update datastore_identity set server = 'before the upgrade'`)
+    await original.launch()
+    expect(await idsOf()).to.deep.equal(before)
+    expect((await write(original, 'moved')).headers.get('x-troop-lagging')).to.equal('far_data-plane_1')
+    await group.database.query(`delete from nodes where name like 'far%'`)
   })
 
   it('gives running nodes the new id and secret of a copy', async () => {

@@ -1,9 +1,10 @@
+import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
-import type { Logger } from '../../../../src/base/logs/logger.ts'
-import { silentLogger } from '../../../../src/base/logs/logger.ts'
+import { type Logger, silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
-import { separateCopy } from '../../../../src/cluster/membership/copied-datastore.ts'
-import type { RegisteredNode, Registry } from '../../../../src/cluster/membership/registry.ts'
+import { type Claim, CopyDetector } from '../../../../src/cluster/membership/copied-datastore.ts'
+import type { RegisteredNode } from '../../../../src/cluster/membership/registry.ts'
+import { DatastoreAway, DatastoreError } from '../../../../src/datastore/postgres/errors.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 /** Rows as they were dumped, 3 s after the last heartbeat. */
@@ -22,59 +23,146 @@ const dumped: RegisteredNode[] = ['a', 'b'].map((name) => ({
   lastSeenAt: 0,
 }))
 
-describe('a datastore on another server', () => {
-  /** @param silentMs  of the first node, by the time that has passed */
-  const start = async (rows: RegisteredNode[], silentMs: (passedMs: number) => number, isSettled = false) => {
-    const clock = new ManualClock()
-    const acts: string[] = []
-    const registry = {
-      isSettled: async () => isSettled,
+interface Situation {
+  rows?: RegisteredNode[]
+  /** Of the first node, by the time that has passed. */
+  silentMs?: (passedMs: number) => number
+  isSettled?: boolean
+  claim?: Claim
+  /** The step that fails next, and its error. */
+  failure?: [string, Error] | undefined
+}
+
+/** The datastore has the cluster id `original` until it is separated. */
+function detectorIn(situation: Situation) {
+  const { rows = dumped, silentMs = (passedMs) => 3000 + passedMs } = situation
+  const clock = new ManualClock()
+  const acts: string[] = []
+  const act = (name: string, detail = '') => {
+    if (situation.failure?.[0] === name) throw situation.failure[1]
+    acts.push(`${name} ${detail}`.trim())
+  }
+  const logger: Logger = { ...silentLogger, warn: (line, fields) => act(line, String(fields?.dropped ?? '')) }
+  const detector = new CopyDetector({
+    identity: {
+      isSettled: async () => situation.isSettled ?? false,
+      confirms: async ({ cluster }) => cluster === 'original',
+      async settle() {
+        act('settle')
+        situation.isSettled = true
+      },
+      async separate() {
+        act('separate')
+        return true
+      },
+      async readmit({ cluster }) {
+        act('readmit', cluster)
+        return []
+      },
+    },
+    claims: { read: async () => situation.claim, write: async (cluster) => act('claim', cluster) },
+    registry: {
       rows: async () =>
         rows.map((row, i) => ({
           ...row,
           silentMs: i === 0 ? silentMs(clock.monotonic()) : row.silentMs + clock.monotonic(),
         })),
-      settle: async () => void acts.push('settle'),
-      async separate() {
-        acts.push('separate')
-        return true
-      },
-    } as Partial<Registry> as Registry
-    const logger: Logger = {
-      ...silentLogger,
-      warn: (line, fields) => void acts.push(`${line} ${fields?.dropped}`),
-    }
-    const startMs = clock.monotonic()
-    const sleep = async (ms: number) => clock.advance(ms)
-    await separateCopy({ registry, clock: Object.assign(clock, { sleep }), random: systemRandom, logger })
-    return { acts, tookMs: clock.monotonic() - startMs }
+    },
+    clock: Object.assign(clock, { sleep: async (ms: number) => clock.advance(ms) }),
+    random: systemRandom,
+    logger,
+  })
+  const beat = (id: string, instance: string) => {
+    detector.onHeartbeat({ credentials: { id, secret: '' }, instance })
+    return setImmediate()
+  }
+  return { detector, acts, clock, beat }
+}
+
+describe('a datastore on another server', () => {
+  const claim = { cluster: 'original', node: 'a' }
+  const separation = [
+    'separate',
+    'datastore may be a copy: it now has a cluster id and a secret of its own a,b',
+  ]
+
+  async function start(situation: Situation) {
+    const { detector, acts, clock } = detectorIn(situation)
+    await detector.separateCopy()
+    return { acts, tookMs: clock.monotonic() }
   }
 
   it('gets its own cluster if none of its nodes writes a heartbeat', async () => {
-    const { acts, tookMs } = await start(dumped, (passedMs) => 3000 + passedMs)
-    expect(acts).to.deep.equal([
-      'separate',
-      'datastore may be a copy: it now has a cluster id and a secret of its own a,b',
-    ])
+    const { acts, tookMs } = await start({})
+    expect(acts).to.deep.equal(separation)
     expect(tookMs).to.be.above(10_000)
   })
 
   it('keeps its cluster if one of its nodes writes a heartbeat', async () => {
-    const { acts } = await start(dumped, (passedMs) => (passedMs < 9000 ? 3000 + passedMs : 100))
+    const { acts } = await start({ silentMs: (passedMs) => (passedMs < 9000 ? 3000 + passedMs : 100) })
     expect(acts).to.deep.equal(['settle'])
   })
 
   it('causes no wait if all its nodes have left or expired', async () => {
-    const gone = dumped.map((row, i) => ({
+    const rows = dumped.map((row, i) => ({
       ...row,
       ...(i === 0 ? { status: 'left' as const } : { expired: true }),
     }))
-    const { acts, tookMs } = await start(gone, () => 0)
+    const { acts, tookMs } = await start({ rows })
     expect(acts, 'without a warning: it may be an update').to.deep.equal(['separate'])
     expect(tookMs).to.equal(0)
   })
 
   it('keeps its cluster if the server is the recorded one', async () => {
-    expect(await start(dumped, () => 3000, true)).to.deep.equal({ acts: [], tookMs: 0 })
+    expect(await start({ isSettled: true })).to.deep.equal({ acts: [], tookMs: 0 })
+  })
+
+  it('keeps its cluster without a wait if it confirms the claim of the node', async () => {
+    expect(await start({ claim })).to.deep.equal({ acts: ['settle'], tookMs: 0 })
+  })
+
+  it('gets its own cluster if the node claims another one', async () => {
+    expect((await start({ claim: { ...claim, cluster: 'staging' } })).acts).to.deep.equal(separation)
+  })
+
+  it('gets its dropped nodes back before a late node gives up its claim', async () => {
+    const { detector, acts } = detectorIn({ claim })
+    await detector.adopt('separated', 'new')
+    expect(acts).to.deep.equal(['readmit original', 'claim separated'])
+  })
+
+  it('leaves the late node its claim if Postgres fails meanwhile', async () => {
+    const away = new DatastoreAway(undefined, 'down')
+    const { detector, acts } = detectorIn({ claim, failure: ['readmit', away] })
+    expect(await detector.adopt('separated', 'new').catch((error) => error)).to.equal(away)
+    expect(acts).to.deep.equal([])
+  })
+
+  it('lets a node start although the dropped rows are refused, or its directory takes no claim', async () => {
+    const refused = detectorIn({ claim, failure: ['readmit', new DatastoreError('too old')] })
+    await refused.detector.adopt('separated', 'new')
+    expect(refused.acts).to.deep.equal(['dropped registrations not restored', 'claim separated'])
+    const full = detectorIn({ failure: ['claim', new Error('ENOSPC')] })
+    await full.detector.adopt('original', 'new')
+    expect(full.acts).to.deep.equal(['cluster id not stored in the working directory'])
+  })
+
+  it('is settled by a running node, at the next heartbeat after a failure, and only once', async () => {
+    const situation: Situation = { claim, failure: ['settle', new DatastoreAway(undefined, 'down')] }
+    const { detector, acts, beat } = detectorIn(situation)
+    await detector.adopt('original', 'old')
+    acts.length = 0
+    await beat('original', 'old')
+    await beat('original', 'new')
+    situation.failure = undefined
+    await beat('original', 'new')
+    await beat('original', 'new')
+    expect(acts).to.deep.equal(['settle', 'claim original'])
+  })
+
+  it('is neither settled nor claimed by a running node of another cluster', async () => {
+    const { acts, beat } = detectorIn({ claim: { ...claim, cluster: 'staging' } })
+    await beat('original', 'new')
+    expect(acts).to.deep.equal([])
   })
 })

@@ -1,0 +1,71 @@
+// Reports the data planes that a database has dropped because it counted as a copy. If it had moved instead,
+// they still serve: a data plane writes no heartbeats while its control planes are down.
+import type { LogView } from '../../admin/server/log-view.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { DroppedDataPlane } from '../../cluster/membership/postgres-identity.ts'
+import type { LoggedChange } from '../../event-log/event-pages.ts'
+import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
+
+export interface DroppedDataPlanesDeps {
+  readonly read: () => Promise<readonly DroppedDataPlane[]>
+  readonly log: Pick<LogView, 'watch'>
+  readonly clock: Clock
+}
+
+export class DroppedDataPlanes {
+  readonly #deps: DroppedDataPlanesDeps
+  #dropped: readonly { readonly name: string; readonly expiresAtMs: number }[] = []
+  /** True after a failed read, which the next event repeats. */
+  #isOutdated = false
+  #reading = Promise.resolve()
+  #watch: { end(): void } | undefined
+
+  constructor(deps: DroppedDataPlanesDeps) {
+    this.#deps = deps
+  }
+
+  get problems(): RowProblem[] {
+    const nowMs = this.#deps.clock.monotonic()
+    const names = this.#dropped.filter(({ expiresAtMs }) => nowMs < expiresAtMs).map(({ name }) => name)
+    if (names.length === 0) return []
+    const reason =
+      `the database counts as a copy, so writes no longer report these data planes: ${names.join(', ')}. ` +
+      'If it was moved or upgraded instead, they may accept revoked keys: reconnect or stop them'
+    return [datastoreProblem('dropped-data-planes', reason)]
+  }
+
+  /** Resolves after the first read. Never rejects. */
+  start(): Promise<void> {
+    this.#watch = this.#deps.log.watch({
+      apply: (changes) => this.#apply(changes),
+      onGap: () => void this.#read(),
+    })
+    return this.#read()
+  }
+
+  stop(): void {
+    this.#watch?.end()
+  }
+
+  /** A node that runs while another one drops the rows sees their deletion. */
+  #apply(changes: readonly LoggedChange[]): void {
+    const matters = ({ entity, new: row }: LoggedChange) =>
+      entity === 'nodes' && (!row || this.#dropped.some(({ name }) => name === row.name))
+    if (this.#isOutdated || changes.some(matters)) void this.#read()
+  }
+
+  #read(): Promise<void> {
+    const { read, clock } = this.#deps
+    this.#isOutdated = false
+    this.#reading = this.#reading.then(async () => {
+      try {
+        const dropped = await read()
+        const nowMs = clock.monotonic()
+        this.#dropped = dropped.map(({ name, remainingMs }) => ({ name, expiresAtMs: nowMs + remainingMs }))
+      } catch {
+        this.#isOutdated = true
+      }
+    })
+    return this.#reading
+  }
+}
