@@ -1,9 +1,9 @@
 // The subjects of a write request, which order it with other requests for the same row.
 import type { RouterContext } from '@koa/router'
 import type { JsonObject } from '../../base/json.ts'
-import { subjectOf, subjectsOf } from '../../datastore/rows/subjects.ts'
 import type { Entity } from '../../model/schema.ts'
 import { tableOf } from '../../model/stored.ts'
+import { subjectOf, subjectsOf } from '../../model/tables/subjects.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 
 /** Each subject takes a slot in the server's lock table, which has 64 per connection by default. */

@@ -28,6 +28,7 @@ import { TransactionScope } from './transaction-scope.ts'
 import {
   type Committed,
   type CommittedEvent,
+  lockKeyOf,
   NotReplicated,
   type RegistrationRef,
   type TransactionOptions,
@@ -35,7 +36,7 @@ import {
 } from './write-transaction.ts'
 
 export type { Committed, CommittedEvent, DatabaseOptions, ListeningClient, RegistrationRef }
-export { NotReplicated }
+export { lockKeyOf, NotReplicated }
 
 type Work<T> = (trx: Kysely<Tables>, sealing: Sealing) => Promise<T>
 

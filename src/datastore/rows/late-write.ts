@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { DatastoreError } from '../postgres/errors.ts'
 import type { RowWrite, StoreTransaction, WriteCall, WrittenRow } from './store.ts'
 
-/** A commit that takes this long has stalled. With a lower value, writes would get 503 under ordinary load. */
+/** A commit that takes this long has stalled. A lower value would cause 503s under ordinary load. */
 export const stalledMs = 500
 
 /**

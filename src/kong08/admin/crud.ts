@@ -26,13 +26,13 @@ import type {
   WriteOptions,
   WriteResult,
 } from '../../datastore/rows/store.ts'
-import { subjectsOf } from '../../datastore/rows/subjects.ts'
 import { describeUnmet, type NodeAbilities, needsOf } from '../../model/row-needs.ts'
 import { readersColumns } from '../../model/secrets/masked-table.ts'
 import { SecretHasher } from '../../model/secrets/secret-hasher.ts'
 import type { Table, TableField, TableFields } from '../../model/tables/define.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
 import { holdsSecret } from '../../model/tables/masks.ts'
+import { subjectsOf } from '../../model/tables/subjects.ts'
 import { isUuid, notUuid } from '../../model/tables/uuid.ts'
 import { type Shape, validate, type WriteMode } from '../../model/tables/validate.ts'
 import { api } from '../entities/api.ts'

@@ -4,8 +4,8 @@
 // A write takes its subjects in alphabetical order, which prevents deadlocks: paths, ids, names, and whole
 // requests. It waits in only one queue at a time, so the subject that a retry most likely shares comes first.
 import type { Json } from '../../base/json.ts'
-import type { Table } from '../../model/tables/define.ts'
-import { isUuid } from '../../model/tables/uuid.ts'
+import type { Table } from './define.ts'
+import { isUuid } from './uuid.ts'
 
 /**
  * Returns a subject for each value by which a client can address the row. Row locks are not enough: a row
