@@ -24,7 +24,7 @@ import { readSources, root, type Source, withoutComments } from './support/sourc
 import { linesWithSpreadLiterals } from './support/spread-literals.ts'
 
 const sources = readSources('src', 'commands', 'migrations')
-const allCode = [...sources, ...readSources('build', 'test', 'docs/examples')]
+const allCode = [...sources, ...readSources('test', 'docs/examples')]
 
 describe('the repository', () => {
   after(() => console.log(`\n  ${linesByFolder(sources)}`))
@@ -182,7 +182,6 @@ describe('the repository', () => {
         'README.md',
         'SECURITY.md',
         'biome.json',
-        'build',
         'commands',
         'docs',
         'migrations',

@@ -1,12 +1,11 @@
 // What up to a hundred real nodes cost on a small Postgres, and whether they keep their promise through
 // faults. README.md describes the method.
-import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import { describeError } from '../../src/base/errors.ts'
 import { table } from '../support/measure.ts'
-import { bundleProgram, troopProgram } from '../support/node/bundle.ts'
+import { buildFolderOf, bundleProgram, troopProgram } from '../support/node/bundle.ts'
 import type { BenchOptions } from './bench.ts'
 import { type CostsPlan, type CostsTable, costsTables, measureCosts } from './fleet/costs.ts'
 import { type FaultsPlan, faultsHead, runFaults } from './fleet/faults.ts'
@@ -72,7 +71,7 @@ export async function bench(options: BenchOptions): Promise<string> {
 /** Bundles another checkout in a new folder of `dir`. One from before the bundle runs its sources. */
 async function versionAt(checkout: string, dir: string): Promise<Version> {
   const name = basename(checkout)
-  if (!existsSync(join(checkout, 'build', 'bundle.ts'))) return { name, how: { checkout } }
+  if (!buildFolderOf(checkout)) return { name, how: { checkout } }
   const [program] = Object.values(await bundleProgram(await mkdtemp(join(dir, 'other-')), checkout))
   return { name, how: { checkout, program: program as string } }
 }

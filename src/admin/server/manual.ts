@@ -1,5 +1,5 @@
-// Serves the manual (build/manual) at /manual/. It holds no data of the gateway, and is served before tokens
-// are checked. Each file is streamed from disk when it is asked for, so the node keeps none in memory.
+// Serves the manual (src/build/manual) at /manual/. It holds no data of the gateway, and is served before
+// tokens are checked. Each file is streamed from disk when it is asked for, so the node keeps none in memory.
 import { open, stat } from 'node:fs/promises'
 import { extname } from 'node:path'
 import { finished } from 'node:stream'

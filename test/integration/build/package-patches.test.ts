@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { build } from 'esbuild'
-import { packagePatches } from '../../../build/package-patches.ts'
+import { packagePatches } from '../../../src/build/package-patches.ts'
 
 describe('text replacements in packages', () => {
   const ofOclif = `require(path.join(root, 'package.json'))`

@@ -51,6 +51,16 @@ describe('npm package', () => {
     expect(await readdir(join(installed, 'dist'))).to.not.include('docs')
   })
 
+  it('contains no build code, neither in the bundle nor as declarations', async () => {
+    const paths = await readdir(join(installed, 'dist'), { recursive: true })
+    const maps = await Promise.all(
+      paths.filter((path) => path.endsWith('.map')).map((path) => read(`dist/${path}`)),
+    )
+    const sources: string[] = maps.flatMap((map) => JSON.parse(map).sources)
+    expect(sources).to.include('../../src/bin.ts')
+    expect([...paths, ...sources].filter((path) => /^(\.\.\/)*src\/build\b/.test(path))).to.deep.equal([])
+  })
+
   it('has the manual, without the archive and the pages for those who work on Troop', async () => {
     expect(await readdir(join(installed, 'docs')))
       .to.include('guides')

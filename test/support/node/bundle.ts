@@ -23,13 +23,22 @@ export function programOf(checkout: string): string {
   return existsSync(source) ? source : join(checkout, 'dist', 'src', 'bin.js')
 }
 
+/** Returns the folder of a checkout's build scripts. It is `build` in 0.4.0 to 0.7.0, and absent before. */
+export function buildFolderOf(checkout: string): string | undefined {
+  return [join(checkout, 'src', 'build'), join(checkout, 'build')].find((folder) =>
+    existsSync(join(folder, 'bundle.ts')),
+  )
+}
+
 /**
  * Builds the program of a checkout in the empty directory `dir`, in the layout of the package.
  * @returns  environment variables for the processes that are to use it
  */
 export async function bundleProgram(dir: string, checkout = root): Promise<Record<string, string>> {
-  const { writeBundle }: typeof import('../../../build/bundle.ts') = await import(
-    join(checkout, 'build', 'bundle.ts')
+  const scripts = buildFolderOf(checkout)
+  if (!scripts) throw new Error(`${checkout} has no build scripts`)
+  const { writeBundle }: typeof import('../../../src/build/bundle.ts') = await import(
+    join(scripts, 'bundle.ts')
   )
   await writeBundle(join(dir, 'dist'))
   await copyFile(join(checkout, 'package.json'), join(dir, 'package.json'))

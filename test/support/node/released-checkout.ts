@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { root } from '../sources.ts'
+import { buildFolderOf } from './bundle.ts'
 
 const run = promisify(execFile)
 
@@ -74,9 +75,9 @@ function git(...args: readonly string[]): Promise<unknown> {
 
 /** Releases have a bundle since 0.4.0. It is built and started sooner than the sources start. */
 async function replaceByBundle(dir: string): Promise<void> {
-  const script = join(dir, 'build', 'build.ts')
-  if (!existsSync(script)) return
-  await run(process.execPath, [script], { cwd: dir })
+  const scripts = buildFolderOf(dir)
+  if (!scripts) return
+  await run(process.execPath, [join(scripts, 'build.ts')], { cwd: dir })
   await rm(join(dir, 'src'), { recursive: true })
 }
 

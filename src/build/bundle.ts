@@ -7,7 +7,7 @@ import { keepClassNames } from './class-names.ts'
 import { licencesOf } from './licences.ts'
 import { packagePatches } from './package-patches.ts'
 
-const root = dirname(import.meta.dirname)
+const root = join(import.meta.dirname, '..', '..')
 
 /** Source maps name the sources relative to this folder, wherever the bundle is written. */
 const outdir = join(root, 'dist')

@@ -8,7 +8,7 @@ import { layOut } from './layout.ts'
 import { type Page, parsePage } from './page.ts'
 import { sidebarOf } from './sidebar.ts'
 
-const root = join(import.meta.dirname, '..', '..')
+const root = join(import.meta.dirname, '..', '..', '..')
 const docs = join(root, 'docs')
 const site = join(root, 'dist', 'manual')
 
@@ -53,7 +53,7 @@ function writeSections(): Promise<void> {
 async function writeAssets(): Promise<string[]> {
   const { metafile } = await build({
     absWorkingDir: root,
-    entryPoints: ['site.ts', 'site.css', 'icon.svg'].map((name) => `build/manual/browser/${name}`),
+    entryPoints: ['site.ts', 'site.css', 'icon.svg'].map((name) => `src/build/manual/browser/${name}`),
     loader: { '.svg': 'copy' },
     outdir: site,
     bundle: true,

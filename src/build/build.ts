@@ -4,7 +4,7 @@ import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { writeBundle } from './bundle.ts'
 
-const dist = join(import.meta.dirname, '..', 'dist')
+const dist = join(import.meta.dirname, '..', '..', 'dist')
 
 await mkdir(dist, { recursive: true })
 for (const name of await readdir(dist))
