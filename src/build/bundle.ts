@@ -25,14 +25,14 @@ const entryPoints = [
   'src/plugins/api/module-hooks.ts',
   'src/index.ts',
   'src/testing/testing.ts',
-  // Loaded at their first use, by src/plugins/lua/parts.ts.
+  // Loaded at their first use, by src/plugins/lua/parts.ts and src/plugins/servers/servers.ts.
   'src/plugins/lua/check/source-check.ts',
   'src/plugins/lua/fields/expressions.ts',
   'src/plugins/lua/fields/getters.ts',
   'src/plugins/lua/plugins/lua-plugin.ts',
   'src/plugins/lua/plugins/plugin-check.ts',
-  'src/plugins/lua/servers/server-plugins.ts',
   'src/plugins/lua/snippets/snippets.ts',
+  'src/plugins/servers/server-plugins.ts',
 ]
 
 /**

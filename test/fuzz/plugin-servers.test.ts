@@ -2,11 +2,11 @@
 import { ExtData, encode } from '@msgpack/msgpack'
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { FrameReader } from '../../src/plugins/lua/servers/frame-reader.ts'
-import { msgpackProtocol } from '../../src/plugins/lua/servers/msgpack-wire.ts'
-import { list } from '../../src/plugins/lua/servers/protobuf-codecs.ts'
-import { encodeFrame, protobufProtocol } from '../../src/plugins/lua/servers/protobuf-wire.ts'
-import type { Protocol } from '../../src/plugins/lua/servers/wire.ts'
+import { FrameReader } from '../../src/plugins/servers/frame-reader.ts'
+import { msgpackProtocol } from '../../src/plugins/servers/msgpack-wire.ts'
+import { list } from '../../src/plugins/servers/protobuf-codecs.ts'
+import { encodeFrame, protobufProtocol } from '../../src/plugins/servers/protobuf-wire.ts'
+import type { Protocol } from '../../src/plugins/servers/wire.ts'
 import { anyJson, isUnpolluted, runs } from './runs.ts'
 
 const pieceBytes = fc.integer({ min: 1, max: 100 })

@@ -8,7 +8,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import { every, type Loop } from '../../base/loop.ts'
 import { type ServerCommand, startCommand } from '../../node/host/server-command.ts'
 import type { PluginServer } from '../../plugins/api/plugin-server.ts'
-import { ServerLink, ServerSilent, socketStamp } from '../../plugins/lua/servers/server-link.ts'
+import { ServerLink, ServerSilent, socketStamp } from '../../plugins/servers/server-link.ts'
 import { readServerLines } from './server-output.ts'
 
 export interface SupervisorOptions {

@@ -3,7 +3,7 @@ import { type Address, parseAddress } from '../../base/net/address.ts'
 import { LinkDialer } from '../../hybrid/tls/link-dialer.ts'
 import type { Trust } from '../../hybrid/tls/trust.ts'
 import { Uplink } from '../../hybrid/uplink.ts'
-import { OutgoingProxy } from '../../plugins/kit/outgoing-proxy.ts'
+import { OutgoingProxy } from '../../plugins/kit/http/outgoing-proxy.ts'
 import type { Config } from '../../settings/config.ts'
 import type { SystemServices } from './datastore.ts'
 

@@ -1,7 +1,7 @@
 // The door to Lua. Importing it loads neither the runtime nor its packages: their first use does.
 import type { Plugin } from '../api/plugin.ts'
 import type { LuaTemplate } from './fields/expressions.ts'
-import { loadExpressions, loadLuaPlugins, loadPluginCheck, loadServers } from './parts.ts'
+import { loadExpressions, loadLuaPlugins, loadPluginCheck } from './parts.ts'
 import type { PluginReport } from './plugins/plugin-check.ts'
 import { snippetPlugin } from './snippets/snippet-plugin.ts'
 
@@ -21,14 +21,6 @@ export function loadLuaPlugin(folder: string, version: string): Promise<Plugin> 
 /** Loads such a plugin, and lists the names that it uses and Troop lacks. */
 export function checkLuaPlugin(folder: string): Promise<PluginReport> {
   return loadPluginCheck().checkPlugin(folder)
-}
-
-/**
- * Makes the plugins of a plugin server, which use the PDK of Lua.
- * @throws {ServerUnusable}
- */
-export function loadServerPlugins(name: string, version: string): readonly Plugin[] {
-  return loadServers().loadPlugins(name, version)
 }
 
 /**

@@ -8,7 +8,6 @@ export const loadExpressions = part<typeof import('./fields/expressions.ts')>('.
 export const loadGetters = part<typeof import('./fields/getters.ts')>('./fields/getters')
 export const loadLuaPlugins = part<typeof import('./plugins/lua-plugin.ts')>('./plugins/lua-plugin')
 export const loadPluginCheck = part<typeof import('./plugins/plugin-check.ts')>('./plugins/plugin-check')
-export const loadServers = part<typeof import('./servers/server-plugins.ts')>('./servers/server-plugins')
 export const loadSnippets = part<typeof import('./snippets/snippets.ts')>('./snippets/snippets')
 export const loadSourceCheck = part<typeof import('./check/source-check.ts')>('./check/source-check')
 

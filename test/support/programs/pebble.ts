@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
-import { HttpClient } from '../../../src/plugins/kit/http-client.ts'
+import { HttpClient } from '../../../src/plugins/kit/http/http-client.ts'
 import { inTime, lastLines } from '../wait.ts'
 
 export interface PebbleOptions {

@@ -24,7 +24,7 @@ const onFirstUse = [
   'src/plugins/kit/openid/issuer-client.ts',
   'src/plugins/lua/runtime/',
   'src/plugins/lua/pdk/',
-  'src/plugins/lua/servers/',
+  'src/plugins/servers/server-',
   'src/node/host/server-',
   'src/features/plugin-servers/supervisor.ts',
   'src/plugins/shipped/acme/keeper.ts',
@@ -34,7 +34,7 @@ const onFirstUse = [
 ]
 
 /** The files that declare a plugin for AI or cloud functions, check its configuration, or load its code. */
-const declaration = /\/([\w-]+)\/\1\.ts$|(?:schema|fields|metrics|llm-support|prompt-plugin|lazy-phases)\.ts$/
+const declaration = /\/([\w-]+)\/\1\.ts$|(?:schema|fields|metrics|llm-support|prompt-plugin)\.ts$/
 
 describe('a plain start', () => {
   let dir: string
@@ -69,7 +69,7 @@ describe('a plain start', () => {
   it('loads no package but quick-lru in the other threads, and none of the code of the agent', async () => {
     const urls = await readFile(join(dir, 'threads'), 'utf8')
     expect([...new Set(urls.match(/(?<=node_modules\/)[^/]+/g))]).to.deep.equal(['quick-lru'])
-    expect(urls).to.not.include('src/plugins/lua/servers/')
+    expect(urls).to.not.include('src/plugins/servers/server-')
     expect(
       urls.match(/\/src\/(admin|cli|cluster|datastore\/postgres)\/(?!(declarative\/)?errors).*/g),
     ).to.equal(null)

@@ -14,7 +14,7 @@ import {
   type TypedTools,
 } from '../../api/shipped.ts'
 import { FailureLog } from '../failure-log.ts'
-import { HttpClient, type HttpResult } from '../http-client.ts'
+import { HttpClient, type HttpResult } from '../http/http-client.ts'
 import { KeyFilter, withoutApiKey } from './key-filter.ts'
 import { badPrompt } from './prompt-body.ts'
 import { providerCall } from './provider-call.ts'

@@ -3,7 +3,7 @@ import type { PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { holdBodyOf, type NotedAnswer } from '../../api/shipped.ts'
 import { hasOneValue } from '../header-field.ts'
-import type { HttpResult } from '../http-client.ts'
+import type { HttpResult } from '../http/http-client.ts'
 import { PerRequest } from '../per-request.ts'
 
 type Field = readonly [name: string, values: string[]]

@@ -1,7 +1,7 @@
 // Sends the calls of cloud functions. Each configuration can have its own proxy and idle time.
 import QuickLRU from 'quick-lru'
 import type { NodeHost } from '../../api/shipped.ts'
-import { type HttpCall, HttpClient, type HttpResult } from '../http-client.ts'
+import { type HttpCall, HttpClient, type HttpResult } from '../http/http-client.ts'
 
 export interface ConnectionConfig {
   readonly timeout: number | null

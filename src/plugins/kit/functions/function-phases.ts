@@ -2,7 +2,7 @@
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import { attemptOf, type NodeHost, type TypedRequest } from '../../api/shipped.ts'
 import { FailureLog } from '../failure-log.ts'
-import type { HttpResult } from '../http-client.ts'
+import type { HttpResult } from '../http/http-client.ts'
 import { answerWith, restoreHeaders } from './function-answer.ts'
 import { FunctionClient } from './function-client.ts'
 

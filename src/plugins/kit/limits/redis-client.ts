@@ -6,7 +6,7 @@ import type { Clock } from '../../../base/clock.ts'
 import type { Dial } from '../../../base/net/silent-addresses.ts'
 import { once } from '../../../base/packages.ts'
 import type { PluginHost } from '../../api/host.ts'
-import { trustedContext } from '../trusted-context.ts'
+import { trustedContext } from '../http/trusted-context.ts'
 import { defaultTimeoutMs, type RedisSettings } from './redis-fields.ts'
 
 type Trust = Pick<PluginHost, 'authorities'>

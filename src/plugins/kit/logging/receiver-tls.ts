@@ -1,7 +1,7 @@
 // Decides whether log plugins verify the certificates of their receivers.
 import type { ConnectionOptions } from 'node:tls'
 import type { NodeHost } from '../../api/shipped.ts'
-import { trustedContext } from '../trusted-context.ts'
+import { trustedContext } from '../http/trusted-context.ts'
 
 /**
  * By default they do not, as in Kong's http-log and tcp-log (handler.lua of each): receivers often have

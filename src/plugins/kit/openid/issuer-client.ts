@@ -3,7 +3,7 @@
 import type * as Library from 'openid-client'
 import type { JsonObject } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
-import type { HttpCall } from '../http-client.ts'
+import type { HttpCall } from '../http/http-client.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import { clientIdOf, endpointsOf, type IssuerSettings } from './issuer-settings.ts'
 import type { Issuers } from './issuers.ts'

@@ -3,7 +3,7 @@
 import { createPrivateKey } from 'node:crypto'
 import type { AdminHost } from '../../api/admin.ts'
 import type { KeyPair } from '../../api/plugin.ts'
-import type { HttpResult } from '../../kit/http-client.ts'
+import type { HttpResult } from '../../kit/http/http-client.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { IssuerRefusal, type Problem } from './errors.ts'
 import { type Issuer, jsonOf } from './issuer.ts'

@@ -1,8 +1,8 @@
 // Lets clients name a stored prompt, and fill in its blanks.
 import { described, flag, list, record, required, text } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { lazyPhases } from '../../kit/ai/lazy-phases.ts'
 import { maxRequestBodySize } from '../../kit/ai/prompt-plugin.ts'
+import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 
 const template = record({

@@ -1,13 +1,13 @@
 // Lets a model rewrite the body of a request before the service gets it.
 import { notForConsumers, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { lazyPhases } from '../../kit/ai/lazy-phases.ts'
 import {
   transformerChecks,
   transformerFields,
   transformerTraits,
   usualTransformerFields,
 } from '../../kit/ai/transformer-schema.ts'
+import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 
 export const aiRequestTransformer = defineShippedPlugin({

@@ -3,7 +3,7 @@ import { Hash } from '@smithy/core/serde'
 import { SignatureV4 } from '@smithy/signature-v4'
 import type { Clock } from '../../../base/clock.ts'
 import type { FunctionClient } from '../../kit/functions/function-client.ts'
-import type { HttpResult } from '../../kit/http-client.ts'
+import type { HttpResult } from '../../kit/http/http-client.ts'
 import type { LambdaConfig } from './schema.ts'
 
 export interface Credentials {

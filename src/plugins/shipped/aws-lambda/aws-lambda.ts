@@ -1,6 +1,6 @@
 // Answers requests with the result of a function of AWS Lambda.
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { lazyPhases } from '../../kit/ai/lazy-phases.ts'
+import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { schema } from './schema.ts'
 
 export const awsLambda = defineShippedPlugin({

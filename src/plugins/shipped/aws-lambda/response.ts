@@ -3,7 +3,7 @@ import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { isJsonType } from '../../kit/editing/json-type.ts'
 import { isFieldName, isFieldValue } from '../../kit/header-field.ts'
-import type { HttpResult } from '../../kit/http-client.ts'
+import type { HttpResult } from '../../kit/http/http-client.ts'
 import { parseJson } from './event.ts'
 import type { LambdaConfig } from './schema.ts'
 

@@ -1,6 +1,6 @@
 // Answers requests with the response of an Azure function.
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { lazyPhases } from '../../kit/ai/lazy-phases.ts'
+import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { schema } from './schema.ts'
 
 export const azureFunctions = defineShippedPlugin({

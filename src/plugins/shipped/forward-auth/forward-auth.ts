@@ -20,7 +20,7 @@ import { clientUrl, hasHiddenParent } from '../../kit/client-url.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
 import { isGrpcCall } from '../../kit/grpc-call.ts'
 import { addLine } from '../../kit/header-field.ts'
-import { type HttpCall, HttpClient, type HttpResult } from '../../kit/http-client.ts'
+import { type HttpCall, HttpClient, type HttpResult } from '../../kit/http/http-client.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forHttp, httpUrl } from '../../kit/schema-fields.ts'
 

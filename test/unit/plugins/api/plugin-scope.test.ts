@@ -24,7 +24,7 @@ describe('an unhandled error', () => {
     const errors = [
       thrownAt(file, own('proxy/proxy.ts')),
       thrownAt('node:internal/deps/undici', '/plugins/node_modules/library/index.js'),
-      thrownAt(own('plugins/kit/http-transport.ts')),
+      thrownAt(own('plugins/kit/http/http-transport.ts')),
       Object.assign(new TroopError('unknown', 'x'), { stack: thrownAt(own('catalog/view.ts')).stack }),
       Object.assign(new BodyBudgetSpent(), { stack: thrownAt(own('proxy/http/body-account.ts')).stack }),
       given,

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
-import { type HttpCall, HttpClient } from '../../../../src/plugins/kit/http-client.ts'
-import { Upstream } from '../../../../src/testing/upstream.ts'
-import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { type HttpCall, HttpClient } from '../../../../../src/plugins/kit/http/http-client.ts'
+import { Upstream } from '../../../../../src/testing/upstream.ts'
+import { ManualClock } from '../../../../support/base/manual-clock.ts'
 
 describe('the HTTP client of plugins, on a reused connection', () => {
   let service: Upstream

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { sharedLookup } from '../../../../src/plugins/kit/shared-lookup.ts'
+import { sharedLookup } from '../../../../../src/plugins/kit/http/shared-lookup.ts'
 
 describe('the lookups of plugins', () => {
   it('ask the system once for a name while its answer is missing', () => {

@@ -1,6 +1,6 @@
 // Runs phases on a plugin server, across its restarts. A phase either reaches its end, or throws.
-import type { Clock } from '../../../base/clock.ts'
-import type { PluginServer } from '../../api/plugin-server.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { PluginServer } from '../api/plugin-server.ts'
 import { type Instance, ServerLife } from './server-life.ts'
 import { type ServerLink, ServerSilent, socketStamp } from './server-link.ts'
 import type { PdkCall } from './wire.ts'

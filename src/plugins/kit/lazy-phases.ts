@@ -1,5 +1,5 @@
 // Loads the code behind a plugin at the first request that needs it, since most nodes never do.
-import type { Phases } from '../../api/plugin.ts'
+import type { Phases } from '../api/plugin.ts'
 
 /** The loaded `headers` must have nothing to do for a request whose `access` has not run. */
 export function lazyPhases<Config, Request, Tools>(

@@ -1,8 +1,8 @@
 // The protocol of servers in Python and JavaScript: MessagePack-RPC, in which each response brings the
 // plugin's next call.
 import { decode, encode } from '@msgpack/msgpack'
-import { isObject, type JsonObject } from '../../../base/json.ts'
-import { Refusal } from '../../api/plugin.ts'
+import { isObject, type JsonObject } from '../../base/json.ts'
+import { Refusal } from '../api/plugin.ts'
 import { msgpackLength } from './msgpack-length.ts'
 import type { Channel, PdkCall, Protocol, Wire } from './wire.ts'
 

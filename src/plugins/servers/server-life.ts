@@ -1,7 +1,7 @@
 // One thread's connections and instances in one life of a plugin server. Most servers number their instances
 // from 0, so after a restart an old number could run the configuration of another route.
-import type { Clock, Timer } from '../../../base/clock.ts'
-import type { PluginServer } from '../../api/plugin-server.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { PluginServer } from '../api/plugin-server.ts'
 import { ServerLink, socketStamp } from './server-link.ts'
 import type { PdkCall } from './wire.ts'
 

@@ -1,18 +1,18 @@
 // Makes plugins of the result of a server's query.
-import { describeError } from '../../../base/errors.ts'
-import type { JsonObject, Row } from '../../../base/json.ts'
-import type { Field, Fields, Shape } from '../../../model/schema.ts'
+import { describeError } from '../../base/errors.ts'
+import type { JsonObject, Row } from '../../base/json.ts'
+import type { Field, Fields, Shape } from '../../model/schema.ts'
 import {
   type PluginServer,
   type QueryResult,
   type ServedPlugin,
   ServerUnusable,
   serverKey,
-} from '../../api/plugin-server.ts'
-import type { NodeHost, ShippedPlugin } from '../../api/shipped.ts'
-import { Declared } from '../plugins/declared.ts'
-import { readSchema } from '../plugins/plugin-schema.ts'
-import { configsOf } from '../row-config.ts'
+} from '../api/plugin-server.ts'
+import type { NodeHost, ShippedPlugin } from '../api/shipped.ts'
+import { Declared } from '../lua/plugins/declared.ts'
+import { readSchema } from '../lua/plugins/plugin-schema.ts'
+import { configsOf } from '../lua/row-config.ts'
 import { servedPhases, serverPhases } from './server-phases.ts'
 
 /** The newest version of each server, so that a reload can tell which plugins have changed. */

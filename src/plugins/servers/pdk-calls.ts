@@ -1,11 +1,11 @@
 // Answers the calls of a plugin server with the PDK of Lua, so both kinds of plugins have one behaviour and
 // share `kong.ctx.shared`.
 import type { TLSSocket } from 'node:tls'
-import { memoize } from '../../../base/memoize.ts'
-import { andThen } from '../../api/plugin.ts'
-import { type PdkContext, withRequest } from '../pdk/context.ts'
-import type { LuaRuntime } from '../runtime/runtime.ts'
-import { fromData, type LuaValue, toData } from '../runtime/values.ts'
+import { memoize } from '../../base/memoize.ts'
+import { andThen } from '../api/plugin.ts'
+import { type PdkContext, withRequest } from '../lua/pdk/context.ts'
+import type { LuaRuntime } from '../lua/runtime/runtime.ts'
+import { fromData, type LuaValue, toData } from '../lua/runtime/values.ts'
 import { exited } from './server-client.ts'
 import type { PdkCall } from './wire.ts'
 
