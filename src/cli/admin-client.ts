@@ -21,7 +21,7 @@ export interface AdminAccess {
   readonly tokenHint?: string
 }
 
-export interface Question {
+export interface AdminCall {
   /** Default: POST with a body, and GET without one. */
   readonly method?: 'DELETE'
   readonly body?: object
@@ -71,7 +71,7 @@ export async function adminOf(node: NodeClient, config: Config): Promise<AdminAc
 }
 
 /** @throws {AdminFailed} */
-export async function askAdmin(admin: AdminAccess, path: string, question: Question = {}): Promise<Reply> {
+export async function askAdmin(admin: AdminAccess, path: string, question: AdminCall = {}): Promise<Reply> {
   const response = await openAdmin(admin, path, question)
   const { status, headers } = response
   const body = status === 204 ? null : tryParseJson(await overNetwork(admin, () => response.text()))
@@ -86,7 +86,7 @@ export async function askAdmin(admin: AdminAccess, path: string, question: Quest
 export async function* streamFromAdmin(
   admin: AdminAccess,
   path: string,
-  question: Question & { readonly signal: AbortSignal },
+  question: AdminCall & { readonly signal: AbortSignal },
   clock: Clock,
 ): AsyncGenerator<[name: string, data: unknown]> {
   const ending = new AbortController()
@@ -109,7 +109,7 @@ export async function* streamFromAdmin(
 }
 
 /** Resolves with the head of a response that the caller accepts. */
-async function openAdmin(admin: AdminAccess, path: string, question: Question): Promise<Response> {
+async function openAdmin(admin: AdminAccess, path: string, question: AdminCall): Promise<Response> {
   const { url, token, user, tokenHint } = admin
   const { method, body, accepts = [], signal = null } = question
   const headers = {
@@ -137,7 +137,7 @@ async function openAdmin(admin: AdminAccess, path: string, question: Question): 
 }
 
 /** @throws {AdminFailed} if the node is older than the question */
-function requireVersion(url: string, headers: Headers, { sinceVersion }: Question): void {
+function requireVersion(url: string, headers: Headers, { sinceVersion }: AdminCall): void {
   const [, version] = /^troop\/(\d+\.\d+\.\d+)/.exec(headers.get('Server') ?? '') ?? []
   if (!sinceVersion || !version || version.localeCompare(sinceVersion, 'en', { numeric: true }) >= 0) return
   const hint = `upgrade that node, or name one with ${sinceVersion} or newer by --admin`

@@ -27,7 +27,7 @@ import type { LoadedConfig } from '../settings/config.ts'
 /** Dropping tables waits for locks of running nodes. */
 const statementLimitMs = 60_000
 
-export interface Schema {
+export interface DatastoreSchema {
   /** Description of the datastore. */
   readonly description: string
   readonly database: Database
@@ -62,7 +62,10 @@ export interface Schema {
 }
 
 /** Connects to the datastore, or starts the embedded one, while `use` runs. */
-export async function withSchema<T>(loaded: LoadedConfig, use: (schema: Schema) => Promise<T>): Promise<T> {
+export async function withSchema<T>(
+  loaded: LoadedConfig,
+  use: (schema: DatastoreSchema) => Promise<T>,
+): Promise<T> {
   const { config, path } = loaded
   // Errors are thrown and printed by the command.
   const logger = silentLogger

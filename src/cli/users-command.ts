@@ -1,7 +1,7 @@
 // The common part of `troop users`: requests to `/rbac/users`.
 import { Args } from '@oclif/core'
 import { TroopError } from '../base/errors.ts'
-import { type AdminAccess, askAdmin, type Question, type Reply } from './admin-client.ts'
+import { type AdminAccess, type AdminCall, askAdmin, type Reply } from './admin-client.ts'
 import { AdminCommand } from './admin-command.ts'
 
 export const nameArg = Args.string({ required: true, ignoreStdin: true, description: 'the name of the user' })
@@ -11,7 +11,7 @@ export abstract class UsersCommand extends AdminCommand {
    * Returns a 404 only if the node has users.
    * @param path  below `/rbac/users`
    */
-  protected async askUsers(admin: AdminAccess, path: string, question: Question = {}): Promise<Reply> {
+  protected async askUsers(admin: AdminAccess, path: string, question: AdminCall = {}): Promise<Reply> {
     const accepts = [404, ...(question.accepts ?? [])]
     const reply = await askAdmin(admin, `/rbac/users${path}`, { ...question, accepts })
     if (reply.status === 404 && (await askAdmin(admin, '/userinfo', { accepts })).status === 404)

@@ -45,7 +45,7 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
    */
   readonly writer: (onWritten: (stamp: Stamp) => void, runAlone?: Lane) => RowWriter
   /** Returns the migrations that this node knows, and the versions that the datastore requires. */
-  readonly schema: () => Promise<Schema>
+  readonly schema: () => Promise<SchemaState>
   readonly notes: Pick<Notes, 'read' | 'noteOtherCluster'>
   readonly suspects: SuspectRows
   readonly countAll: CountAll
@@ -59,7 +59,7 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   readonly clock: Clock
 }
 
-export interface Schema {
+export interface SchemaState {
   /** The names of the migrations, by the table that records them. */
   readonly migrations: Readonly<Record<string, readonly string[]>>
   readonly requirements: readonly string[]

@@ -72,16 +72,27 @@ export interface ServiceOptions extends ConfigurationOptions {
   readonly runApart?: RunApart | undefined
 }
 
-/** Returns a function that runs requests in this thread, or in a process of their own if they are large. */
-export function createRun(options: ServiceOptions) {
+export interface Runner {
+  /**
+   * Runs a request in this thread, or in a child process if its files or the stored configuration are large.
+   * @param characters  the size of the request's files, from `charactersOf`
+   */
+  readonly run: <T>(characters: number, ask: Ask<T>, isForReader?: boolean) => Promise<T>
+  /** Runs a request whose cost is not known in advance. */
+  readonly runInChild: RunApart
+}
+
+export function createRunner(options: ServiceOptions): Runner {
   const { store, model, runApart } = options
   const tables = [...model.entities.values()].filter(({ isIssued }) => !isIssued).map(tableOf)
   const service = serviceOf(new GatewayConfiguration(options))
   const isLarge = async (characters: number) =>
     characters > charactersMax || (await store.count(...tables)) > rowsMax
-  /** @param characters  the size of the request's files, from `charactersOf` */
-  return async <T>(characters: number, ask: Ask<T>, isForReader = false): Promise<T> =>
-    runApart && (await isLarge(characters)) ? runApart(ask, isForReader) : ask(service)
+  return {
+    run: async (characters, ask, isForReader = false) =>
+      runApart && (await isLarge(characters)) ? runApart(ask, isForReader) : ask(service),
+    runInChild: async (ask, isForReader = false) => (runApart ? runApart(ask, isForReader) : ask(service)),
+  }
 }
 
 /**

@@ -2,7 +2,7 @@
 // `services-body`.
 
 import type { Entity, Field, Fields, FieldType } from '../../model/schema.ts'
-import { objectOf, type Schema, schemaRef, text } from '../server/admin-operation.ts'
+import { type JsonSchema, objectOf, schemaRef, text } from '../server/admin-operation.ts'
 
 const types: Readonly<Record<FieldType, string>> = {
   string: 'string',
@@ -16,7 +16,7 @@ const types: Readonly<Record<FieldType, string>> = {
   foreign: 'object',
 }
 
-export function entitySchemas(entities: Iterable<Entity>): Readonly<Record<string, Schema>> {
+export function entitySchemas(entities: Iterable<Entity>): Readonly<Record<string, JsonSchema>> {
   const schemas = [...entities].map(({ name, description, fields }) => {
     const list = { data: { type: 'array', items: schemaRef(name) }, next: { type: ['string', 'null'] } }
     return {
@@ -29,11 +29,11 @@ export function entitySchemas(entities: Iterable<Entity>): Readonly<Record<strin
 }
 
 /** Rows have all fields, unset ones as null. */
-function recordSchema(fields: Fields): Schema {
+function recordSchema(fields: Fields): JsonSchema {
   return objectOf(fieldSchemas(fields))
 }
 
-function fieldSchemas(fields: Fields): Readonly<Record<string, Schema>> {
+function fieldSchemas(fields: Fields): Readonly<Record<string, JsonSchema>> {
   return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, fieldSchema(field)]))
 }
 
@@ -47,7 +47,7 @@ function fieldSchema({
   values,
   fields,
   reference,
-}: Field): Schema {
+}: Field): JsonSchema {
   return {
     ...(fields && recordSchema(fields)),
     ...(reference !== undefined && objectOf({ id: text })),

@@ -3,7 +3,7 @@
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { ConfigurationRequest } from '../../reports/configuration-change.ts'
-import type { Ask, ConfigurationResult, createRun } from '../declarative/configuration-service.ts'
+import type { Ask, ConfigurationResult, RunApart } from '../declarative/configuration-service.ts'
 import { AdminError } from '../server/errors.ts'
 
 /** The largest files take half a minute. */
@@ -18,12 +18,12 @@ const tooSlow = () =>
   new AdminError(422, `The plan takes more than ${limitMs / 1000} s, and this token can only read`)
 
 export class ReaderPlans {
-  readonly #run: ReturnType<typeof createRun>
+  readonly #runInChild: RunApart
   readonly #clock: Clock
   readonly #limiter = new ConcurrencyLimiter(1)
 
-  constructor(run: ReturnType<typeof createRun>, clock: Clock) {
-    this.#run = run
+  constructor(runInChild: RunApart, clock: Clock) {
+    this.#runInChild = runInChild
     this.#clock = clock
   }
 
@@ -36,7 +36,7 @@ export class ReaderPlans {
       const request = await read()
       const ask: Ask<ConfigurationResult> = (service) =>
         withTimeout(this.#clock, limitMs, service.plan(request, true), tooSlow)
-      return this.#run(Number.POSITIVE_INFINITY, ask, true)
+      return this.#runInChild(ask, true)
     })
   }
 }

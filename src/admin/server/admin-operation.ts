@@ -6,10 +6,10 @@ import type { JsonObject } from '../../base/json.ts'
 import type { Right } from '../../reports/users.ts'
 
 /** JSON Schema 2020-12, as in OpenAPI 3.1. */
-export type Schema = JsonObject
+export type JsonSchema = JsonObject
 
 /** Reports have a zod schema, which becomes JSON Schema when `/openapi.json` is first asked for. */
-export type Declaration = Schema | ZodType
+export type Declaration = JsonSchema | ZodType
 
 export interface AdminOperation {
   readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete'
@@ -48,9 +48,9 @@ export interface Parameter {
 }
 
 export interface Body {
-  readonly json: Schema
+  readonly json: JsonSchema
   /** Nested attributes have dotted names. */
-  readonly form: Schema
+  readonly form: JsonSchema
 }
 
 export interface RouteResponse {
@@ -80,7 +80,7 @@ export function jsonResponse(
 }
 
 /** Refers to a schema of the document. */
-export function schemaRef(schema: string): Schema {
+export function schemaRef(schema: string): JsonSchema {
   return { $ref: `#/components/schemas/${schema}` }
 }
 
@@ -97,12 +97,12 @@ export function headerParameter(name: string, description: string, schema: Decla
 }
 
 export function objectOf(
-  required: Readonly<Record<string, Schema>>,
-  optional: Readonly<Record<string, Schema>> = {},
-): Schema {
+  required: Readonly<Record<string, JsonSchema>>,
+  optional: Readonly<Record<string, JsonSchema>> = {},
+): JsonSchema {
   return { type: 'object', required: Object.keys(required), properties: { ...required, ...optional } }
 }
 
-export const text: Schema = { type: 'string' }
-export const count: Schema = { type: 'integer', minimum: 0 }
-export const booleanSchema: Schema = { type: 'boolean' }
+export const text: JsonSchema = { type: 'string' }
+export const count: JsonSchema = { type: 'integer', minimum: 0 }
+export const booleanSchema: JsonSchema = { type: 'boolean' }

@@ -8,12 +8,12 @@ import {
   count,
   type Declaration,
   headerParameter,
+  type JsonSchema,
   jsonResponse,
   jsonType,
   type Parameter,
   type ResponseHeader,
   type RouteResponse,
-  type Schema,
   schemaRef,
   text,
 } from './admin-operation.ts'
@@ -26,7 +26,7 @@ export interface ApiDescription {
   readonly isGuarded: boolean
   readonly description: string
   /** Returns the shared schemas, by the names under which routes refer to them. Called once. */
-  readonly schemas: () => Readonly<Record<string, Schema>>
+  readonly schemas: () => Readonly<Record<string, JsonSchema>>
 }
 
 /** Adds `/openapi.json`, which describes all routes, itself included. */
@@ -82,7 +82,7 @@ function specification(routes: readonly AdminOperation[], described: ApiDescript
   }
 }
 
-const errorSchema: Schema = {
+const errorSchema: JsonSchema = {
   type: 'object',
   description: 'What is wrong, by the dotted path of the attribute; `message` where no attribute is to blame',
   minProperties: 1,
@@ -102,7 +102,7 @@ const commonParameters: readonly Parameter[] = [
   waitHeader,
 ]
 
-const responseHeaders: Readonly<Record<ResponseHeader, { schema: Schema; says: string }>> = {
+const responseHeaders: Readonly<Record<ResponseHeader, { schema: JsonSchema; says: string }>> = {
   'X-Request-ID': { schema: text, says: "the request's own, or a new one" },
   'X-Troop-Position': { schema: count, says: 'where in the log the change is' },
   'X-Troop-Applied': {
@@ -197,7 +197,7 @@ function responseObject(response: RouteResponse | string): JsonObject {
 }
 
 /** @param io  a member with a default is optional in an input, and always present in an output */
-function schemaOf(declared: Declaration, io: 'input' | 'output'): Schema {
+function schemaOf(declared: Declaration, io: 'input' | 'output'): JsonSchema {
   if (!(declared instanceof z.ZodType)) return declared
   const { $schema: _, ...schema } = z.toJSONSchema(declared, {
     io,
@@ -212,7 +212,7 @@ function schemaOf(declared: Declaration, io: 'input' | 'output'): Schema {
       delete jsonSchema.pattern
     },
   })
-  return schema as Schema
+  return schema as JsonSchema
 }
 
 function reference(kind: string, name: string): JsonObject {

@@ -1,7 +1,7 @@
 // A file that is appended to synchronously, so that its last lines survive a crash of the process.
 import { closeSync, constants, fstatSync, mkdirSync, openSync, writevSync } from 'node:fs'
 import { dirname } from 'node:path'
-import type { Destination } from './line-sink.ts'
+import type { LogDestination } from './line-sink.ts'
 
 /**
  * O_APPEND keeps writers from overwriting each other. With O_NONBLOCK, a named pipe never waits for its
@@ -9,7 +9,7 @@ import type { Destination } from './line-sink.ts'
  */
 export const appendFlags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK
 
-export class BlockingFile implements Destination {
+export class BlockingFile implements LogDestination {
   readonly #path: string
   #fd: number
 

@@ -6,7 +6,7 @@ import { codeOf } from '../errors.ts'
 import { freeBytes } from '../spare-bytes.ts'
 
 /** A file or a stream. */
-export interface Destination {
+export interface LogDestination {
   /**
    * True for a regular file. The lines of several writers stay whole in it, but a write waits for the disk.
    */
@@ -56,7 +56,7 @@ export const newline = 0x0a
 const begunLine: LineSource = { waitingBytesMax: 0, outlastsErrors: true, onDropped() {} }
 
 export class LineSink {
-  readonly destination: Destination
+  readonly destination: LogDestination
   readonly #clock: Clock
   #chunks: Chunk[] = []
   readonly #waitingBytes = new Map<LineSource, number>()
@@ -66,7 +66,7 @@ export class LineSink {
   #pauseMs = pause.initialMs
   #retry: Timer | undefined
 
-  constructor(destination: Destination, clock: Clock) {
+  constructor(destination: LogDestination, clock: Clock) {
     this.destination = destination
     this.#clock = clock
   }

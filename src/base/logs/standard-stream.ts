@@ -3,7 +3,7 @@
 import { fstatSync, type Stats, statSync, writeSync, writev } from 'node:fs'
 import { promisify } from 'node:util'
 import { handleOf } from '../node-internals/stdio-handle.ts'
-import { type Destination, newline } from './line-sink.ts'
+import { type LogDestination, newline } from './line-sink.ts'
 
 const standardOutput = '/dev/stdout'
 const standardError = '/dev/stderr'
@@ -23,7 +23,7 @@ const descriptors: ReadonlyMap<string, 1 | 2> = new Map([
  */
 const atomicBytesMax = 4096
 
-export class StandardStream implements Destination {
+export class StandardStream implements LogDestination {
   readonly #fd: 1 | 2
   readonly #stream: NodeJS.WriteStream
 
@@ -46,7 +46,7 @@ export class StandardStream implements Destination {
    * Returns the stream as a destination that never holds up this thread: a file is written in the thread
    * pool.
    */
-  withoutWaits(): Destination {
+  withoutWaits(): LogDestination {
     if (!this.isFile) return this
     return { write: async (chunks) => (await promisify(writev)(this.#fd, chunks)).bytesWritten }
   }

@@ -3,7 +3,7 @@
 
 import { NodeClient } from '../../node/host/node-client.ts'
 import { type Config, loadConfig } from '../../settings/config.ts'
-import type { Schema } from '../schema.ts'
+import type { DatastoreSchema } from '../schema.ts'
 import { TroopCommand } from '../troop-command.ts'
 
 export abstract class DatastoreCommand extends TroopCommand {
@@ -12,7 +12,7 @@ export abstract class DatastoreCommand extends TroopCommand {
   /**
    * A running node may have been started with a `kong.conf` that names another datastore, so its flags count.
    */
-  protected async withDatastore<T>(use: (schema: Schema, config: Config) => Promise<T>): Promise<T> {
+  protected async withDatastore<T>(use: (schema: DatastoreSchema, config: Config) => Promise<T>): Promise<T> {
     const node = await NodeClient.findHere((await loadConfig()).config.working_dir)
     const status = await node?.ask((client) => client.status())
     Object.assign(process.env, { ...status?.variables, ...process.env })

@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import { ConnectionPool, type PoolUse } from './connection-pool.ts'
 import { clientConfig } from './connection-target.ts'
 import type { DatabaseOptions, LoginOptions } from './database-options.ts'
-import { type Destination, listCandidates, primaryOf, replicaOf } from './destination.ts'
+import { listCandidates, type PostgresDestination, primaryOf, replicaOf } from './destination.ts'
 import { DatastoreUnusable, OutcomeUnknown } from './errors.ts'
 import { asRefusalOfWrites, Gate } from './gate.ts'
 import { GatedPool } from './gated-pool.ts'
@@ -329,7 +329,7 @@ export class Database {
 }
 
 /** @param destination  called again for each search, since the login changes */
-function createPool(destination: () => Destination, logger: Logger): ConnectionPool {
+function createPool(destination: () => PostgresDestination, logger: Logger): ConnectionPool {
   const config = {
     ...sessionConfig(destination()),
     max: destination().poolSize ?? 10,
@@ -345,11 +345,11 @@ function createPool(destination: () => Destination, logger: Logger): ConnectionP
 }
 
 /** Below the statement timeout, so that a blocked writer gets the more specific error. */
-function lockWaitMsOf({ queryTimeoutMs = usualQueryTimeoutMs }: Destination): number {
+function lockWaitMsOf({ queryTimeoutMs = usualQueryTimeoutMs }: PostgresDestination): number {
   return Math.ceil(queryTimeoutMs * 0.8)
 }
 
-function sessionConfig(options: Destination): SessionConfig {
+function sessionConfig(options: PostgresDestination): SessionConfig {
   const { connectTimeoutMs = 3000, queryTimeoutMs = usualQueryTimeoutMs, applicationName = 'troop' } = options
   return {
     application_name: applicationName,

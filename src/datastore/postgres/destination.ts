@@ -7,7 +7,7 @@ import type { ConnectionTarget, Role } from './connection-target.ts'
 import type { DatabaseOptions } from './database-options.ts'
 
 /** The options of a pool, in which the parts of its URL have replaced the separate settings. */
-export interface Destination extends Omit<DatabaseOptions, 'url'> {
+export interface PostgresDestination extends Omit<DatabaseOptions, 'url'> {
   readonly url: PostgresUrl
   /** The kinds of server that will do, the best first. */
   readonly roles: readonly Role[]
@@ -16,7 +16,7 @@ export interface Destination extends Omit<DatabaseOptions, 'url'> {
 /** A server with the ways to log in to it, in the order in which they are tried. */
 export type Candidate = readonly [ConnectionTarget, ...ConnectionTarget[]]
 
-export function primaryOf(options: DatabaseOptions): Destination {
+export function primaryOf(options: DatabaseOptions): PostgresDestination {
   const url = options.url === undefined ? plainUrl : withTlsDefault(parsePostgresUrl(options.url), options)
   // Among several hosts libpq would take a standby too, on which a node cannot even register.
   const isChecked = url.servers.length > 1 || (url.target_session_attrs ?? 'any') !== 'any'
@@ -30,7 +30,7 @@ export function primaryOf(options: DatabaseOptions): Destination {
  * Configurations without `url` may be older than that option, and an upgrade must not change how they verify.
  * So there the URL has the meaning of the `pg` package, in which its TLS parameters replace all TLS options.
  */
-export function replicaOf(options: DatabaseOptions, readUrl: string): Destination {
+export function replicaOf(options: DatabaseOptions, readUrl: string): PostgresDestination {
   const { url: primaryUrl, ...primary } = primaryOf(options)
   const dialect = options.url === undefined ? 'pg' : 'libpq'
   const own = parseReplicaUrl(readUrl, dialect)
@@ -53,7 +53,11 @@ function withTlsDefault(url: PostgresUrl, { ssl }: DatabaseOptions): PostgresUrl
   return { channel_binding: 'prefer', ...(!ssl && { sslmode }), ...url }
 }
 
-function withUrl(options: Omit<DatabaseOptions, 'url'>, url: PostgresUrl, roles: Role[]): Destination {
+function withUrl(
+  options: Omit<DatabaseOptions, 'url'>,
+  url: PostgresUrl,
+  roles: Role[],
+): PostgresDestination {
   return {
     ...options,
     url,
@@ -66,12 +70,12 @@ function withUrl(options: Omit<DatabaseOptions, 'url'>, url: PostgresUrl, roles:
   }
 }
 
-export function addressesOf({ url, host, port }: Destination): { host: string; port: number }[] {
+export function addressesOf({ url, host, port }: PostgresDestination): { host: string; port: number }[] {
   return url.servers.map((server) => ({ host: server.host ?? host, port: server.port ?? port }))
 }
 
 /** Reads the files of the certificates each time, so that renewed ones are used. */
-export async function listCandidates(destination: Destination): Promise<Candidate[]> {
+export async function listCandidates(destination: PostgresDestination): Promise<Candidate[]> {
   const { user, password, database, url, roles } = destination
   const encryptions = await encryptionsOf(destination)
   const login = { user, password, database, options: url.options, channelBinding: url.channel_binding }
@@ -91,7 +95,7 @@ export async function listCandidates(destination: Destination): Promise<Candidat
 }
 
 /** @see https://www.postgresql.org/docs/current/libpq-ssl.html#LIBPQ-SSL-PROTECTION */
-async function encryptionsOf(destination: Destination): Promise<ConnectionTarget['ssl'][]> {
+async function encryptionsOf(destination: PostgresDestination): Promise<ConnectionTarget['ssl'][]> {
   const { url, ssl = false } = destination
   if (url.sslmode === 'disable' || (url.sslmode === undefined && !ssl)) return [false]
   const files = await readTlsFiles(destination)
@@ -117,7 +121,7 @@ function acceptAnyName(): undefined {
   return undefined
 }
 
-async function readTlsFiles({ url, authorityPath }: Destination): Promise<ConnectionOptions> {
+async function readTlsFiles({ url, authorityPath }: PostgresDestination): Promise<ConnectionOptions> {
   const ca = url.sslrootcert === 'system' ? undefined : (url.sslrootcert ?? authorityPath)
   const files: Record<string, string> = url.sslpassword ? { passphrase: url.sslpassword } : {}
   for (const [name, path] of Object.entries({ ca, cert: url.sslcert, key: url.sslkey })) {

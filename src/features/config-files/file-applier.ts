@@ -2,7 +2,7 @@
 // change.
 import { createHash } from 'node:crypto'
 import { fileActor, readAppliedFile } from '../../admin/declarative/applied-file.ts'
-import { charactersOf, createRun, type RunApart } from '../../admin/declarative/configuration-service.ts'
+import { charactersOf, createRunner, type RunApart } from '../../admin/declarative/configuration-service.ts'
 import { describeFault } from '../../admin/declarative/errors.ts'
 import { contentsOf, inlineFiles, type NamedFile } from '../../admin/declarative/reading/input-files.ts'
 import type { LogView } from '../../admin/server/log-view.ts'
@@ -178,14 +178,14 @@ export class FileApplier {
     this.#digest = digest
     const model = new GatewayModel({ plugins: plugins(), clock, random, streamListeners })
     const inThisThread = { model, clock, random, store, abilities }
-    let run = createRun({ ...inThisThread, runApart })
+    let { run } = createRunner({ ...inThisThread, runApart })
     const characters = charactersOf(request.files)
     for (let attempt = 1; ; attempt++) {
       const before = await readAppliedFile(store)
       const apply = run(characters, (service) => service.apply(request, fileActor, { before, digest, node }))
       const applied = await apply.catch((error) => {
         if (codeOf(error) !== 'datastore-error' || attempt >= refusalsMax) throw error
-        if (isStart && error instanceof ServerFull) run = createRun(inThisThread)
+        if (isStart && error instanceof ServerFull) run = createRunner(inThisThread).run
       })
       if (applied?.written) {
         const { report, written } = applied

@@ -4,8 +4,8 @@
 import {
   type Body,
   count,
+  type JsonSchema,
   objectOf,
-  type Schema,
   schemaRef,
   text,
 } from '../../admin/server/admin-operation.ts'
@@ -19,7 +19,7 @@ import { PluginShapes } from './plugin-shapes.ts'
 export function entitySchemas(
   entities: readonly Table[],
   plugins: readonly Plugin[],
-): Readonly<Record<string, Schema>> {
+): Readonly<Record<string, JsonSchema>> {
   const pluginShapes = configurationShapes(plugins)
   const schemas = entities.map((entity) => {
     const shapes = entity === plugin ? pluginShapes : [entity]
@@ -41,9 +41,9 @@ export function entitySchemas(
 }
 
 /** Refers to the schemas of a request body. `rule` is a further schema that JSON and forms must match. */
-export function bodyOf(entity: Table, purpose: 'new' | 'change', rule?: Schema): Body {
+export function bodyOf(entity: Table, purpose: 'new' | 'change', rule?: JsonSchema): Body {
   const name = `${entity.name}-${purpose}`
-  const withRule = (schema: Schema): Schema => (rule ? { allOf: [schema, rule] } : schema)
+  const withRule = (schema: JsonSchema): JsonSchema => (rule ? { allOf: [schema, rule] } : schema)
   return { json: withRule(schemaRef(name)), form: withRule(schemaRef(`${name}-form`)) }
 }
 
@@ -66,23 +66,23 @@ function configurationShapes(plugins: readonly Plugin[]): Shape[] {
 }
 
 /** A configuration of a plugin that only other nodes have. */
-function unknownPluginRow(plugins: readonly Plugin[]): Schema {
+function unknownPluginRow(plugins: readonly Plugin[]): JsonSchema {
   const { properties, ...row } = rowSchema(plugin.fields)
   const name = { ...text, not: { enum: plugins.map(({ name }) => name) } }
-  return { ...row, properties: { ...(properties as Record<string, Schema>), name } }
+  return { ...row, properties: { ...(properties as Record<string, JsonSchema>), name } }
 }
 
-function listSchema(entity: Table): Schema {
+function listSchema(entity: Table): JsonSchema {
   const { properties, ...list } = objectOf({
     data: { type: 'array', items: schemaRef(entity.name) },
     total: { ...count, description: 'entities that match, on all pages' },
   })
   const next = { ...text, format: 'uri', description: 'the next page; absent on the last' }
-  return { ...list, properties: { ...(properties as Record<string, Schema>), next } }
+  return { ...list, properties: { ...(properties as Record<string, JsonSchema>), next } }
 }
 
 /** Without alternatives the schema matches nothing. */
-function anyOf(schemas: readonly Schema[]): Schema {
+function anyOf(schemas: readonly JsonSchema[]): JsonSchema {
   const [first, ...others] = schemas
   if (first === undefined) return { not: {} }
   return others.length === 0 ? first : { anyOf: schemas }

@@ -1,6 +1,6 @@
 // Converts field tables to JSON Schema, for rows in responses and for request bodies.
 
-import type { Schema } from '../../admin/server/admin-operation.ts'
+import type { JsonSchema } from '../../admin/server/admin-operation.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { FieldType, TableField, TableFields } from '../../model/tables/define.ts'
 import { uuidPattern } from '../../model/tables/uuid.ts'
@@ -9,7 +9,7 @@ import type { Shape } from '../../model/tables/validate.ts'
 /** `create` needs a whole row, `change` some attributes. */
 export type Purpose = 'create' | 'change'
 
-const types: { readonly [Type in FieldType]: Schema } = {
+const types: { readonly [Type in FieldType]: JsonSchema } = {
   string: { type: 'string' },
   number: { type: 'number' },
   boolean: { type: 'boolean' },
@@ -21,7 +21,7 @@ const types: { readonly [Type in FieldType]: Schema } = {
 }
 
 /** Describes type and allowed values, without notes and nested fields. */
-export function valueSchema({ type, enum: values, pattern }: TableField): Schema {
+export function valueSchema({ type, enum: values, pattern }: TableField): JsonSchema {
   const rules = { ...(values && { enum: [...values] }), ...(pattern && { pattern: pattern.source }) }
   return type === 'array'
     ? { ...types.array, items: { ...types.string, ...rules } }
@@ -33,14 +33,14 @@ export function valueSchema({ type, enum: values, pattern }: TableField): Schema
  * table.
  * @param expires  name of the expiry attribute, which is absent in rows that never expire
  */
-export function rowSchema(fields: TableFields, expires?: string): Schema {
+export function rowSchema(fields: TableFields, expires?: string): JsonSchema {
   const isAlwaysThere = ({ readOnly, required, default: value }: TableField, name: string) =>
     name !== expires &&
     (readOnly === true || required === true || (value !== undefined && typeof value !== 'function'))
   return tableSchema(fields, responseSchema, isAlwaysThere)
 }
 
-function responseSchema(field: TableField): Schema {
+function responseSchema(field: TableField): JsonSchema {
   const inside = (fields: TableFields) => tableSchema(fields, responseSchema, () => false)
   return {
     ...valueSchema(field),
@@ -54,7 +54,11 @@ function responseSchema(field: TableField): Schema {
  * Describes a JSON body. The API also accepts text for numbers and booleans, which the schema leaves out.
  * @param decided  attributes that the path sets, so that a body need not contain them
  */
-export function bodySchema(shape: Shape, purpose: Purpose, pathAttributes: readonly string[] = []): Schema {
+export function bodySchema(
+  shape: Shape,
+  purpose: Purpose,
+  pathAttributes: readonly string[] = [],
+): JsonSchema {
   const { fields, atLeastOneOf = [] } = shape
   const table = inputTable(fields, purpose, pathAttributes)
   if (purpose === 'change') return { ...table, minProperties: 1 }
@@ -62,7 +66,11 @@ export function bodySchema(shape: Shape, purpose: Purpose, pathAttributes: reado
   return { ...table, anyOf: atLeastOneOf.map((name) => ({ required: [name] })) }
 }
 
-function inputTable(fields: TableFields, purpose: Purpose, pathAttributes: readonly string[] = []): Schema {
+function inputTable(
+  fields: TableFields,
+  purpose: Purpose,
+  pathAttributes: readonly string[] = [],
+): JsonSchema {
   const isRequired = (field: TableField, name: string) =>
     purpose === 'create' && isNeeded(field) && !pathAttributes.includes(name)
   const schema = tableSchema(fields, (field) => inputSchema(field, purpose), isRequired)
@@ -76,9 +84,9 @@ function isNeeded({ required, readOnly, default: value, fields, example }: Table
   return required === true && value === undefined
 }
 
-function inputSchema(field: TableField, purpose: Purpose): Schema {
+function inputSchema(field: TableField, purpose: Purpose): JsonSchema {
   const { fields, each, example, whole } = field
-  const schema: Schema = {
+  const schema: JsonSchema = {
     ...valueSchema(field),
     ...(whole && { multipleOf: 1 }),
     ...(fields && inputTable(fields, purpose)),
@@ -90,17 +98,17 @@ function inputSchema(field: TableField, purpose: Purpose): Schema {
 }
 
 /** Blank text counts as absent. */
-function notBlank(schema: Schema): Schema {
+function notBlank(schema: JsonSchema): JsonSchema {
   return schema.type === 'string' ? { ...schema, minLength: 1 } : schema
 }
 
 /** Null counts as absent. */
-function orNull(schema: Schema): Schema {
+function orNull(schema: JsonSchema): JsonSchema {
   const values = schema.enum as readonly Json[] | undefined
   return { ...schema, type: [schema.type as string, 'null'], ...(values && { enum: [...values, null] }) }
 }
 
-function annotations({ help, secret, default: value }: TableField): Schema {
+function annotations({ help, secret, default: value }: TableField): JsonSchema {
   return {
     ...(help !== undefined && { description: help }),
     ...(value !== undefined && typeof value !== 'function' && { default: value }),
@@ -110,9 +118,9 @@ function annotations({ help, secret, default: value }: TableField): Schema {
 
 function tableSchema(
   fields: TableFields,
-  schemaOf: (field: TableField) => Schema,
+  schemaOf: (field: TableField) => JsonSchema,
   isRequired: (field: TableField, name: string) => boolean,
-): Schema {
+): JsonSchema {
   const entries = Object.entries(fields)
   const required = entries.filter(([name, field]) => isRequired(field, name)).map(([name]) => name)
   return {
@@ -126,7 +134,7 @@ function tableSchema(
  * Flattens a body schema for forms: `config.minute`, and `config.limits.<any name>.minute` where names are
  * free. Lists are comma-separated text, and there is no null.
  */
-export function formSchema(body: Schema): Schema {
+export function formSchema(body: JsonSchema): JsonSchema {
   const flat = flatten(body)
   return {
     ...body,
@@ -137,20 +145,20 @@ export function formSchema(body: Schema): Schema {
 }
 
 interface FlatSchema {
-  readonly properties: readonly (readonly [string, Schema])[]
-  readonly patterns: readonly (readonly [string, Schema])[]
+  readonly properties: readonly (readonly [string, JsonSchema])[]
+  readonly patterns: readonly (readonly [string, JsonSchema])[]
   readonly required: readonly string[]
 }
 
 function flatten({ properties, required = [] }: JsonObject, prefix = ''): FlatSchema {
-  const parts = Object.entries(properties as Record<string, Schema>).map(([name, schema]): FlatSchema => {
+  const parts = Object.entries(properties as Record<string, JsonSchema>).map(([name, schema]): FlatSchema => {
     const path = prefix + name
     const isRequired = (required as readonly string[]).includes(name)
     if (schema.properties) {
       const inner = flatten(schema, `${path}.`)
       return { ...inner, required: isRequired ? inner.required : [] }
     }
-    const freeSchema = schema.additionalProperties as Schema | undefined
+    const freeSchema = schema.additionalProperties as JsonSchema | undefined
     if (freeSchema) return { properties: [], patterns: freePatterns(path, freeSchema), required: [] }
     return { properties: [[path, toFormField(schema)]], patterns: [], required: isRequired ? [path] : [] }
   })
@@ -161,15 +169,15 @@ function flatten({ properties, required = [] }: JsonObject, prefix = ''): FlatSc
   }
 }
 
-function freePatterns(path: string, { properties }: Schema): [string, Schema][] {
+function freePatterns(path: string, { properties }: JsonSchema): [string, JsonSchema][] {
   const literal = (text: string) => text.replaceAll('.', '\\.')
-  return Object.entries(properties as Record<string, Schema>).map(([name, schema]) => [
+  return Object.entries(properties as Record<string, JsonSchema>).map(([name, schema]) => [
     `^${literal(path)}\\.[^.]+\\.${literal(name)}$`,
     toFormField(schema),
   ])
 }
 
-function toFormField({ type, items, default: value, enum: values, ...rest }: Schema): Schema {
+function toFormField({ type, items, default: value, enum: values, ...rest }: JsonSchema): JsonSchema {
   const [only] = [type].flat() as string[]
   if (only === 'array')
     return { ...rest, type: 'string', ...(value !== undefined && { default: String(value) }) }

@@ -59,7 +59,7 @@ async function readTables({ store, model, plugins }: ConversionOptions): Promise
   return stored
 }
 
-/** Their services have ended. */
+/** Galileo and Runscope have shut down. */
 const retired = ['galileo', 'runscope']
 
 class ApiConversion {

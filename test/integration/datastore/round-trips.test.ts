@@ -3,7 +3,7 @@
 
 import { expect } from 'chai'
 import { stringify } from 'yaml'
-import { createRun } from '../../../src/admin/declarative/configuration-service.ts'
+import { createRunner } from '../../../src/admin/declarative/configuration-service.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
@@ -242,7 +242,14 @@ describe('round trips to Postgres', () => {
     /** Includes the pull with which a node applies its own change. */
     function countApply(file: JsonObject, outcome: string): Promise<number> {
       const runApart = () => expect.fail('the file is small')
-      const run = createRun({ model, abilities, store, clock: systemClock, random: systemRandom, runApart })
+      const { run } = createRunner({
+        model,
+        abilities,
+        store,
+        clock: systemClock,
+        random: systemRandom,
+        runApart,
+      })
       const text = stringify({ _format_version: '3.0', ...file })
       const request = configurationRequest.parse({ files: [{ name: 'kong.yml', text }], prune: true })
       return relay.countRoundTrips(async () => {

@@ -18,7 +18,7 @@ import {
   type Ask,
   type ConfigurationResult,
   charactersOf,
-  createRun,
+  createRunner,
   type ServiceOptions,
 } from '../../declarative/configuration-service.ts'
 import { describeFault } from '../../declarative/errors.ts'
@@ -72,9 +72,12 @@ export interface ShadowOptions {
 export function configurationRoutes(
   options: ServiceOptions & ResultOptions & CopyReadOptions & ShadowOptions,
 ): readonly AdminOperation[] {
-  const run = createRun(options)
-  const readerPlans = new ReaderPlans(run, options.clock)
+  const { run, runInChild } = createRunner(options)
+  const readerPlans = new ReaderPlans(runInChild, options.clock)
   const audit = new AuditLog(options)
+
+  const runRequest = <T>({ files, api_tokens, at }: ConfigurationRequest, ask: Ask<T>): Promise<T> =>
+    api_tokens || at !== undefined ? runInChild(ask) : run(charactersOf(files), ask)
 
   const sendExport = (ctx: RouterContext, body: JsonObject): void => {
     if (!isReader(ctx)) audit.logExport(ctx)
@@ -86,7 +89,7 @@ export function configurationRoutes(
     const asked = await readRequest(ctx)
     const { shadow_ms: shadowMs, at } = asked
     if (shadowMs && at !== undefined) throw badRequest('shadow_ms: a plan for the past cannot be shadowed')
-    const plan = await run(lengthOf(asked), (service) => service[shadowMs ? 'planShadow' : 'plan'](asked))
+    const plan = await runRequest(asked, (service) => service[shadowMs ? 'planShadow' : 'plan'](asked))
     if (shadowMs && plan.shadow && options.sendShadowed)
       options.sendShadowed(ctx, options.streams, plan, shadowMs, shadowChoices.parse(asked))
     else sendResult(ctx, plan)
@@ -99,7 +102,7 @@ export function configurationRoutes(
   ): Promise<ConfigurationResult> => {
     if (asked.at !== undefined) throw badRequest('at: only a plan can be made for the past')
     if (asked.shadow_ms !== undefined) throw badRequest('shadow_ms: only a plan can be shadowed')
-    const result = await run(lengthOf(asked), (service) => service[method](asked, actorOf(ctx)))
+    const result = await runRequest(asked, (service) => service[method](asked, actorOf(ctx)))
     return deliverResult(ctx, result, { ...options, ackTimeoutMs: asked.timeout_ms })
   }
 
@@ -107,7 +110,7 @@ export function configurationRoutes(
     const { tags, format } = parseSelection(ctx)
     const at = parseMoment('at', queryOf(ctx).at)
     const ask: Ask<string> = (service) => service.export(tags, format, isReader(ctx), at)
-    const config = await run(at === undefined ? 0 : Number.POSITIVE_INFINITY, ask, isReader(ctx))
+    const config = await (at === undefined ? run(0, ask, isReader(ctx)) : runInChild(ask, isReader(ctx)))
     sendExport(ctx, { config })
   }
 
@@ -115,7 +118,7 @@ export function configurationRoutes(
   const exportCopy = async (ctx: RouterContext): Promise<void> => {
     const { tags, format } = parseSelection(ctx)
     const ask: Ask<CopiedFile> = (service) => service.exportCopy(tags, format, isReader(ctx))
-    const { config, position } = await run(Number.POSITIVE_INFINITY, ask, isReader(ctx))
+    const { config, position } = await runInChild(ask, isReader(ctx))
     ctx.set(copyHeader, String(position))
     sendExport(ctx, { config })
   }
@@ -169,7 +172,7 @@ export function configurationRoutes(
         200: jsonResponse('The file, and what means something else', converted),
       },
       async handle(ctx) {
-        sendExport(ctx, { ...(await run(Number.POSITIVE_INFINITY, (service) => service.exportApis())) })
+        sendExport(ctx, { ...(await runInChild((service) => service.exportApis())) })
       },
     },
     {
@@ -235,9 +238,4 @@ async function readFile(ctx: RouterContext): Promise<string> {
   if (body === undefined) throw badRequest('The body is not UTF-8')
   const config = tryParseObject(body)?.config
   return typeof config === 'string' ? config : body
-}
-
-function lengthOf({ files, api_tokens, at }: ConfigurationRequest): number {
-  if (api_tokens || at !== undefined) return Number.POSITIVE_INFINITY
-  return charactersOf(files)
 }

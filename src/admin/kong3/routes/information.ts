@@ -4,7 +4,7 @@ import type { JsonObject } from '../../../base/json.ts'
 import { kongVersion } from '../../../base/os/version.ts'
 import type { Store } from '../../../datastore/rows/store.ts'
 import { gatewayTables } from '../../../model/stored.ts'
-import { type AdminOperation, jsonResponse, type Schema } from '../../server/admin-operation.ts'
+import { type AdminOperation, type JsonSchema, jsonResponse } from '../../server/admin-operation.ts'
 import { type CopyReadOptions, withCopyReads } from '../../server/copy-reads.ts'
 import { badRequest } from '../../server/errors.ts'
 import { send } from '../../server/reply.ts'
@@ -115,7 +115,7 @@ export function withEndpoints(routes: readonly AdminOperation[]): readonly Admin
   return all
 }
 
-const anything: Schema = { type: 'object' }
+const anything: JsonSchema = { type: 'object' }
 
 function textRoute(
   path: string,

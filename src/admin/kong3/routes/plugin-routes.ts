@@ -7,10 +7,10 @@ import type { AdminHost, AdminReply, AdminResponse, AdminRoute } from '../../../
 import { Refusal } from '../../../plugins/api/plugin.ts'
 import {
   type AdminOperation,
+  type JsonSchema,
   jsonResponse,
   pathParameter,
   type RouteResponse,
-  type Schema,
   schemaRef,
 } from '../../server/admin-operation.ts'
 import { nameNodes } from '../../server/delivery.ts'
@@ -26,7 +26,7 @@ export interface PluginRoute {
   readonly host: AdminHost
 }
 
-const anyObject: Schema = { type: 'object' }
+const anyObject: JsonSchema = { type: 'object' }
 
 export function routeOfPlugin({ plugin, declared, host }: PluginRoute): AdminOperation {
   const { method, path, summary, parameters = {}, responses = { 200: summary } } = declared

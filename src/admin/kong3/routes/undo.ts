@@ -4,7 +4,7 @@ import type { RouterContext } from '@koa/router'
 import type { Actor } from '../../../base/actor.ts'
 import { type UndoRange, undoReport, undoRequest } from '../../../reports/undo.ts'
 import { undoRefusal } from '../../declarative/configuration.ts'
-import { createRun, type ServiceOptions } from '../../declarative/configuration-service.ts'
+import { createRunner, type ServiceOptions } from '../../declarative/configuration-service.ts'
 import type { ChangeLog } from '../../history/change-log.ts'
 import { chooseChanges } from '../../history/chosen-changes.ts'
 import { UndoPlanner } from '../../history/undo-planner.ts'
@@ -37,7 +37,7 @@ const charactersPerEvent = 20
 export function undoRoutes(options: UndoRouteOptions): readonly AdminOperation[] {
   const { changeLog } = options
   const sources = { ...options, tokenNames: new KnownTokens(options).names }
-  const run = createRun({ ...options, undoPlanner: new UndoPlanner(options) })
+  const { run } = createRunner({ ...options, undoPlanner: new UndoPlanner(options) })
 
   const countEvents = async ({ position, until = position }: UndoRange): Promise<number> => {
     const [first, last] = await Promise.all([changeLog.changeAt(position), changeLog.changeAt(until)])

@@ -4,13 +4,13 @@ import {
   type AdminOperation,
   count,
   headerParameter,
+  type JsonSchema,
   jsonResponse,
   type Parameter,
   pathParameter,
   queryParameter,
   type ResponseHeader,
   type RouteResponse,
-  type Schema,
   schemaRef,
   text,
 } from '../../../admin/server/admin-operation.ts'
@@ -40,7 +40,7 @@ export interface EntityRoutes extends Pick<Collection, 'entity' | 'shapeOf'> {
   /** Attribute name in that error. Default: `id`. */
   readonly wrongId?: string | undefined
   /** Further schema for new rows at this path. */
-  readonly rule?: Schema
+  readonly rule?: JsonSchema
 }
 
 export function entityRoutes({ store, crud }: RouteTools, options: EntityRoutes): readonly AdminOperation[] {
@@ -220,12 +220,12 @@ function requiredColumns(entity: Table): readonly string[] | undefined {
   return name === '' ? undefined : [name]
 }
 
-function mergeSchemas(one: Schema | undefined, other: Schema | undefined): Schema | undefined {
+function mergeSchemas(one: JsonSchema | undefined, other: JsonSchema | undefined): JsonSchema | undefined {
   return one && other ? { ...one, ...other } : (one ?? other)
 }
 
 /** A PUT with an id must also contain `created_at`, if the entity requires it. */
-function replaceRule({ fields }: Table, required: readonly string[] | undefined): Schema | undefined {
+function replaceRule({ fields }: Table, required: readonly string[] | undefined): JsonSchema | undefined {
   const needsCreatedAt = fields.created_at?.required === true
   if (!required && !needsCreatedAt) return undefined
   return {

@@ -3,9 +3,9 @@
 import {
   type AdminOperation,
   count,
+  type JsonSchema,
   jsonResponse,
   objectOf,
-  type Schema,
   text,
 } from '../../../admin/server/admin-operation.ts'
 import { send } from '../../../admin/server/reply.ts'
@@ -30,7 +30,7 @@ export function informationRoutes(
 
 function nodeRoute(store: Store, information: Information, plugins: readonly Plugin[]): AdminOperation {
   const { version, hostname, configuration } = information
-  const names: Schema = { type: 'array', items: text }
+  const names: JsonSchema = { type: 'array', items: text }
   const node = objectOf({
     tagline: text,
     version: { ...text, description: "the API's level" },

@@ -5,7 +5,7 @@ import { withAnswerLimit } from './answer-limit.ts'
 import type { Model, Provider, RouteType } from './llm-fields.ts'
 
 /** The part of a request that is the same for all providers. */
-export interface Question {
+export interface ProviderRequest {
   readonly routeType: RouteType
   /** Bytes go to the provider as they are. */
   readonly body: JsonObject | Buffer
@@ -19,7 +19,7 @@ export interface Question {
 /** Older versions of Azure's API refuse `stream_options` and `max_completion_tokens`, by its changelog. */
 const azureUsageSince = '2024-09-01'
 
-export function providerCall(provider: Provider, question: Question): Destination {
+export function providerCall(provider: Provider, question: ProviderRequest): Destination {
   const { model } = provider
   const auth = question.routeType === 'preserve' ? provider.auth : compatibleAuth(provider)
   const url = providerUrl(model, question)
@@ -52,7 +52,7 @@ function compatibleAuth({ auth, model: { provider } }: Provider): Provider['auth
     : auth
 }
 
-export function providerUrl(model: Model, question: Omit<Question, 'body'>): URL {
+export function providerUrl(model: Model, question: Omit<ProviderRequest, 'body'>): URL {
   const { provider, options } = model
   const url = new URL(options?.upstream_url ?? baseOf(model))
   url.pathname = pathOf(url.pathname, model, question)
@@ -87,7 +87,7 @@ function baseOf({ provider, options }: Model): string {
 function pathOf(
   base: string,
   { provider, options }: Model,
-  { routeType, path = '/' }: Omit<Question, 'body'>,
+  { routeType, path = '/' }: Omit<ProviderRequest, 'body'>,
 ): string {
   const chosen = options?.upstream_path?.replace(/^\/*/, '/')
   const operation = routeType === 'llm/v1/chat' ? '/chat/completions' : '/completions'

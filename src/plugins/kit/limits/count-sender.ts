@@ -46,7 +46,7 @@ export interface CountSenderOptions {
   readonly pluginCounters?: PluginCounters | undefined
 }
 
-export interface Question {
+export interface CountCall {
   /** False to read the counter only. */
   readonly wants: boolean
   /** As in `Ask`. */
@@ -67,7 +67,7 @@ export class CountSender {
   readonly #storeClock: StoreClock
   readonly #logThrottle: LogThrottle
   /** Calls that wait for a batch, by the key of their counter. */
-  readonly #queue = new Map<string, { readonly counter: Counter; readonly calls: Set<Call> }>()
+  readonly #queue = new Map<string, { readonly counter: Counter; readonly calls: Set<PendingCall> }>()
   readonly #debts = new Debts()
   /** Calls that are sent and still wait. */
   #awaited = 0
@@ -89,7 +89,7 @@ export class CountSender {
   }
 
   /** @throws {CountersAway} */
-  ask(key: string, counter: Counter, { wants, cost = 1, failsClosed }: Question): Promise<Reply> {
+  ask(key: string, counter: Counter, { wants, cost = 1, failsClosed }: CountCall): Promise<Reply> {
     this.#calledAtMs = this.#options.clock.monotonic()
     const { promise, resolve, reject } = Promise.withResolvers<Reply>()
     const timer = this.#options.startTimeout((message) => {
@@ -97,7 +97,18 @@ export class CountSender {
       queueMicrotask(() => this.#sendCalls())
     })
     const at = this.#options.clock.now()
-    const call: Call = { key, counter, at, wants, cost, failsClosed, resolve, reject, timer, state: 'queued' }
+    const call: PendingCall = {
+      key,
+      counter,
+      at,
+      wants,
+      cost,
+      failsClosed,
+      resolve,
+      reject,
+      timer,
+      state: 'queued',
+    }
     const queued = this.#queue.get(key) ?? { counter, calls: new Set() }
     this.#queue.set(key, queued)
     queued.calls.add(call)
@@ -139,9 +150,9 @@ export class CountSender {
       if (batch.length >= batchSizeMax) break
       this.#queue.delete(key)
       batch.push(...this.#takeDebts(key, counter))
-      const timeOf = ({ at }: Call) => this.#storeClock.timeOf(at)
+      const timeOf = ({ at }: PendingCall) => this.#storeClock.timeOf(at)
       for (const same of Map.groupBy(calls, (call) => slotOf(counter, timeOf(call))).values())
-        batch.push({ key, counter, at: timeOf(same[0] as Call), times: 0, unreported: 0, calls: same })
+        batch.push({ key, counter, at: timeOf(same[0] as PendingCall), times: 0, unreported: 0, calls: same })
       for (const call of calls) call.state = 'sent'
       this.#awaited += calls.size
     }
@@ -245,7 +256,7 @@ export class CountSender {
   }
 
   /** Ends the wait of a call without a result of the store. */
-  #fail(call: Call, { message, usedUp }: CountFailure): void {
+  #fail(call: PendingCall, { message, usedUp }: CountFailure): void {
     const { key, counter, state, failsClosed } = call
     const at = this.#storeClock.timeOf(call.at)
     if (state !== 'queued' && state !== 'sent') return
@@ -257,7 +268,7 @@ export class CountSender {
     this.#report(message, 0)
   }
 
-  #end(call: Call, state: Call['state']): void {
+  #end(call: PendingCall, state: PendingCall['state']): void {
     call.timer.cancel()
     if (call.state === 'sent') this.#awaited--
     if (call.state === 'queued') {
@@ -277,7 +288,7 @@ export class CountSender {
   }
 }
 
-interface Call extends Question {
+interface PendingCall extends CountCall {
   readonly cost: number
   readonly key: string
   readonly counter: Counter
@@ -297,14 +308,14 @@ interface Call extends Question {
 interface Entry extends Readonly<Debt> {
   readonly key: string
   readonly counter: Counter
-  readonly calls: readonly Call[]
+  readonly calls: readonly PendingCall[]
 }
 
-function passedOf(calls: readonly Call[]): number {
+function passedOf(calls: readonly PendingCall[]): number {
   return wantedOf(calls.filter(({ state }) => state === 'passed'))
 }
 
-function wantedOf(calls: readonly Call[]): number {
+function wantedOf(calls: readonly PendingCall[]): number {
   return calls.reduce((sum, { wants, cost }) => sum + (wants ? cost : 0), 0)
 }
 

@@ -4,12 +4,12 @@ import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { appendFlags } from '../../../base/logs/blocking-file.ts'
-import type { Destination } from '../../../base/logs/line-sink.ts'
+import type { LogDestination } from '../../../base/logs/line-sink.ts'
 
 /** Interval of the check whether the file was moved away. A rotation loses no lines. */
 const checkEveryMs = 1000
 
-export class RotatedFile implements Destination {
+export class RotatedFile implements LogDestination {
   readonly #path: string
   readonly #clock: Clock
   #handle: FileHandle | undefined

@@ -6,7 +6,7 @@ import type { TypedRequest } from '../../api/shipped.ts'
 import { apiKeyOf } from '../../kit/ai/key-filter.ts'
 import type { Provider, RouteType } from '../../kit/ai/llm-fields.ts'
 import { badPrompt, readPrompt } from '../../kit/ai/prompt-body.ts'
-import type { Question } from '../../kit/ai/provider-call.ts'
+import type { ProviderRequest } from '../../kit/ai/provider-call.ts'
 import { hasHiddenParent } from '../../kit/client-url.ts'
 import { queryValues } from '../../kit/query.ts'
 
@@ -32,7 +32,7 @@ export async function readQuestion(
   request: TypedRequest,
   { auth }: Provider,
   routeType: RouteType,
-): Promise<Question> {
+): Promise<ProviderRequest> {
   const key = apiKeyOf(request)
   const prompt = await readPrompt(request)
   const isKey = (value: Json, name: string) =>

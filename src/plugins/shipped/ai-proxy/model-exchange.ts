@@ -6,7 +6,7 @@ import type { PluginResponse } from '../../api/response.ts'
 import { type Destination, holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
 import { KeyFilter } from '../../kit/ai/key-filter.ts'
 import type { Model, Provider } from '../../kit/ai/llm-fields.ts'
-import { providerCall, type Question } from '../../kit/ai/provider-call.ts'
+import { type ProviderRequest, providerCall } from '../../kit/ai/provider-call.ts'
 import { meterOf, type UsageMeter } from '../../kit/ai/usage-meter.ts'
 import { addModelUse } from '../../kit/ai/usage-record.ts'
 import { recordStatus } from '../../kit/logging/record-member.ts'
@@ -43,7 +43,7 @@ export class ModelExchange {
     })
   }
 
-  beginAttempt(provider: Provider, question: Question): Destination {
+  beginAttempt(provider: Provider, question: ProviderRequest): Destination {
     this.#model = provider.model
     this.#sentAt = this.#clock.monotonic()
     if (Buffer.isBuffer(question.body)) return providerCall(provider, question)
