@@ -140,12 +140,12 @@ function protocolJobs(): Job[] {
 function sharingFiles(): string[][] {
   const system = testsIn('system/everyday')
   const onCluster = system.filter((file) => uses({ files: [file] }, 'node/shared-cluster.ts'))
-  const others = ['simulation', 'fuzz', 'model', 'bench', 'runner'].flatMap(testsIn)
+  const others = ['simulation', 'fuzz', 'model', 'bench', 'runner', 'support'].flatMap(testsIn)
   return [
     onCluster,
     system.filter((file) => !onCluster.includes(file)),
     ...deal(testsIn('integration'), 3),
-    ...deal([...testsIn('unit'), ...others, ...testsOf('test/*.test.ts')], 2),
+    ...deal([...testsIn('unit'), ...others, ...testsOf('test/system/autoscaling/judge.test.ts')], 2),
   ]
 }
 

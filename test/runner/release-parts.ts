@@ -53,7 +53,7 @@ const parts: Readonly<Record<string, Part>> = {
       'clients/{many-writers,rolling-replacement}',
     ],
   },
-  autoscaling: { files: ['system/autoscaling/*'] },
+  autoscaling: { files: ['system/autoscaling/autoscaling'] },
   zones: { files: ['system/zones/*'] },
   guides: {
     files: [

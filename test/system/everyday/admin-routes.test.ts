@@ -1,4 +1,4 @@
-// Admin routes that no other test of `npm test` has (test/everyday.test.ts names the missing ones).
+// Admin routes that no other test of `npm test` has (test/runner/everyday.test.ts names the missing ones).
 import { X509Certificate } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'

@@ -41,8 +41,8 @@ const sections = [
 ]
 
 /**
- * The records to which Troop responds differently, by the reason. test/kong-differences.md and the manual
- * describe them.
+ * The records to which Troop responds differently, by the reason. docs/internals/kong-differences.md and the
+ * manual describe them.
  */
 const differences: Readonly<Record<string, readonly string[]>> = {
   "A client's own identity headers never reach the service": ['key-auth: forged identity'],

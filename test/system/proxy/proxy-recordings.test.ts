@@ -12,8 +12,8 @@ import type { NodeProcess } from '../../support/node/node-process.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 
 /**
- * The records to which Troop responds differently, by the reason. test/kong-differences.md and the manual
- * describe them.
+ * The records to which Troop responds differently, by the reason. docs/internals/kong-differences.md and the
+ * manual describe them.
  */
 const differences: Readonly<Record<string, readonly string[]>> = {
   'The spelling of a host does not choose the route': [

@@ -1,13 +1,13 @@
 // loggly against a UDP socket in Loggly's place.
 import { expect } from 'chai'
-import type { JsonObject, Row } from '../../../../src/base/json.ts'
-import { systemRandom } from '../../../../src/base/random.ts'
-import { loggly } from '../../../../src/kong08/plugins/loggly.ts'
-import { validate } from '../../../../src/model/tables/validate.ts'
-import { Upstream } from '../../../../src/testing/upstream.ts'
-import { UdpSink } from '../../../support/network/udp-sink.ts'
-import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { ask } from '../../../support/proxy/raw-http.ts'
+import type { JsonObject, Row } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { loggly } from '../../../src/kong08/plugins/loggly.ts'
+import { validate } from '../../../src/model/tables/validate.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { UdpSink } from '../../support/network/udp-sink.ts'
+import { TestGateway } from '../../support/proxy/gateway.ts'
+import { ask } from '../../support/proxy/raw-http.ts'
 
 describe('loggly', () => {
   let upstream: Upstream

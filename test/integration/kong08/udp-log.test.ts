@@ -1,14 +1,14 @@
 // udp-log against receivers that are there, away and too small, on real sockets.
 import { expect } from 'chai'
-import { isObject, type JsonObject, type Row } from '../../../../src/base/json.ts'
-import { systemRandom } from '../../../../src/base/random.ts'
-import { udpLog } from '../../../../src/kong08/plugins/udp-log.ts'
-import { validate } from '../../../../src/model/tables/validate.ts'
-import { Upstream } from '../../../../src/testing/upstream.ts'
-import { UdpSink } from '../../../support/network/udp-sink.ts'
-import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { ask } from '../../../support/proxy/raw-http.ts'
-import { until } from '../../../support/wait.ts'
+import { isObject, type JsonObject, type Row } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { udpLog } from '../../../src/kong08/plugins/udp-log.ts'
+import { validate } from '../../../src/model/tables/validate.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { UdpSink } from '../../support/network/udp-sink.ts'
+import { TestGateway } from '../../support/proxy/gateway.ts'
+import { ask } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe('udp-log', () => {
   let upstream: Upstream

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { root } from './support/sources.ts'
+import { root } from './sources.ts'
 
 describe('a tool of this checkout', () => {
   const run = (file: string, ...words: string[]) => {

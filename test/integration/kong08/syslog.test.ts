@@ -1,14 +1,14 @@
 // syslog against a server on a UDP socket.
 import { hostname } from 'node:os'
 import { expect } from 'chai'
-import type { JsonObject, Row } from '../../../../src/base/json.ts'
-import { systemRandom } from '../../../../src/base/random.ts'
-import { syslog } from '../../../../src/kong08/plugins/syslog.ts'
-import { validate } from '../../../../src/model/tables/validate.ts'
-import { Upstream } from '../../../../src/testing/upstream.ts'
-import { UdpSink } from '../../../support/network/udp-sink.ts'
-import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { ask } from '../../../support/proxy/raw-http.ts'
+import type { JsonObject, Row } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { syslog } from '../../../src/kong08/plugins/syslog.ts'
+import { validate } from '../../../src/model/tables/validate.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { UdpSink } from '../../support/network/udp-sink.ts'
+import { TestGateway } from '../../support/proxy/gateway.ts'
+import { ask } from '../../support/proxy/raw-http.ts'
 
 describe('syslog', () => {
   let upstream: Upstream

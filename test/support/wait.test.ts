@@ -2,7 +2,7 @@ import { EventEmitter, once } from 'node:events'
 import { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
-import { askUntil, eventually, inTime, nextEvent, runningNodes, until } from './support/wait.ts'
+import { askUntil, eventually, inTime, nextEvent, runningNodes, until } from './wait.ts'
 
 describe('a wait', () => {
   /** Starts a wait with a limit of 10 ms, and resolves with its error. The test keeps its own timeout. */

@@ -1,15 +1,15 @@
 // tcp-log against receivers that are good, slow, away, hanging and rude, on real sockets.
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { expect } from 'chai'
-import { isObject, type JsonObject, type Row } from '../../../../src/base/json.ts'
-import { systemRandom } from '../../../../src/base/random.ts'
-import { tcpLog } from '../../../../src/kong08/plugins/tcp-log.ts'
-import { validate } from '../../../../src/model/tables/validate.ts'
-import { Upstream } from '../../../../src/testing/upstream.ts'
-import { freePort } from '../../../support/network/free-port.ts'
-import { TestGateway } from '../../../support/proxy/gateway.ts'
-import { ask } from '../../../support/proxy/raw-http.ts'
-import { eventually, nextEvent, until } from '../../../support/wait.ts'
+import { isObject, type JsonObject, type Row } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { tcpLog } from '../../../src/kong08/plugins/tcp-log.ts'
+import { validate } from '../../../src/model/tables/validate.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { freePort } from '../../support/network/free-port.ts'
+import { TestGateway } from '../../support/proxy/gateway.ts'
+import { ask } from '../../support/proxy/raw-http.ts'
+import { eventually, nextEvent, until } from '../../support/wait.ts'
 
 const times = { timeout: 10_000, keepalive: 60_000 }
 

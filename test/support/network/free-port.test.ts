@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { freePort } from './support/network/free-port.ts'
-import { runProgram } from './support/programs/run-program.ts'
+import { runProgram } from '../programs/run-program.ts'
+import { freePort } from './free-port.ts'
 
 describe('the ports of tests', () => {
   const take = (count: number) => Promise.all(Array.from({ length: count }, freePort))
@@ -9,7 +9,7 @@ describe('the ports of tests', () => {
     const own = await take(150)
     const program = `
       Object.defineProperty(process, 'pid', { value: ${process.pid} })
-      const { freePort } = await import('${import.meta.resolve('./support/network/free-port.ts')}')
+      const { freePort } = await import('${import.meta.resolve('./free-port.ts')}')
       console.log(await freePort())`
     const other = Number(await runProgram(process.execPath, '--input-type=module', '--eval', program))
     expect(new Set([...own, other]).size).to.equal(151)

@@ -1,7 +1,7 @@
 // The checker of test/system/autoscaling, on histories that are written by hand.
 import { expect } from 'chai'
-import type { Call, Ending, History, Probe, Write } from './system/autoscaling/history.ts'
-import { judge } from './system/autoscaling/judge.ts'
+import type { Call, Ending, History, Probe, Write } from './history.ts'
+import { judge } from './judge.ts'
 
 describe('the judge of a day of autoscaling', () => {
   const at = (second: number, status = 200) => ({

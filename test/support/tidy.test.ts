@@ -2,10 +2,10 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
-import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../migrations/migrations.ts'
-import { features } from '../src/features/features.ts'
-import { gatewayPlugins } from '../src/plugins/shipped/plugins.ts'
-import { settingsList } from '../src/settings/settings.ts'
+import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../../migrations/migrations.ts'
+import { features } from '../../src/features/features.ts'
+import { gatewayPlugins } from '../../src/plugins/shipped/plugins.ts'
+import { settingsList } from '../../src/settings/settings.ts'
 import {
   folderOf,
   type ImportRule,
@@ -15,13 +15,13 @@ import {
   validatePlugins,
   validateSubfolders,
   validateTopFolders,
-} from './support/layers.ts'
-import { generatedPages } from './support/manual/docs.ts'
-import { pluginLink } from './support/manual/plugin-tables.ts'
-import { publicMembers, undocumented } from './support/manual/public-members.ts'
-import { selfExplainingCodes } from './support/manual/self-explaining-codes.ts'
-import { readSources, root, type Source, withoutComments } from './support/sources.ts'
-import { linesWithSpreadLiterals } from './support/spread-literals.ts'
+} from './layers.ts'
+import { generatedPages } from './manual/docs.ts'
+import { pluginLink } from './manual/plugin-tables.ts'
+import { publicMembers, undocumented } from './manual/public-members.ts'
+import { selfExplainingCodes } from './manual/self-explaining-codes.ts'
+import { readSources, root, type Source, withoutComments } from './sources.ts'
+import { linesWithSpreadLiterals } from './spread-literals.ts'
 
 const sources = readSources('src', 'commands', 'migrations')
 const allCode = [...sources, ...readSources('test', 'docs/examples')]
@@ -227,8 +227,8 @@ describe('the repository', () => {
     expect(missing).to.deep.equal([])
   })
 
-  it('cites existing tests for the weaknesses in test/weaknesses.md', () => {
-    expect(missingTests(read('test/weaknesses.md'))).to.deep.equal([])
+  it('cites existing tests for the weaknesses in docs/internals/weaknesses.md', () => {
+    expect(missingTests(read('docs/internals/weaknesses.md'))).to.deep.equal([])
   })
 
   it('explains every setting in docs/reference/configuration.md', () => {
