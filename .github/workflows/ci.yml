@@ -18,9 +18,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script: [run, release]
+        command:
+          - run --shard 1/3
+          - run --shard 2/3
+          - run --shard 3/3
+          - release image chart
+          - release browser identity guides
+          - release languages plugin-servers functions ai tracing storage node-26
+          - release upgrades postgres keys
+          - release outages autoscaling zones
+          - release load
+          - release models benchmarks
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     container:
       # The scripts install packages of Debian 12 as root.
       image: node:24-bookworm
@@ -41,11 +51,11 @@ jobs:
         with:
           go-version: stable
           cache-dependency-path: test/clients/programs/deck/go.sum
-      - if: matrix.script == 'release'
+      - if: startsWith(matrix.command, 'release')
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/${{ matrix.script }}
+      - run: .ci/${{ matrix.command }}
 
   image:
     strategy:

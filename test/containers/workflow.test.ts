@@ -18,12 +18,17 @@ describe('each workflow for GitHub', () => {
     expect(findings).to.equal('')
   })
 
-  it('runs both scripts of .ci, if it is that of CI', () => {
+  it('runs each shard of .ci/run and each part of .ci/release once, if it is that of CI', () => {
     const { strategy, steps } = parse(textOf('ci')).jobs.test
-    const commands = strategy.matrix.script.map((name: string) =>
-      steps.at(-1).run.replace(/\$\{\{ matrix\.script \}\}/, name),
-    )
-    expect(commands).to.deep.equal(['.ci/run', '.ci/release'])
+    const argumentsOf = (script: string) =>
+      strategy.matrix.command.flatMap((command: string) => {
+        const [name, ...words] = command.split(' ')
+        return name === script ? words : []
+      })
+    const parts = /^all=\((.*)\)$/m.exec(readFileSync(join(root, '.ci/release'), 'utf8'))?.[1]?.split(' ')
+    expect(steps.at(-1).run).to.match(/^\.ci\/\$\{\{ matrix\.command \}\}$/)
+    expect(argumentsOf('run').join(' ')).to.equal('--shard 1/3 --shard 2/3 --shard 3/3')
+    expect(argumentsOf('release')).to.have.members(parts ?? [])
   })
 
   it('builds targets that the Dockerfile has', () => {

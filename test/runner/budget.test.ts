@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { root } from '../support/sources.ts'
 import { Budget } from './budget.ts'
 import type { TestResult } from './job-reporter.ts'
-import { slowTag } from './jobs.ts'
+import { type Job, slowTag } from './jobs.ts'
 
 describe('the budget of npm test', () => {
   const results = [10, 900].map(
@@ -22,7 +22,16 @@ describe('the budget of npm test', () => {
     return budget
   }
 
-  const secondsOf = (budget: Budget) => Number(/budget is (\d+) s/.exec(budget.verdict(0, []))?.[1])
+  const jobOf = (cpuSeconds: number, tests: Job['tests'] = 'untagged') => ({
+    code: 0,
+    output: '',
+    job: { files: ['a.test.ts'], tests },
+    seconds: 1,
+    cpuSeconds,
+    results,
+  })
+  const verdictOf = (budget: Budget, cpuSeconds: number) => budget.verdicts([jobOf(cpuSeconds)]).join()
+  const secondsOf = (budget: Budget) => Number(/budget is (\d+) s/.exec(verdictOf(budget, 0))?.[1])
 
   it('doubles on a machine that is half as fast', () => {
     expect(secondsOf(budgetAfter(40))).to.be.closeTo(2 * secondsOf(budgetAfter(20)), 1)
@@ -35,10 +44,16 @@ describe('the budget of npm test', () => {
   it('advises tags only above the budget, and names the costliest test first', () => {
     const budget = budgetAfter(20)
     const seconds = secondsOf(budget)
-    expect(budget.verdict(seconds, results)).to.not.include(slowTag)
-    expect(budget.verdict(seconds + 1, results))
+    expect(verdictOf(budget, seconds)).to.not.include(slowTag)
+    expect(verdictOf(budget, seconds + 1))
       .to.include(slowTag)
       .and.match(/a\.test\.ts: costs 900\n.*costs 10$/)
+  })
+
+  it('is separate from that of the other tests in the same run', () => {
+    const [everyday, ci] = budgetAfter(30).verdicts([jobOf(100), jobOf(5000, 'all')])
+    expect(everyday).to.match(/everyday tests have used 100 s .* 220 s\.$/)
+    expect(ci).to.match(/ci tests have used 5000 s.*\n.*\n.*a\.test\.ts$/)
   })
 
   it('measures this machine', () => {

@@ -1,8 +1,9 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { lastRelease, releases } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
-import { jobsOf } from './jobs.ts'
+import { jobsOf, releasesOf, shardOf } from './jobs.ts'
 import { releaseParts } from './release-parts.ts'
 
 describe('the suites', () => {
@@ -31,6 +32,19 @@ describe('the suites', () => {
   it('of the release are those that .ci/release knows, beside the run on Node 26', () => {
     const script = readFileSync(join(root, '.ci', 'release'), 'utf8')
     expect(/^all=\((.*)\)$/m.exec(script)?.[1]?.split(' ')).to.have.members([...parts, 'node-26'])
+  })
+
+  it('are split into shards that have each job once', () => {
+    const jobs = jobsOf('everyday', 'ci')
+    expect([1, 2, 3].flatMap((index) => shardOf(jobs, index, 3))).to.have.members([...jobs])
+  })
+
+  it('prepare only the releases that their files start', () => {
+    const versionsOf = (name: string) => releasesOf(jobsOf(name)).map(([version]) => version)
+    expect(versionsOf('test/system/upgrades/mixed-versions.test.ts')).to.deep.equal(['0.1.0'])
+    expect(versionsOf('test/system/upgrades/last-release.test.ts')).to.deep.equal([lastRelease.version])
+    expect(versionsOf('test/system/keyring/released-data.test.ts')).to.deep.equal(Object.keys(releases))
+    expect(versionsOf('everyday')).to.deep.equal([])
   })
 
   it('refuse an unknown name, and list the known ones', () => {

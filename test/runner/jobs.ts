@@ -1,14 +1,18 @@
 // Which tests run in which command, and which of them share a process. The suites `everyday` and `ci`
 // and the parts of `.ci/release` together have each test exactly once.
-import { globSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { lastRelease, releases } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
+import { jobTimes } from './job-times.ts'
 import { releaseParts } from './release-parts.ts'
 
 /** One mocha process. */
 export interface Job {
   readonly files: readonly string[]
   readonly tests: 'all' | 'tagged' | 'untagged'
+  /** The path of Node. Default: that of the runner. */
+  readonly runtime?: string
 }
 
 /** In the title of a test or of its `describe`, this moves the test from `npm test` to `.ci/run`. */
@@ -26,44 +30,11 @@ const slowFiles = [
   'test/integration/cli/package.test.ts',
   'test/simulation/mutants.test.ts',
   'test/simulation/crew.test.ts',
+  'test/runner/suite.test.ts',
 ]
 
-/**
- * These files take more than a minute. Their jobs come first, so that a run does not end with one of them.
- */
-const longest = [
-  'test/clients/many-writers.test.ts',
-  'test/bench/bench.test.ts',
-  'test/containers/image.test.ts',
-  'test/system/autoscaling/autoscaling.test.ts',
-  'test/system/admin/shared-commits.test.ts',
-  'test/system/keyring/released-data.test.ts',
-  'test/clients/plugin-servers.test.ts',
-  'test/system/plugins/credentials.test.ts',
-  'test/system/node/kong-import.test.ts',
-  'test/system/upgrades/hybrid-upgrade.test.ts',
-  'test/system/zones/zones.test.ts',
-  'test/clients/transparency/transparency.test.ts',
-  'test/clients/sick-postgres.test.ts',
-  'test/clients/page-editing.test.ts',
-  'test/clients/deck.test.ts',
-  'test/clients/page-cluster.test.ts',
-  'test/clients/page-views.test.ts',
-  'test/system/catalog/resume.test.ts',
-  'test/containers/chart-install.test.ts',
-  'test/clients/keycloak.test.ts',
-  'test/clients/restores.test.ts',
-  'test/clients/unusable-postgres.test.ts',
-  'test/model/model.test.ts',
-  'test/system/admin/shadow-verdicts.test.ts',
-  'test/simulation/mutants.test.ts',
-  'test/unit/cluster/membership/agreement.test.ts',
-  'test/unit/cluster/membership/detection.test.ts',
-  'test/clients/production.test.ts',
-  'test/clients/transparency/slow-clients.test.ts',
-  'test/system/cli/cli.test.ts',
-  'test/system/faults/faults.test.ts',
-]
+/** The files of a group change too often for its time to be recorded. */
+const groupSeconds = 200
 
 const releaseFiles = Object.values(releaseParts).flat()
 
@@ -72,29 +43,58 @@ const suites: Readonly<Record<string, () => Job[]>> = {
   ci: () => otherJobs().filter(({ files }) => !files.some((file) => releaseFiles.includes(file))),
   ...Object.fromEntries(Object.entries(releaseParts).map(([name, files]) => [name, () => eachAlone(files)])),
   protocols: protocolJobs,
+  'node-26': () => protocolJobs().map((job) => ({ ...job, runtime: installedNode('node-26') })),
   full: () => [...otherJobs(), ...everydayJobs()],
   slow: slowJobs,
   clients: () => eachAlone(testsIn('clients')),
   containers: () => eachAlone(testsIn('containers')),
 }
 
-/** Returns the jobs of these suites in the order in which they should start. */
+/** Returns the jobs of these suites or files, in the order in which they should start. */
 export function jobsOf(...names: readonly string[]): readonly Job[] {
   const jobs = names.flatMap((name) => {
     if (Object.hasOwn(suites, name)) return suites[name]?.() ?? []
+    if (name.endsWith('.test.ts') && existsSync(resolve(root, name))) return eachAlone([name])
     throw new Error(`there is no suite ${name}, but ${Object.keys(suites).join(', ')}`)
   })
-  return jobs.toSorted((a, b) => rankOf(a) - rankOf(b))
+  return jobs.toSorted((a, b) => secondsOf(b) - secondsOf(a))
+}
+
+export function isEveryday({ tests }: Job): boolean {
+  return tests === 'untagged'
 }
 
 /** Tells whether a file of the job imports this file of `test/support`. */
 export function uses({ files }: Pick<Job, 'files'>, module: string): boolean {
-  return files.some((file) => readFileSync(join(root, file), 'utf8').includes(`/support/${module}'`))
+  return files.some((file) => textOf(file).includes(`/support/${module}'`))
 }
 
-function rankOf({ files }: Job): number {
-  if (files.length > 1) return longest.length
-  return longest.includes(String(files[0])) ? longest.indexOf(String(files[0])) : longest.length + 1
+/** Returns the releases that these jobs start, as pairs of version and commit. */
+export function releasesOf(jobs: readonly Job[]): [string, string][] {
+  const texts = jobs
+    .flatMap(({ files }) => files.map(textOf))
+    .filter((text) => /checkOutRelease\(/.test(text))
+  return Object.entries(releases).filter(([version]) => {
+    const mentions = [
+      `['${version}']`,
+      'entries(releases)',
+      ...(version === lastRelease.version ? ['lastRelease'] : []),
+    ]
+    return texts.some((text) => mentions.some((mention) => text.includes(mention)))
+  })
+}
+
+/** Returns the `index`-th of `count` parts of similar length, counting from 1. */
+export function shardOf(jobs: readonly Job[], index: number, count: number): Job[] {
+  return jobs.filter((_, i) => i % count === index - 1)
+}
+
+function textOf(file: string): string {
+  return readFileSync(resolve(root, file), 'utf8')
+}
+
+function secondsOf({ files }: Job): number {
+  return files.length > 1 ? groupSeconds : (jobTimes[String(files[0])] ?? 0)
 }
 
 function everydayJobs(): Job[] {
@@ -131,6 +131,11 @@ function protocolJobs(): Job[] {
     'test/unit/base/node-internals/*.test.ts',
   ].flatMap(testsOf)
   return deal(files, 3).map((files) => ({ files, tests: 'all' }))
+}
+
+/** `.ci/release` installs it. */
+function installedNode(part: string): string {
+  return resolve(root, 'node_modules/.cache/programs', part, 'node_modules/.bin/node')
 }
 
 /**

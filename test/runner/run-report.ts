@@ -1,6 +1,12 @@
 // Collects the results of a run, and words its progress and its summary.
 import type { TestResult } from './job-reporter.ts'
+import type { Job } from './jobs.ts'
 import type { Outcome } from './timed-process.ts'
+
+export interface FinishedJob extends Outcome {
+  readonly job: Job
+  readonly results: readonly TestResult[]
+}
 
 export class RunReport {
   readonly results: TestResult[] = []
@@ -17,10 +23,6 @@ export class RunReport {
     return skipped > 0 ? `${counts}, ${skipped} skipped` : counts
   }
 
-  get cpuSeconds(): number {
-    return this.#jobs.reduce((sum, job) => sum + job.cpuSeconds, 0)
-  }
-
   addJob(name: string, outcome: Outcome): void {
     this.#jobs.push({ name, ...outcome })
   }
@@ -28,13 +30,14 @@ export class RunReport {
   /** Returns the times of the jobs, the failures, and the totals. */
   summary(seconds: number): string {
     const failed = this.#jobs.filter(({ code }) => code !== 0)
+    const cpuSeconds = this.#jobs.reduce((sum, job) => sum + job.cpuSeconds, 0)
     return [
       [
         row('time', 'CPU', 'job'),
         ...this.#jobs
           .toSorted((a, b) => b.seconds - a.seconds)
           .map((job) => row(whole(job.seconds), whole(job.cpuSeconds), job.name)),
-        row(whole(seconds), whole(this.cpuSeconds), 'in all'),
+        row(whole(seconds), whole(cpuSeconds), 'in all'),
       ].join('\n'),
       ...failed.map(({ name, code, output }) => `${name} ended with ${code}:\n${output.trimEnd()}`),
       failed.length > 0 ? `${this.totals}; failed jobs: ${failed.length}` : this.totals,

@@ -1,18 +1,20 @@
-// Runs the everyday tests, or the suites that the arguments name (jobs.ts). Several mocha processes run at
-// once, from one queue. The end of the output has the times of the jobs, the failures and the totals.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+// Runs the everyday tests, the suites that the arguments name (jobs.ts), or the jobs that the last run left.
+// Several mocha processes run at once, from one queue. The output ends with the times and all failures.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { prepareServer } from '../support/datastore/postgres.ts'
 import { bundleProgram } from '../support/node/bundle.ts'
-import { releases, releasesVariable } from '../support/node/released-checkout.ts'
+import { releasesVariable } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
-import { toolArgs } from '../support/tool-args.ts'
+import { misused, toolArgs } from '../support/tool-args.ts'
 import { Budget } from './budget.ts'
 import type { TestResult } from './job-reporter.ts'
-import { type Job, jobsOf, slowTag, uses } from './jobs.ts'
-import { RunReport } from './run-report.ts'
-import { runTimed, signalAll } from './timed-process.ts'
+import { saveJobTimes } from './job-times.ts'
+import { isEveryday, type Job, jobsOf, releasesOf, shardOf, slowTag } from './jobs.ts'
+import { LastRun, type Run } from './last-run.ts'
+import { type FinishedJob, RunReport } from './run-report.ts'
+import { type Outcome, runTimed, signalAll } from './timed-process.ts'
 
 /**
  * Most tests wait for other processes, so more jobs run than the smallest machine has cores. Everyday tests
@@ -34,16 +36,22 @@ const patience = ['--timeout', '900000']
 
 const selections = { all: [], tagged: ['--fgrep', slowTag], untagged: ['--fgrep', slowTag, '--invert'] }
 
-const { values, positionals } = toolArgs('npm test -- [--budget] [SUITE …]', {
-  options: { budget: { type: 'boolean' } },
+const usage = 'npm test -- [--budget] [--save-times] [--shard 1/3] [failed | SUITE … | FILE …]'
+const { values, positionals } = toolArgs(usage, {
+  options: { budget: { type: 'boolean' }, 'save-times': { type: 'boolean' }, shard: { type: 'string' } },
   allowPositionals: true,
 })
 const suites = positionals.length > 0 ? positionals : ['everyday']
-const suite = suites.join('+')
-const isEveryday = suite === 'everyday'
-const jobs = jobsOf(...suites)
-const budget = values.budget && isEveryday ? new Budget() : undefined
 const cacheDir = join(root, 'node_modules', '.cache')
+const lastRun = new LastRun(process.env.LAST_TEST_RUN ?? join(cacheDir, 'last-test-run.json'))
+const chosen = chooseRun()
+const { jobs } = chosen
+if (jobs.length === 0) {
+  console.log('There is no job to run.')
+  process.exit(0)
+}
+lastRun.begin(chosen)
+const budget = values.budget ? new Budget() : undefined
 const report = new RunReport()
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) {
@@ -53,7 +61,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) {
   })
 }
 
-print(`${suite} tests: ${jobs.flatMap(({ files }) => files).length} files in ${jobs.length} jobs`)
+print(`${suites.join(', ')}: ${jobs.flatMap(({ files }) => files).length} files in ${jobs.length} jobs`)
 const progress = setInterval(() => {
   print(report.totals)
   budget?.sample()
@@ -63,7 +71,7 @@ const progress = setInterval(() => {
 const [server, bundle] = await Promise.all([prepareServer(), bundleProgram(temporaryDir('troop-bundle-'))])
 
 const env = {
-  ...process.env,
+  ...chosen.env,
   ...server,
   ...bundle,
   [releasesVariable]: temporaryDir('troop-releases-'),
@@ -71,33 +79,63 @@ const env = {
   NODE_COMPILE_CACHE: join(cacheDir, 'compiled'),
 }
 
-const startsReleases = jobs.some((job) => uses(job, 'node/released-checkout.ts'))
 const warmUp = [process.execPath, join(import.meta.dirname, 'warm-up.ts')]
 await Promise.all([
-  run('the first node', warmUp, env),
-  ...Object.entries(startsReleases ? releases : {}).map(([version, commit]) =>
-    run(`the first node of ${version}`, [...warmUp, commit], env),
-  ),
+  run('the first node', warmUp),
+  ...releasesOf(jobs).map(([version, commit]) => run(`the first node of ${version}`, [...warmUp, commit])),
 ])
 const queue = [...jobs]
+const finished: FinishedJob[] = []
 await Promise.all(
-  Array.from({ length: jobsAtOnce[isEveryday ? 'everyday' : 'other'] }, async () => {
-    for (let job = queue.shift(); job; job = queue.shift()) await run(nameOf(job), mochaWords(job), env)
+  Array.from({ length: jobsAtOnce[jobs.every(isEveryday) ? 'everyday' : 'other'] }, async () => {
+    for (let job = queue.shift(); job; job = queue.shift()) await runJob(job)
   }),
 )
 clearInterval(progress)
-mkdirSync(cacheDir, { recursive: true })
-writeFileSync(join(cacheDir, `test-times-${suite}.json`), JSON.stringify(report.results))
-if (budget) console.log(`\n${budget.verdict(report.cpuSeconds, report.results)}`)
+writeFileSync(join(cacheDir, 'test-times.json'), JSON.stringify(finished.flatMap(({ results }) => results)))
+if (values['save-times']) saveJobTimes(finished)
+for (const verdict of budget?.verdicts(finished) ?? []) console.log(`\n${verdict}`)
 console.log(`\n${report.summary(process.uptime())}`)
+if (!report.hasPassed) console.log('To run only the failed jobs again: npm test -- failed')
 process.exitCode = report.hasPassed ? 0 : 1
 
-async function run(name: string, words: readonly string[], env: NodeJS.ProcessEnv): Promise<void> {
-  const outcome = await runTimed(words, env, takeResult)
+function chooseRun(): Run {
+  if (suites.join() === 'failed') {
+    const last = lastRun.read() ?? misused(usage, 'failed: no earlier run was recorded')
+    return { jobs: last.jobs, env: { ...process.env, ...last.env } }
+  }
+  const [index = 0, count = 0] = (values.shard ?? '1/1').split('/').map(Number)
+  if (!(Number.isInteger(index) && Number.isInteger(count) && index >= 1 && index <= count))
+    misused(usage, `--shard: expected a part such as 1/3, got "${values.shard}"`)
+  try {
+    return { jobs: shardOf(jobsOf(...suites), index, count), env: process.env }
+  } catch (error) {
+    return misused(usage, (error as Error).message)
+  }
+}
+
+async function runJob(job: Job): Promise<void> {
+  const results: TestResult[] = []
+  const outcome = await run(nameOf(job), mochaWords(job), (result) => {
+    results.push(result)
+    report.results.push(result)
+    if (result.state === 'failed') print(`FAILED: ${result.title}`)
+  })
+  finished.push({ ...outcome, job, results })
+  if (outcome.code === 0 && results.every(({ state }) => state !== 'failed')) lastRun.onPassed(job)
+}
+
+async function run(
+  name: string,
+  words: readonly string[],
+  onResult?: (result: TestResult) => void,
+): Promise<Outcome> {
+  const outcome = await runTimed(words, env, onResult)
   report.addJob(name, outcome)
   print(`${outcome.code === 0 ? 'done' : 'FAILED'}: ${name}`)
   // The output has the notices of skipped tests, and the failures, which the summary repeats.
   process.stdout.write(outcome.output)
+  return outcome
 }
 
 function temporaryDir(prefix: string): string {
@@ -106,26 +144,22 @@ function temporaryDir(prefix: string): string {
   return dir
 }
 
-function takeResult(result: TestResult): void {
-  report.results.push(result)
-  if (result.state === 'failed') print(`FAILED: ${result.title}`)
-}
-
-function mochaWords({ files, tests }: Job): string[] {
+function mochaWords(job: Job): string[] {
   return [
-    process.execPath,
+    job.runtime ?? process.execPath,
     ...heap,
     join(root, 'node_modules', 'mocha', 'bin', 'mocha.js'),
     '--reporter',
     join(import.meta.dirname, 'job-reporter.ts'),
-    ...(isEveryday ? [] : patience),
-    ...selections[tests],
-    ...files,
+    ...(isEveryday(job) ? [] : patience),
+    ...selections[job.tests],
+    ...job.files,
   ]
 }
 
-function nameOf({ files: [first, ...others], tests }: Job): string {
+function nameOf({ files: [first, ...others], tests, runtime }: Job): string {
   const files = others.length > 0 ? `${first} and ${others.length} others` : String(first)
+  if (runtime) return `${files}, on ${relative(root, runtime)}`
   return tests === 'tagged' ? `${slowTag} in ${files}` : files
 }
 
