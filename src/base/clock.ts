@@ -2,6 +2,9 @@
 // cluster in a second.
 import { hrtime } from 'node:process'
 
+/** The longest delay of a timer, nearly 25 days. Node fires a timer with a longer delay at once. */
+export const timerMsMax = 2 ** 31 - 1
+
 export interface Timer {
   cancel(): void
 }

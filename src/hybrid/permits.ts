@@ -1,7 +1,7 @@
 // The permits of limit-conn across a link. A carrier claims them for a data plane as for one of its workers,
 // and frees them with the link. Without a link, the data plane counts alone.
 import { z } from 'zod'
-import type { Clock } from '../base/clock.ts'
+import { type Clock, timerMsMax } from '../base/clock.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
 import type { RpcConnection } from '../base/rpc/rpc.ts'
 import { batcher } from '../limits/concurrency/batcher.ts'
@@ -18,10 +18,7 @@ const ask = z.object({
   conn: z.int().nonnegative(),
   burst: z.int().nonnegative(),
   policy: z.literal('cluster'),
-  waitMs: z
-    .number()
-    .min(0)
-    .max(2 ** 31 - 1),
+  waitMs: z.number().min(0).max(timerMsMax),
   isHeld: z.boolean(),
 })
 const orders = z.array(z.object({ id: z.int(), ask: ask.exactOptional() }))

@@ -23,6 +23,7 @@ type Callbacks = Pick<Attributes, 'format' | 'check' | 'warn' | 'redact' | 'gene
 type Made<Type extends FieldType, Given> = NoInfer<{ readonly type: Type } & Given>
 
 export const required = { required: true } as const
+export const optional = { required: false } as const
 
 /** Gives a field its help: sentences that make sense without those of the fields beside it. */
 export function described<const Plain extends Only<Field, Plain>>(

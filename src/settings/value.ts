@@ -3,6 +3,7 @@ import { isIP, isIPv4 } from 'node:net'
 import { isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { domainToASCII } from 'node:url'
+import { timerMsMax } from '../base/clock.ts'
 import { parseDuration } from '../base/duration.ts'
 import { isUrl, parseOrigin } from '../base/http/url.ts'
 import { splitList } from '../base/list.ts'
@@ -136,8 +137,7 @@ function parseTime(raw: unknown, minimum: string): ParseResult {
   const ms = raw === 0 || raw === '0' ? 0 : typeof raw === 'string' ? parseDuration(raw) : undefined
   if (ms === undefined) return { reason: 'must be a duration with its unit, such as 250ms, 1s or 2m' }
   if (ms < (parseDuration(minimum) as number)) return { reason: `must be greater than ${minimum}` }
-  // The longest timer in Node; a longer one would fire at once.
-  if (ms > 2 ** 31 - 1) return { reason: 'must be less than 596h' }
+  if (ms > timerMsMax) return { reason: 'must be less than 596h' }
   // Postgres and control planes take only integers, and 16.1 × 1000 is no integer in floating point.
   return { value: Math.round(ms) }
 }

@@ -2,7 +2,7 @@
 // body back, and an event stream does not end. Such a request loses its connection when the user is revoked.
 // Any other read is checked again before its response, and a write at its commit (base/actor.ts).
 import type { ParameterizedContext } from 'koa'
-import type { Clock, Timer } from '../../base/clock.ts'
+import { type Clock, type Timer, timerMsMax } from '../../base/clock.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
 import { hasExpired, hashToken, type UserRow } from '../../model/entities/users.ts'
 import { usersTable } from '../../model/stored.ts'
@@ -14,9 +14,6 @@ export interface UserSource extends Pick<LogView, 'watch'> {
   /** @throws {AdminError} 503 if the node cannot tell */
   find(tokenHash: string): Promise<UserRow | null>
 }
-
-/** The longest timer in Node. */
-const timerMsMax = 2 ** 31 - 1
 
 export class UserRequest implements Disposable {
   readonly #ctx: ParameterizedContext

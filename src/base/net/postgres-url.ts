@@ -1,6 +1,7 @@
 // Parses libpq's connection strings: a URI, or pairs of `keyword=value`.
 // https://www.postgresql.org/docs/current/libpq-connect.html#LIBPQ-CONNSTRING
 import { unescape as unescapeLeniently } from 'node:querystring'
+import { timerMsMax } from '../clock.ts'
 
 const choices = {
   sslmode: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'],
@@ -222,6 +223,5 @@ function parsePort(text: string): number | undefined {
 /** For libpq, 0 and less mean no limit. A node always needs one, so its setting holds then. */
 function parseTimeout(text: string): number | undefined {
   if (!/^-?\d+$/.test(text)) throw new SyntaxError('has a connect_timeout that is not a number of seconds')
-  // The longest timer in Node; a longer one would fire at once.
-  return Number(text) > 0 ? Math.min(Number(text) * 1000, 2 ** 31 - 1) : undefined
+  return Number(text) > 0 ? Math.min(Number(text) * 1000, timerMsMax) : undefined
 }

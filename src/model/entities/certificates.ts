@@ -4,12 +4,11 @@ import { whyTlsRefuses } from '../../base/net/certificate.ts'
 import type { PemPair } from '../../base/vault-files.ts'
 import { certificate, isVaultReference, privateKey } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
-import { described, identity, list, required, sni, text } from '../fields.ts'
+import { described, identity, list, optional, required, sni, text } from '../fields.ts'
 import type { Entity, EntityCheck } from '../schema.ts'
 
 const cert = text({ mayHoldKey: true, referenceable: true, format: certificate, warn: warnOfRefusal })
 const key = text({ referenceable: true, encrypted: true, format: privateKey })
-const optional = { required: false } as const
 
 /**
  * Marks the certificates and server names that the plugin acme has made, as in Kong

@@ -2,10 +2,8 @@ import { createPrivateKey, createPublicKey, type JsonWebKey, type KeyObject } fr
 import { type Json, type Row, tryParseObject } from '../../base/json.ts'
 import { isVaultReference } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
-import { described, identity, record, required, text, to } from '../fields.ts'
+import { described, identity, optional, record, required, text, to } from '../fields.ts'
 import type { Entity } from '../schema.ts'
-
-const optional = { required: false } as const
 
 export const keys: Entity = {
   name: 'keys',

@@ -1,10 +1,9 @@
 // Kong's variables for name resolution. Kong has two DNS clients, each with variables of its own. Troop reads
 // both sets, and the variable of the client that `KONG_NEW_DNS_CLIENT` chooses comes first.
+
+import { timerMsMax } from '../../base/clock.ts'
 import type { SettingName } from '../settings.ts'
 import { type Context, each, isOn, type Row, setting, translated, unneeded } from './row.ts'
-
-/** The longest duration that a setting takes, nearly 25 days. Kong has no such limit. */
-const ttlMsMax = 2 ** 31 - 1
 
 export const dnsRows: Record<string, Row> = {
   ...each('DNS_RESOLVER RESOLVER_ADDRESS', setting('dns.servers')),
@@ -32,7 +31,8 @@ function seconds(
   applies: (name: SettingName, context: Context) => boolean = () => true,
 ): Row {
   return translated(settings, help, (text, context) => {
-    const ms = Math.min(Math.round(Number(text) * 1000), ttlMsMax)
+    // Kong has no upper limit, but a setting does.
+    const ms = Math.min(Math.round(Number(text) * 1000), timerMsMax)
     if (Number.isNaN(ms) || ms < 0) return { unused: 'it is not a number of seconds' }
     const names = settings.filter((name) => applies(name, context))
     return { texts: Object.fromEntries(names.map((name) => [name, `${ms}ms`])) }

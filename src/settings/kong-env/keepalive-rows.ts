@@ -1,10 +1,7 @@
 // Kong's variables for the connections that stay open to services.
-import { type Row, translated } from './row.ts'
 
-/**
- * The longest duration that a setting takes, nearly 25 days. It stands for Kong's 0, which means no limit.
- */
-const idleMsMax = 2 ** 31 - 1
+import { timerMsMax } from '../../base/clock.ts'
+import { type Row, translated } from './row.ts'
 
 export const keepaliveRows: Record<string, Row> = {
   UPSTREAM_KEEPALIVE_MAX_REQUESTS: translated(['proxy.upstream_requests_max'], '', (text) => {
@@ -23,7 +20,8 @@ export const keepaliveRows: Record<string, Row> = {
   UPSTREAM_KEEPALIVE_IDLE_TIMEOUT: translated(['proxy.upstream_idle_timeout'], '', (text) => {
     const ms = Math.ceil(Number(text) * 1000)
     if (Number.isNaN(ms) || ms < 0) return { unused: 'it is not a number of seconds' }
-    const bounded = Math.min(Math.max(ms || idleMsMax, 1000), idleMsMax)
+    // Kong's 0 means no limit, and becomes the longest duration that a setting takes.
+    const bounded = Math.min(Math.max(ms || timerMsMax, 1000), timerMsMax)
     return { texts: { 'proxy.upstream_idle_timeout': `${bounded}ms` } }
   }),
 }

@@ -34,7 +34,7 @@ const onFirstUse = [
 ]
 
 /** The files that declare a plugin for AI or cloud functions, check its configuration, or load its code. */
-const declaration = /\/([\w-]+)\/\1\.ts$|(?:schema|fields|metrics|llm-support|prompt-plugin)\.ts$/
+const declaration = /\/([\w-]+)\/\1\.ts$|(?:schema|fields|metrics|llm-support)\.ts$/
 
 describe('a plain start', () => {
   let dir: string

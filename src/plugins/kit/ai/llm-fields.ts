@@ -6,6 +6,7 @@ import {
   flag,
   integer,
   number,
+  optional,
   record,
   required,
   text,
@@ -17,7 +18,6 @@ import type { ValuesOf } from '../../../model/values.ts'
 import { isFieldValue } from '../header-field.ts'
 import { fieldName, httpUrl } from '../schema-fields.ts'
 
-export const optional = { required: false } as const
 const optionalText = text(optional)
 const optionalRecord = { type: 'record', ...optional } as const
 const optionalFlag = { type: 'boolean', ...optional } as const
@@ -170,6 +170,13 @@ export const maxRequestBodySize = withoutEffect(
   { type: 'integer', default: 8192, gt: 0 },
   'the setting `proxy.held_body_max` bounds the body',
 )
+
+export const llmFormat = described(
+  text({ ...optional, default: 'openai', one_of: ['openai', 'bedrock', 'gemini'] }),
+  'The format in which clients send their prompts.',
+)
+
+export type LlmFormat = (typeof llmFormat.one_of)[number]
 
 export const providerChecks: readonly EntityCheck[] = [
   {

@@ -1,28 +1,19 @@
 // The parts of the schema that ai-request-transformer and ai-response-transformer share.
 import type { RE2JS } from 're2js'
+import { timerMsMax } from '../../../base/clock.ts'
 import type { Json } from '../../../base/json.ts'
 import { host } from '../../../model/checks/formats.ts'
 import { Fault } from '../../../model/fault.ts'
-import { described, flag, integer, record, required, text, when } from '../../../model/fields.ts'
+import { described, flag, integer, optional, record, required, text, when } from '../../../model/fields.ts'
 import type { PluginTraits } from '../../../model/plugin-traits.ts'
 import type { EntityCheck, Format } from '../../../model/schema.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import { compileProgram } from '../pattern.ts'
 import { validatePreparation } from '../preparation.ts'
-import {
-  type Llm,
-  llmChecks,
-  llmFields,
-  maxRequestBodySize,
-  optional,
-  plainModelFields,
-} from './llm-fields.ts'
+import { type Llm, llmChecks, llmFields, maxRequestBodySize, plainModelFields } from './llm-fields.ts'
 import { validateProvider, warnOfProvider } from './llm-support.ts'
 
 const chat = 'llm/v1/chat'
-
-/** Node's timers fire at once beyond this. */
-const timeoutMsMax = 2 ** 31 - 1
 
 const extractPattern: Format = (source) => {
   const reason = validatePreparation(() => compileExtraction(source))
@@ -96,7 +87,7 @@ export function compileExtraction(source: string): RE2JS {
 }
 
 function validateTimeout(ms: Json): Fault | undefined {
-  return Number(ms) > 0 && Number(ms) <= timeoutMsMax
+  return Number(ms) > 0 && Number(ms) <= timerMsMax
     ? undefined
-    : new Fault('plugin', `value should be between 1 and ${timeoutMsMax}`)
+    : new Fault('plugin', `value should be between 1 and ${timerMsMax}`)
 }

@@ -18,7 +18,7 @@ export interface Usage {
   readonly isEstimated: boolean
 }
 
-const noUsage: Usage = { promptTokens: 0, completionTokens: 0, totalTokens: 0, isEstimated: false }
+export const noUsage: Usage = { promptTokens: 0, completionTokens: 0, totalTokens: 0, isEstimated: false }
 
 const meters = new PerRequest<UsageMeter>()
 

@@ -1,5 +1,6 @@
 // Sends the calls of cloud functions. Each configuration can have its own proxy and idle time.
 import QuickLRU from 'quick-lru'
+import { timerMsMax } from '../../../base/clock.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { type HttpCall, HttpClient, type HttpResult } from '../http/http-client.ts'
 
@@ -17,9 +18,6 @@ const clientsMax = 100
 
 /** Kong's sockets have this timeout and this idle time unless they are given a positive one. */
 const usualMs = 60_000
-
-/** A timer of Node with a longer delay fires at once. */
-const delayMsMax = 2 ** 31 - 1
 
 export class FunctionClient {
   readonly #host: NodeHost
@@ -51,5 +49,5 @@ export class FunctionClient {
 }
 
 function delayOf(ms: number | null): number {
-  return ms !== null && ms > 0 ? Math.min(ms, delayMsMax) : usualMs
+  return ms !== null && ms > 0 ? Math.min(ms, timerMsMax) : usualMs
 }

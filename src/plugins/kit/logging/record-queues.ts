@@ -1,6 +1,6 @@
 // What logging plugins share: the times of their connections, and the queues of one worker.
 
-import type { Clock } from '../../../base/clock.ts'
+import { type Clock, timerMsMax } from '../../../base/clock.ts'
 import type { Json, JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { parseHost } from '../../../base/net/address.ts'
@@ -34,7 +34,7 @@ export function receiverHost(value: Json | undefined): string {
 
 /** Clamps to the range of a timer: 0 to 24 days. */
 export function boundedMs(ms: Json | undefined): number {
-  return Math.min(Math.max(Number(ms), 0), 2 ** 31 - 1)
+  return Math.min(Math.max(Number(ms), 0), timerMsMax)
 }
 
 /** Idle queues are closed when a new one opens, as configurations change. */

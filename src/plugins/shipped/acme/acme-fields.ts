@@ -1,6 +1,15 @@
 // The configuration of the plugin acme, with Kong's fields.
 import type { Json } from '../../../base/json.ts'
-import { described, integer, list, record, required, text, withoutEffect } from '../../../model/fields.ts'
+import {
+  described,
+  integer,
+  list,
+  optional,
+  record,
+  required,
+  text,
+  withoutEffect,
+} from '../../../model/fields.ts'
 import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
 import type { Alias, Field } from '../../../model/schema.ts'
 import type { ValuesOf } from '../../../model/values.ts'
@@ -9,7 +18,6 @@ import { isOrderable, wildcardRemedy } from './host-names.ts'
 
 const secret = { referenceable: true, encrypted: true } as const
 const off = { type: 'boolean', default: false } as const
-const optional = { required: false } as const
 const unused = 'Troop keeps accounts, orders and certificates in Postgres'
 
 const domain = text({

@@ -1,11 +1,9 @@
 // Adds messages before and after those of a chat with a model.
-import { described, list, record, required, text } from '../../../model/fields.ts'
+import { described, list, optional, record, required, text } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { llmFormat, maxRequestBodySize } from '../../kit/ai/prompt-plugin.ts'
+import { llmFormat, maxRequestBodySize } from '../../kit/ai/llm-fields.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
-
-const optional = { required: false } as const
 
 const message = {
   ...record({

@@ -1,8 +1,8 @@
 // Writes the configured messages into a prompt, in the client's format.
 import { type Json, type JsonObject, memberAt } from '../../../base/json.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import type { LlmFormat } from '../../kit/ai/llm-fields.ts'
 import { badPrompt, hasOtherSpelling, requirePrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
-import type { LlmFormat } from '../../kit/ai/prompt-plugin.ts'
 
 type Message = { readonly role: string; readonly content: string }
 

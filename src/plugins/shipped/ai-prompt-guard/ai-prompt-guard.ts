@@ -1,7 +1,7 @@
 // Allows or refuses the prompts for a model by regular expressions.
 import { described, flag, list, record, text, when } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { llmFormat, maxRequestBodySize } from '../../kit/ai/prompt-plugin.ts'
+import { llmFormat, maxRequestBodySize } from '../../kit/ai/llm-fields.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { compilePattern, linearPattern } from '../../kit/pattern.ts'
 import { validatePreparation } from '../../kit/preparation.ts'

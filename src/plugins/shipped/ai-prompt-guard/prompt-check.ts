@@ -2,8 +2,8 @@
 import { isObject, type Json, type JsonObject, memberAt } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import type { LlmFormat } from '../../kit/ai/llm-fields.ts'
 import { badPrompt, hasOtherSpelling, requirePrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
-import type { LlmFormat } from '../../kit/ai/prompt-plugin.ts'
 import { compilePattern } from '../../kit/pattern.ts'
 
 interface GuardConfig {

@@ -1,7 +1,7 @@
 // Lets clients name a stored prompt, and fill in its blanks.
 import { described, flag, list, record, required, text } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { maxRequestBodySize } from '../../kit/ai/prompt-plugin.ts'
+import { maxRequestBodySize } from '../../kit/ai/llm-fields.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 

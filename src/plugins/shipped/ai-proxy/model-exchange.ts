@@ -7,15 +7,13 @@ import { type Destination, holdBodyOf, type TypedRequest } from '../../api/shipp
 import { KeyFilter } from '../../kit/ai/key-filter.ts'
 import type { Model, Provider } from '../../kit/ai/llm-fields.ts'
 import { type ProviderRequest, providerCall } from '../../kit/ai/provider-call.ts'
-import { meterOf, type UsageMeter } from '../../kit/ai/usage-meter.ts'
+import { meterOf, noUsage, type UsageMeter } from '../../kit/ai/usage-meter.ts'
 import { addModelUse } from '../../kit/ai/usage-record.ts'
 import { recordStatus } from '../../kit/logging/record-member.ts'
 import { type ProxyConfig, providersOf } from './proxy-fields.ts'
 
 /** A log record has no more of a prompt or of an answer, since the queues of loggers hold many records. */
 const payloadBytesMax = 256 * 1024
-
-const noUsage = { promptTokens: 0, completionTokens: 0, totalTokens: 0, isEstimated: false }
 
 export class ModelExchange {
   readonly #request: TypedRequest

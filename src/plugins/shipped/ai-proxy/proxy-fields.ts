@@ -1,11 +1,10 @@
 // The configuration of ai-proxy: Kong's fields, and `fallbacks`.
-import { described, list, record, text } from '../../../model/fields.ts'
+import { described, list, optional, record, text } from '../../../model/fields.ts'
 import { writtenFormOf } from '../../../model/secrets/vault-values.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import {
   llmFields,
   maxRequestBodySize,
-  optional,
   type Provider,
   providerChecks,
   providerFields,

@@ -1,4 +1,6 @@
 // The configuration of mtls-auth, with the names and defaults of Kong's plugin.
+
+import { timerMsMax } from '../../../base/clock.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
   described,
@@ -18,7 +20,6 @@ const noProxy = 'Must not be set: Troop asks issuers without a proxy.'
 const fault = new Fault('plugin', 'Troop cannot ask issuers through a proxy')
 const proxyHost = described(text({ eq: null, fault }), noProxy)
 const proxyPort = described(integer(0, 65_535, { eq: null, fault }), noProxy)
-const timerMsMax = 2 ** 31 - 1
 
 export const mtlsFields = {
   ca_certificates: described(
