@@ -3,11 +3,13 @@
 import type { Json, JsonObject } from '../base/json.ts'
 
 export interface PluginTraits extends EditionDefaults {
-  /**
-   * Default: `unknown`. If a custom plugin may have had the name before Troop shipped it, use a function that
-   * returns `unknown` for a configuration with other fields.
-   */
+  /** Default: `unknown`. Read it with `declaredRole`. */
   readonly role?: PluginRole | ((config: JsonObject) => PluginRole)
+  /**
+   * Fields that every stored configuration of this plugin has. A row that lacks one was written for a custom
+   * plugin that had the name before Troop shipped it, so its role is `unknown`.
+   */
+  readonly distinctiveFields?: readonly string[]
   /**
    * The texts of `config` that are no secrets. All other free texts are masked, so a new field stays hidden
    * until it is listed. Paths have dots between records, and the path of a record stands for all its fields.
@@ -49,6 +51,17 @@ export type PluginRole =
   | 'finds-consumers'
   /** The plugin can do anything, as the code of users can. */
   | 'unknown'
+
+export function declaredRole(traits: PluginTraits | undefined, config: JsonObject): PluginRole {
+  const { role = 'unknown', distinctiveFields } = traits ?? {}
+  if (distinctiveFields?.some((field) => !(field in config))) return 'unknown'
+  return typeof role === 'function' ? role(config) : role
+}
+
+/** A guard is a plugin that can refuse a request. */
+export function isGuardRole(role: PluginRole): boolean {
+  return role !== 'harmless' && role !== 'intercepts'
+}
 
 /** The values of Kong's other editions that edition-defaults.ts drops, by their path in the row. */
 export interface EditionDefaults {

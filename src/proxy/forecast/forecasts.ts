@@ -3,7 +3,7 @@
 import type { JsonObject } from '../../base/json.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { ConsumerRow, Unchecked } from '../../model/entity-rows.ts'
-import type { PluginRole } from '../../model/plugin-traits.ts'
+import { declaredRole, type PluginRole } from '../../model/plugin-traits.ts'
 import { readersColumns } from '../../model/secrets/masked-table.ts'
 import { holdsSecret, mask } from '../../model/tables/masks.ts'
 import type { PluginHost } from '../../plugins/api/host.ts'
@@ -160,8 +160,7 @@ export class Forecasts {
 }
 
 export function roleOf({ plugin, config }: Pick<PluginStep, 'plugin' | 'config'>): PluginRole {
-  const role = plugin[traitsKey]?.role ?? 'unknown'
-  return typeof role === 'function' ? role(config) : role
+  return declaredRole(plugin[traitsKey], config)
 }
 
 export function replacesService({ plugin }: PluginStep): boolean {

@@ -1,5 +1,6 @@
 // Names the difference between the present and the planned handling of one request.
 import { isDeepStrictEqual } from 'node:util'
+import { isGuardRole } from '../../model/plugin-traits.ts'
 import { traitsKey } from '../../plugins/api/shipped.ts'
 import { recordText } from '../../reports/record-text.ts'
 import type { MessageDifference, ShadowGroup, ShadowSide } from '../../reports/shadow-report.ts'
@@ -112,7 +113,7 @@ function identifies(step: PluginStep): boolean {
 }
 
 export function isGuard(step: PluginStep): boolean {
-  return !['harmless', 'intercepts'].includes(roleOf(step))
+  return isGuardRole(roleOf(step))
 }
 
 export function nameOf({ plugin }: PluginStep): string {

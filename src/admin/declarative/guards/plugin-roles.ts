@@ -2,7 +2,7 @@
 // not loaded, can do anything.
 import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { GatewayModel } from '../../../model/model.ts'
-import type { PluginRole } from '../../../model/plugin-traits.ts'
+import { declaredRole, isGuardRole, type PluginRole } from '../../../model/plugin-traits.ts'
 
 export interface PluginRoles {
   readonly roleOf: (plugin: PluginRow) => PluginRole
@@ -13,14 +13,11 @@ export interface PluginRoles {
 
 export function pluginRoles(model: GatewayModel): PluginRoles {
   const traitsOf = model.entities.get('plugins')?.traitsOf
-  const roleOf = (plugin: PluginRow) => {
-    if (plugin.enabled === false) return 'harmless'
-    const role = traitsOf?.(plugin)?.role ?? 'unknown'
-    return typeof role === 'function' ? role(plugin.config ?? {}) : role
-  }
+  const roleOf = (plugin: PluginRow) =>
+    plugin.enabled === false ? 'harmless' : declaredRole(traitsOf?.(plugin), plugin.config ?? {})
   return {
     roleOf,
-    isGuard: (plugin) => !['harmless', 'intercepts'].includes(roleOf(plugin)),
+    isGuard: (plugin) => isGuardRole(roleOf(plugin)),
     isLimit: (plugin) =>
       roleOf(plugin) === 'refuses' &&
       (traitsOf?.(plugin)?.dependsOnTraffic ?? plugin.name === 'request-size-limiting'),

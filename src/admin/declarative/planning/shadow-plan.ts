@@ -3,6 +3,7 @@ import type { JsonObject, Row } from '../../../base/json.ts'
 import type { RouteRow } from '../../../model/entity-rows.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import { callersOf } from '../../../model/plugin-precedence.ts'
+import { declaredRole } from '../../../model/plugin-traits.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { isStreamRoute } from '../../../model/stream-plugins.ts'
@@ -156,10 +157,10 @@ function isJudged({ kind, action, before, after, fields }: Change, entity: Entit
 }
 
 function isCompared(row: Row, { traitsOf }: Entity): boolean {
-  const { role: declared, dependsOnTraffic } = traitsOf?.(row) ?? {}
-  const role = typeof declared === 'function' ? declared(row.config as JsonObject) : declared
+  const traits = traitsOf?.(row)
+  const role = declaredRole(traits, row.config as JsonObject)
   if (role === 'harmless') return row.name === 'cors' || row.name === 'redirect' || editsOnlyHeaders(row)
-  return !dependsOnTraffic && (role === 'refuses' || role === 'identifies' || role === 'intercepts')
+  return !traits?.dependsOnTraffic && (role === 'refuses' || role === 'identifies' || role === 'intercepts')
 }
 
 function editsOnlyHeaders({ name, config }: Row): boolean {

@@ -19,8 +19,8 @@ export const aiBudget = defineShippedPlugin({
   // The plugin runs just after ai-proxy, so it reserves for the prompt as the provider gets it.
   priority: 769,
   traits: {
-    // A row without this field is that of a custom plugin with the same name.
-    role: (config) => ('hide_client_headers' in config ? 'refuses' : 'unknown'),
+    role: 'refuses',
+    distinctiveFields: ['hide_client_headers'],
     dependsOnTraffic: true,
     plainFields: periodLimitPlainFields,
   },

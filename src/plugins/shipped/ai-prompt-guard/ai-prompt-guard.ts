@@ -21,8 +21,8 @@ export const aiPromptGuard = defineShippedPlugin({
   },
   priority: 771,
   traits: {
-    // A row without this field is that of a custom plugin with the same name.
-    role: (config) => ('llm_format' in config ? 'refuses' : 'unknown'),
+    role: 'refuses',
+    distinctiveFields: ['llm_format'],
     plainFields: ['allow_patterns', 'deny_patterns'],
   },
   schema: {

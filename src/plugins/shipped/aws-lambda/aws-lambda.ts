@@ -12,8 +12,8 @@ export const awsLambda = defineShippedPlugin({
   },
   priority: 750,
   traits: {
-    // A row without this field is that of a custom plugin with the same name.
-    role: (config) => ('empty_arrays_mode' in config ? 'intercepts' : 'unknown'),
+    role: 'intercepts',
+    distinctiveFields: ['empty_arrays_mode'],
     replacesService: true,
     plainFields: ['function_name', 'qualifier', 'aws_region', 'aws_role_session_name', 'host'],
   },

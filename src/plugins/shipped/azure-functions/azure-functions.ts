@@ -12,8 +12,8 @@ export const azureFunctions = defineShippedPlugin({
   },
   priority: 749,
   traits: {
-    // A row without this field is that of a custom plugin with the same name.
-    role: (config) => ('hostdomain' in config ? 'intercepts' : 'unknown'),
+    role: 'intercepts',
+    distinctiveFields: ['hostdomain'],
     replacesService: true,
     plainFields: ['appname', 'hostdomain', 'routeprefix', 'functionname'],
   },

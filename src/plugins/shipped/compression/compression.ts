@@ -33,9 +33,8 @@ export const compression = defineShippedPlugin({
   // The priority has no effect on the body. It lists the plugin where its work is done: after post-function.
   priority: -2000,
   traits: {
-    // A row without these fields is that of a custom plugin with the same name.
-    role: (config) =>
-      ['types', 'min_length', 'encodings'].every((field) => field in config) ? 'harmless' : 'unknown',
+    role: 'harmless',
+    distinctiveFields: ['types', 'min_length', 'encodings'],
     plainFields: ['types'],
   },
   foresees: true,

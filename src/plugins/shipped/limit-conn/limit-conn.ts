@@ -29,8 +29,8 @@ export const limitConn = defineShippedPlugin({
   },
   priority: 905,
   traits: {
-    // A row without this field is that of a custom plugin with the same name.
-    role: (config) => ('queue_timeout' in config ? 'refuses' : 'unknown'),
+    role: 'refuses',
+    distinctiveFields: ['queue_timeout'],
     dependsOnTraffic: true,
     plainFields: ['header_name', 'rejected_msg'],
   },

@@ -21,8 +21,8 @@ export const rateLimitingAdvanced = defineShippedPlugin({
   },
   priority: 910,
   traits: {
-    // A row without this field is that of a custom plugin with the same name.
-    role: (config) => ('disable_penalty' in config ? 'refuses' : 'unknown'),
+    role: 'refuses',
+    distinctiveFields: ['disable_penalty'],
     dependsOnTraffic: true,
     allowance: ({ limit, window_size }, seconds) =>
       allowanceOf(
