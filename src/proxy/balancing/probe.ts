@@ -4,6 +4,7 @@ import net, { type Socket } from 'node:net'
 import tls, { type ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
+import { connectionHeadersAnd } from '../../base/http/connection-headers.ts'
 import { parseAddress } from '../../base/net/address.ts'
 import { isOutOfFiles } from '../../base/os/open-files.ts'
 import { type Outcome, outcomeOf, success } from './health.ts'
@@ -33,7 +34,7 @@ const lineBytesMax = 8192
 const interimStatus = /^HTTP\/1\.1 1(?!01)\d\d/
 const interimHeads = /^(?:HTTP\/1\.1 1(?!01)\d\d[^\n]*\n(?:[^\r\n][^\n]*\n)*\r?\n)+/
 /** Fields that a gRPC call sets itself, or that HTTP/2 forbids (RFC 9113, 8.2.2). */
-const notMetadata = /^(content-.*|te|connection|proxy-connection|keep-alive|transfer-encoding|upgrade)$/i
+const notMetadata = connectionHeadersAnd('content-.*', 'proxy-connection', 'te')
 
 /** Returns undefined for a result that says nothing about health. Never rejects. */
 export async function probe(options: ProbeOptions): Promise<Outcome | undefined> {

@@ -1,4 +1,5 @@
 // Header names, classified by how the gateway treats their fields.
+import { connectionHeaders } from '../../base/http/connection-headers.ts'
 
 /**
  * `X-Troop-Min-Position: <n>` delays the response until this node has applied position n. It is not sent
@@ -153,7 +154,7 @@ function flagsFor(lower: string): number {
 const identity =
   /^x[-_](?:consumer[-_].*|anonymous[-_]consumer|credential[-_](?:username|identifier)|authenticated[-_](?:scope|userid|groups))$/
 
-const hop = ['connection', 'proxy-connection', 'keep-alive', 'transfer-encoding', 'upgrade']
+const hop = [...connectionHeaders, 'proxy-connection']
 const setByGateway = ['host', 'x-real-ip', 'x-forwarded-for', 'x-forwarded-proto']
 /** Frameworks trust any of these: RFC 7239, Rack, gunicorn. */
 const claims = [

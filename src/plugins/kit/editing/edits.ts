@@ -1,5 +1,7 @@
 // Edits of named values: headers, parameters or JSON members. The order is remove, rename, replace, add,
 // append.
+
+import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import type { PluginHeaders } from '../../api/request.ts'
 import { addLine, isFieldName, isFieldValue, type Message } from '../header-field.ts'
@@ -106,8 +108,11 @@ export function editableHeaders(headers: PluginHeaders, message: Message): Edita
 export function validateHeader(text: string): string | undefined {
   const [name, value] = pairOf(text)
   if (!isFieldName(name) || !isFieldValue(value)) return `'${text}' is not a valid header`
-  return framing.has(name.toLowerCase()) ? `${name} is set by the gateway` : undefined
+  // Released versions accept an edit of Keep-Alive, which does not affect framing.
+  return framing.test(name) && name.toLowerCase() !== 'keep-alive'
+    ? `${name} is set by the gateway`
+    : undefined
 }
 
 /** Wrong values would allow request smuggling. */
-const framing = new Set(['content-length', 'transfer-encoding', 'connection', 'upgrade', 'trailer', 'te'])
+const framing = connectionHeadersAnd('content-length', 'te', 'trailer')

@@ -1,4 +1,6 @@
 // Turns the result of a cloud function into the answer of a plugin.
+
+import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { holdBodyOf, type NotedAnswer } from '../../api/shipped.ts'
@@ -8,8 +10,7 @@ import { PerRequest } from '../per-request.ts'
 
 type Field = readonly [name: string, values: string[]]
 
-const framing =
-  /^(?:(?:proxy-)?connection|content-length|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade)$/
+const framing = connectionHeadersAnd('content-length', 'expect', 'host', 'proxy-connection', 'te', 'trailer')
 
 const answeredFields = new PerRequest<readonly Field[]>()
 

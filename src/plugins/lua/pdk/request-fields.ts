@@ -1,3 +1,4 @@
+import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { hasOneValue } from '../../kit/header-field.ts'
 import { addField, type Fields, isFraming, putHeader } from './fields.ts'
@@ -6,8 +7,13 @@ import { addField, type Fields, isFraming, putHeader } from './fields.ts'
  * The client's fields that Kong's plugins see, although they do not go upstream. Forged identities such as
  * `X-Consumer-ID` are not among them.
  */
-const withheld =
-  /^(?:connection|upgrade|keep-alive|transfer-encoding|expect|proxy-authorization|forwarded|x-real-ip|x-forwarded-.*)$/i
+const withheld = connectionHeadersAnd(
+  'expect',
+  'proxy-authorization',
+  'forwarded',
+  'x-real-ip',
+  'x-forwarded-.*',
+)
 
 /** Among the withheld fields, these make claims about the client. */
 const claim = /^(?:forwarded$|x-)/i

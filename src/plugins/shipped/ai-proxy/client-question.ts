@@ -1,5 +1,7 @@
 // Decides which parts of a client's request a provider gets. A client's credential can have any name, so the
 // lists here name the headers and parameters that are harmless.
+
+import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { encodePath } from '../../../base/http/request-path.ts'
 import { type Json, type JsonObject, mapObject } from '../../../base/json.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
@@ -14,7 +16,7 @@ const passedHeaders =
   /^(?:accept|content-type|user-agent|idempotency-key|trace(?:parent|state)|(?:openai|anthropic)-beta)$/
 
 /** These describe the connection or the body, and each attempt has its own. */
-const framing = /^(?:host|connection|content-.*|expect|keep-alive|te|trailer|transfer-encoding|upgrade)$/
+const framing = connectionHeadersAnd('content-.*', 'expect', 'host', 'te', 'trailer')
 
 /** These choose a version or the form of a stream, or page through a list. */
 const passedParameters =

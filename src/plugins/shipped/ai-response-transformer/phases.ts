@@ -1,4 +1,6 @@
 // The work of ai-response-transformer, which is loaded by its first request.
+
+import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { isObject, type Json, tryParseObject } from '../../../base/json.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer } from '../../api/request.ts'
@@ -12,7 +14,7 @@ import { PerRequest } from '../../kit/per-request.ts'
 type Config = TransformerConfig & { readonly parse_llm_response_json_instructions: boolean }
 
 /** These headers say how the body is sent, which is not for a model to decide. */
-const framing = /^(?:connection|content-(?:length|encoding)|keep-alive|trailer|transfer-encoding|upgrade)$/i
+const framing = connectionHeadersAnd('content-encoding', 'content-length', 'trailer')
 
 const accessTools = new PerRequest<TypedTools>()
 

@@ -1,4 +1,6 @@
 // Lets another service decide about each request, as oauth2-proxy and Authelia do.
+
+import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
   added,
@@ -25,7 +27,7 @@ import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forHttp, httpUrl } from '../../kit/schema-fields.ts'
 
 /** These describe one connection or the length of one body, so they cannot be copied to another message. */
-const framing = /^(?:connection|content-length|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade)$/i
+const framing = connectionHeadersAnd('content-length', 'expect', 'host', 'te', 'trailer')
 
 const copiedName: Format = (value) =>
   framing.test(value) ? new Fault('plugin', `the header ${value} cannot be copied`) : fieldName(value)
