@@ -1,7 +1,7 @@
 // Loads the code behind a plugin at the first request that needs it, since most nodes never do.
 import type { Phases } from '../api/plugin.ts'
 
-/** The loaded `headers` must have nothing to do for a request whose `access` has not run. */
+/** The loaded `headers` and `log` must have nothing to do for a request whose `access` has not run. */
 export function lazyPhases<Config, Request, Tools>(
   load: () => Promise<Phases<Config, Request, Tools>>,
 ): Phases<Config, Request, Tools> {
@@ -14,6 +14,8 @@ export function lazyPhases<Config, Request, Tools>(
       return phases.access?.(request, config, tools)
     },
     headers: (response, config, request) => phases?.headers?.(response, config, request),
+    logs: (config, request) => phases?.log !== undefined && phases.logs?.(config, request) !== false,
+    log: (record, config, request, times) => phases?.log?.(record, config, request, times),
     stop: () => phases?.stop?.(),
   }
 }

@@ -2,10 +2,10 @@
 import type { JsonObject } from '../../../base/json.ts'
 import { record } from '../../../model/fields.ts'
 import { defineShippedPlugin, takesDraft } from '../../api/shipped.ts'
+import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { orderFault } from '../../kit/limits/limits.ts'
 import { periodLimitChecks, periodLimitPlainFields } from '../../kit/limits/period-limit.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
-import type { Budget } from './budget.ts'
 import { budgetFields } from './budget-fields.ts'
 import { budgetTokens } from './metrics.ts'
 
@@ -33,19 +33,5 @@ export const aiBudget = defineShippedPlugin({
     },
     entity_checks: periodLimitChecks,
   },
-  open(host) {
-    let budget: Budget | undefined
-    async function load(): Promise<Budget> {
-      const module = await import('./budget.ts')
-      budget ??= new module.Budget(host)
-      return budget
-    }
-    return {
-      access: async (request, config, tools) => (budget ?? (await load())).access(request, config, tools),
-      headers: (response, config, request) => budget?.headers(response, config, request),
-      log: (_record, _config, request, times) =>
-        request && budget?.charge(request, times?.sentAt !== undefined),
-      stop: () => budget?.stop(),
-    }
-  },
+  open: (host) => lazyPhases(async () => new (await import('./budget.ts')).Budget(host)),
 })

@@ -2,8 +2,8 @@
 // Counting only afterwards would let any number of simultaneous requests pass.
 import { periods, windowEndsAt } from '../../../base/calendar.ts'
 import type { Tally } from '../../api/host.ts'
-import { Refusal } from '../../api/plugin.ts'
-import type { PluginHeaders } from '../../api/request.ts'
+import { type Phases, Refusal } from '../../api/plugin.ts'
+import type { LogRecord, PluginHeaders, RequestTimes } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { abortSignalOf, type NodeHost, type TypedRequest, type TypedTools } from '../../api/shipped.ts'
 import { answerLimitOf } from '../../kit/ai/answer-limit.ts'
@@ -24,7 +24,7 @@ interface Decision {
   readonly meter: UsageMeter
 }
 
-export class Budget {
+export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   readonly #host: NodeHost
   readonly #counters: PolicyCounters
   readonly #decisions = new PerRequest<Decision>()
@@ -87,10 +87,11 @@ export class Budget {
       reservation.settle(0)
   }
 
-  /** @param wasSent  false if a plugin has answered, such as proxy-cache */
-  charge(request: TypedRequest, wasSent: boolean): void {
+  log(_record: LogRecord, _config: BudgetConfig, request?: TypedRequest, times?: RequestTimes): void {
+    // A request that a plugin has answered, such as proxy-cache, was not sent and costs nothing.
+    if (!request || times?.sentAt === undefined) return
     const decision = this.#decisions.get(request)
-    if (!decision || !wasSent || decision.reservation.isSettled) return
+    if (!decision || decision.reservation.isSettled) return
     const { totalTokens, isEstimated } = decision.meter.usage
     decision.reservation.settle(totalTokens)
     const { route, consumer } = request
