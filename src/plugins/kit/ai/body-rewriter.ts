@@ -14,7 +14,8 @@ import {
   type TypedTools,
 } from '../../api/shipped.ts'
 import { FailureLog } from '../failure-log.ts'
-import { HttpClient, type HttpResult } from '../http/http-client.ts'
+import { ClientCache } from '../http/client-cache.ts'
+import type { HttpResult } from '../http/http-client.ts'
 import { KeyFilter, withoutApiKey } from './key-filter.ts'
 import { badPrompt } from './prompt-body.ts'
 import { providerCall } from './provider-call.ts'
@@ -30,11 +31,11 @@ const extractionOf = memoize(({ transformation_extract_pattern: source }: Transf
 export class BodyRewriter {
   readonly #host: NodeHost
   readonly #failures: FailureLog
-  /** The key is the URL of a proxy, or empty for direct calls. */
-  readonly #clients = new Map<string, HttpClient>()
+  readonly #clients: ClientCache
 
   constructor(host: NodeHost) {
     this.#host = host
+    this.#clients = new ClientCache(host)
     this.#failures = new FailureLog(
       host,
       'requests answered 400: the model of a transformer has failed',
@@ -65,7 +66,7 @@ export class BodyRewriter {
   }
 
   stop(): void {
-    for (const client of this.#clients.values()) client.close()
+    this.#clients.close()
   }
 
   async #ask(text: string, config: TransformerConfig, signal: AbortSignal) {
@@ -102,7 +103,8 @@ export class BodyRewriter {
       isRepeatable: true,
       signal,
     }
-    const result = await this.#clientFor(call.url, config)
+    const result = await this.#clients
+      .get(proxyUrlOf(call.url, config))
       .send({ ...call, ...options })
       .catch((error) => {
         throw error instanceof Refusal
@@ -118,18 +120,13 @@ export class BodyRewriter {
     this.#failures.add(1, new Error(`${origin}: ${detail}`))
     return badPrompt(`failed to introspect request with AI service: ${reason}`)
   }
+}
 
-  #clientFor({ protocol }: URL, config: TransformerConfig): HttpClient {
-    const scheme = protocol === 'https:' ? 'https' : 'http'
-    const host = config[`${scheme}_proxy_host`]
-    const url = host
-      ? `http://${formatAddress({ host: unbracketed(host), port: Number(config[`${scheme}_proxy_port`]) })}`
-      : ''
-    const client =
-      this.#clients.get(url) ?? new HttpClient(this.#host, url ? { url, exceptions: [] } : undefined)
-    this.#clients.set(url, client)
-    return client
-  }
+function proxyUrlOf({ protocol }: URL, config: TransformerConfig): string | undefined {
+  const scheme = protocol === 'https:' ? 'https' : 'http'
+  const host = config[`${scheme}_proxy_host`]
+  if (!host) return undefined
+  return `http://${formatAddress({ host: unbracketed(host), port: Number(config[`${scheme}_proxy_port`]) })}`
 }
 
 function contentOf(response: string): string {

@@ -1,8 +1,7 @@
-// Sends the calls of cloud functions. Each configuration can have its own proxy and idle time.
-import QuickLRU from 'quick-lru'
 import { timerMsMax } from '../../../base/clock.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import { type HttpCall, HttpClient, type HttpResult } from '../http/http-client.ts'
+import { ClientCache } from '../http/client-cache.ts'
+import type { HttpCall, HttpResult } from '../http/http-client.ts'
 
 export interface ConnectionConfig {
   readonly timeout: number | null
@@ -13,38 +12,25 @@ export interface ConnectionConfig {
 /** A response is held whole. Lambda returns at most 6 MiB. */
 const bodyBytesMax = 16 * 1024 * 1024
 
-/** Far more than the proxies and idle times in use. A dropped client's connections end when they are idle. */
-const clientsMax = 100
-
 /** Kong's sockets have this timeout and this idle time unless they are given a positive one. */
 const usualMs = 60_000
 
 export class FunctionClient {
-  readonly #host: NodeHost
-  readonly #clients = new QuickLRU<string, HttpClient>({ maxSize: clientsMax })
+  readonly #clients: ClientCache
 
   constructor(host: NodeHost) {
-    this.#host = host
+    this.#clients = new ClientCache(host)
   }
 
   /** Resolves and throws as `HttpClient.send` does. */
   send(call: Omit<HttpCall, 'timeoutMs'>, config: ConnectionConfig): Promise<HttpResult> {
+    const client = this.#clients.get(config.proxy_url, { idleMs: delayOf(config.keepalive), bodyBytesMax })
     // A function can have effects and costs with any method, so not even a GET is sent twice.
-    return this.#clientFor(config).send({ ...call, isRepeatable: false, timeoutMs: delayOf(config.timeout) })
+    return client.send({ ...call, isRepeatable: false, timeoutMs: delayOf(config.timeout) })
   }
 
   close(): void {
-    for (const client of this.#clients.values()) client.close()
-  }
-
-  #clientFor({ keepalive, proxy_url: url }: ConnectionConfig): HttpClient {
-    const key = `${keepalive} ${url}`
-    const known = this.#clients.get(key)
-    if (known) return known
-    const proxy = url ? { url, exceptions: [] } : undefined
-    const client = new HttpClient(this.#host, proxy, { idleMs: delayOf(keepalive), bodyBytesMax })
-    this.#clients.set(key, client)
-    return client
+    this.#clients.close()
   }
 }
 

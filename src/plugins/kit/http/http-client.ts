@@ -42,10 +42,10 @@ export interface HttpResult {
   readonly body: Buffer
 }
 
-type ClientHost = Pick<PluginHost, 'clock' | 'authorities'>
+export type ClientHost = Pick<PluginHost, 'clock' | 'authorities'>
 
 /** Only shipped plugins set these. */
-interface ClientLimits {
+export interface ClientLimits {
   /** How long an unused connection stays open. Default: that of `HttpTransport`. */
   readonly idleMs?: number
   readonly bodyBytesMax?: number
