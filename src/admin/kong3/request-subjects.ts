@@ -10,8 +10,10 @@ import { isUuid } from '../../model/tables/uuid.ts'
 const itemKeysMax = 16
 
 /**
- * The path of a row is a subject, and the only one that nodes before 0.8.0 lock. So is the whole of a POST:
- * unique constraints are deferrable, so concurrent inserts of one value could otherwise deadlock.
+ * The path of a row is a subject, and the only one that nodes before 0.8.0 lock. So is the whole of a POST if
+ * the row has a unique key that is no subject: unique constraints are deferrable, so concurrent inserts of
+ * one value could otherwise deadlock. Other equal POSTs, such as those that generate keys, can share a
+ * commit.
  *
  * @param itemField  the field of a POST's body whose values complete the paths of the new rows
  */
@@ -28,10 +30,17 @@ export function requestSubjects(
     const itemPaths = keys
       .slice(0, itemKeysMax)
       .map((key) => `${path}/${encodeURIComponent(key.toWellFormed())}`)
-    return [`request ${path} ${JSON.stringify(input)}`, ...itemPaths, ...ofBody]
+    const whole = hasOtherKeys(entity) ? [`request ${path} ${JSON.stringify(input)}`] : []
+    return [...whole, ...itemPaths, ...ofBody]
   }
   const key = params[entity.name]
   // A name that is unique only within its parent, such as an ACL group, is shared by many rows.
   const isKey = key !== undefined && (entity.keyWithin === undefined || isUuid(key.toLowerCase()))
   return [path, ...(isKey ? [subjectOf(table, key)] : []), ...ofBody]
+}
+
+function hasOtherKeys({ uniqueTogether, fields }: Entity): boolean {
+  return (
+    Boolean(uniqueTogether) || Object.values(fields).some(({ unique, type }) => unique && type !== 'string')
+  )
 }
