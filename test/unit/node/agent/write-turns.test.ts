@@ -1,0 +1,65 @@
+import { expect } from 'chai'
+import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { headStartMs, type Turn, WriteTurns } from '../../../../src/node/agent/write-turns.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+
+describe("the turns of a node's writes", () => {
+  let clock: ManualClock
+  let turns: WriteTurns
+  let steps: string[]
+
+  beforeEach(() => {
+    clock = new ManualClock()
+    turns = new WriteTurns(clock)
+    steps = []
+  })
+
+  /** Begins a write that lasts until `finish`. */
+  function begin(name: string, ...subjects: string[]) {
+    const finished = Promise.withResolvers<void>()
+    let turn!: Turn
+    void turns.run(subjects, (given) => {
+      turn = given
+      return finished.promise
+    })
+    const runAlone = () =>
+      turn.enterPool(() => {
+        steps.push(`${name} asks`)
+        return turn.enterPostgres(() => {
+          steps.push(`${name} locks`)
+          return finished.promise
+        })
+      })
+    return { turn, runAlone: () => void runAlone(), finish: finished.resolve }
+  }
+
+  async function stepsAfter(step: () => unknown): Promise<string> {
+    await step()
+    await nextTurn()
+    return steps.splice(0).join(', ')
+  }
+
+  it('hold a write until the shared commit of an earlier one has their subject', async () => {
+    const shared = begin('a', 'id', 'name')
+    expect(await stepsAfter(begin('b', 'name').runAlone)).to.equal('')
+    expect(await stepsAfter(begin('c', 'other').runAlone)).to.equal('c asks, c locks')
+    expect(await stepsAfter(shared.turn.pass)).to.equal('b asks, b locks')
+  })
+
+  it('let writes queue for connections at once, and give each a head start for its lock', async () => {
+    const [first, ...later] = ['a', 'b', 'c'].map((name) => begin(name, 'id'))
+    expect(await stepsAfter(() => later.map((write) => write.runAlone()))).to.equal('')
+    expect(await stepsAfter(() => first?.runAlone())).to.equal('a asks, a locks, b asks, c asks')
+    expect(await stepsAfter(() => clock.advance(headStartMs))).to.equal('b locks')
+    expect(await stepsAfter(() => later[0]?.finish())).to.equal('c locks')
+  })
+
+  it('release the next write if one ends early, and forget finished writes', async () => {
+    const [first, second] = [begin('a', 'id'), begin('b', 'id')]
+    second.runAlone()
+    expect(await stepsAfter(first.finish)).to.equal('b asks, b locks')
+    const third = begin('c', 'id')
+    await stepsAfter(() => [second.finish(), third.finish()])
+    expect([third.turn.isFirst, begin('d', 'id').turn.isFirst]).to.deep.equal([false, true])
+  })
+})
