@@ -33,12 +33,12 @@ export function bytesOf({ before, after }: RowWrite): number {
 
 /**
  * Returns the indexes of the writes that must run alone, because another transaction or an earlier write of
- * the same commit has one of their subjects.
+ * the same commit has one of their subjects. An abandoned write is among them, and fails when it runs alone.
  */
 export function findLockedOut(writes: readonly AuthoredWrite[], takenByOthers: readonly string[]): number[] {
   const taken = new Set(takenByOthers)
-  return writes.flatMap(({ subjects }, index) => {
-    const isLockedOut = subjects.some((subject) => taken.has(subject))
+  return writes.flatMap(({ subjects, isAbandoned }, index) => {
+    const isLockedOut = isAbandoned?.() || subjects.some((subject) => taken.has(subject))
     for (const subject of subjects) taken.add(subject)
     return isLockedOut ? [index] : []
   })

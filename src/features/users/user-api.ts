@@ -1,7 +1,9 @@
 // Request handlers for users. A write is on all nodes before its response is sent, as that of any other row.
+
 import type { RouterContext } from '@koa/router'
 import { pageBody, parseOffset, parseSize } from '../../admin/kong3/listing.ts'
 import { refuse } from '../../admin/kong3/refusal.ts'
+import { abandonmentOf } from '../../admin/server/abandoned-write.ts'
 import { confirmRefusal, type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { AdminError, badRequest, notFound } from '../../admin/server/errors.ts'
 import { actorOf } from '../../admin/server/request.ts'
@@ -119,7 +121,7 @@ export class UserApi {
     }
     // Users rarely change, so one subject orders all of their writes.
     const written = await store
-      .write(actor, run, { subjects: [usersTable.name] })
+      .write(actor, run, { subjects: [usersTable.name], isAbandoned: abandonmentOf(ctx) })
       .catch((error) => confirmRefusal(ctx, error, store, actor))
     await deliver(ctx, written, this.#options)
     return result

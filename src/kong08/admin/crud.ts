@@ -2,6 +2,7 @@
 // the route limits the rows in reach, and database constraints check a row against the others.
 
 import type { RouterContext } from '@koa/router'
+import { abandonmentOf } from '../../admin/server/abandoned-write.ts'
 import { readParameters, type SentParameters } from '../../admin/server/body.ts'
 import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { checkIfMatch, entityTag, sendTagged } from '../../admin/server/entity-tag.ts'
@@ -107,7 +108,8 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     entity: Table,
     keys: Row,
     work: (rows: StoreTransaction) => Promise<unknown>,
-  ) => store.write(actorOf(ctx), work, { ...oneRow(entity, keys), ...(await abilities.guardWrite(entity)) })
+  ) =>
+    store.write(actorOf(ctx), work, { ...oneRow(ctx, entity, keys), ...(await abilities.guardWrite(entity)) })
 
   const insert = (ctx: RouterContext, { entity }: Collection, row: Row) =>
     write(ctx, entity, row, (rows) => rows.insert(entity, row))
@@ -210,15 +212,15 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       const written = await store.write(
         actorOf(ctx),
         (rows) => rows.remove(entity, found, agree),
-        oneRow(entity, found),
+        oneRow(ctx, entity, found),
       )
       await respond(ctx, collection, written)
     },
   }
 }
 
-function oneRow(entity: Table, keys: Row): WriteOptions {
-  return { isOneRow: true, subjects: subjectsOf(entity, keys) }
+function oneRow(ctx: RouterContext, entity: Table, keys: Row): WriteOptions {
+  return { isOneRow: true, subjects: subjectsOf(entity, keys), isAbandoned: abandonmentOf(ctx) }
 }
 
 function isDuplicate(error: unknown, attribute: string): boolean {

@@ -109,6 +109,33 @@ describe('a shared commit', () => {
     expect(last.body.custom_id).to.equal('next')
   })
 
+  it('drops the writes whose clients give up while they wait for a connection', async () => {
+    const group = releases.adopt(await NodeGroup.make(), (made) => made.remove())
+    const { database } = group
+    const { host, port, user, password } = database
+    const patient = { connect_timeout: '60s', query_timeout: '60s' }
+    const postgres = { host, port, user, password, database: database.database, pool_size: 2, ...patient }
+    const node = await group.start({ postgres })
+    const put = (name: string, signal: AbortSignal | null = null) =>
+      fetch(`${node.gatewayAdmin}/consumers/${name}`, { method: 'PUT', signal }).then(
+        ({ status }) => status,
+        () => 'gave up',
+      )
+    const unlock = await lockLog(database)
+    // This write takes the only connection that writes may use.
+    const first = put('first')
+    await untilWaiting(database, 1)
+    // One of these waits in a shared commit, and the other one alone.
+    const abandoned = [1, 2].map(() => put('abandoned', AbortSignal.timeout(1000)))
+    const waited = put('patient')
+    expect(await Promise.all(abandoned)).to.deep.equal(['gave up', 'gave up'])
+    await node.askGateway('GET', '/consumers')
+    await unlock()
+    expect(await Promise.all([first, waited])).to.deep.equal([200, 200])
+    // This write follows the abandoned ones, and would find their consumer.
+    expect((await node.askGateway('PATCH', '/consumers/abandoned', { tags: ['a'] })).status).to.equal(404)
+  })
+
   it('has the tokens that a data plane issues at once, which all work on another one', async () => {
     const planes = releases.adopt(await Planes.make(), (made) => made.remove())
     const { database, upstream } = planes.group
