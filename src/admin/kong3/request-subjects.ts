@@ -1,8 +1,9 @@
 // The subjects of a write request, which order it with other requests for the same row.
+import { unescape as unescapePath } from 'node:querystring'
 import type { RouterContext } from '@koa/router'
 import type { JsonObject } from '../../base/json.ts'
 import type { Entity } from '../../model/schema.ts'
-import { tableOf } from '../../model/stored.ts'
+import { gatewayTables, tableOf } from '../../model/stored.ts'
 import { subjectOf, subjectsOf } from '../../model/tables/subjects.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
 
@@ -21,22 +22,32 @@ export function requestSubjects(
   { method, path, params }: RouterContext,
   entity: Entity,
   input: JsonObject,
-  itemField = entity.name === 'certificates' ? 'snis' : entity.keyWithin,
+  itemField = entity.keyWithin,
 ): string[] {
   const table = tableOf(entity)
-  const ofBody = subjectsOf(table, input)
-  if (method === 'POST') {
-    const keys = itemField ? [input[itemField]].flat().filter((key) => typeof key === 'string') : []
-    const itemPaths = keys
-      .slice(0, itemKeysMax)
-      .map((key) => `${path}/${encodeURIComponent(key.toWellFormed())}`)
-    const whole = hasOtherKeys(entity) ? [`request ${path} ${JSON.stringify(input)}`] : []
-    return [...whole, ...itemPaths, ...ofBody]
-  }
   const key = params[entity.name]
+  const serverNames = entity.name === 'certificates' ? keysIn([key, input.snis]) : []
+  const ofValues = [
+    ...subjectsOf(table, input),
+    ...serverNames.map((name) => subjectOf(gatewayTables.snis, name)),
+  ]
+  const plainPath = unescapePath(path).replace(/\/$/, '')
+  if (method === 'POST') {
+    const itemPaths = keysIn([itemField && input[itemField]]).map((item) => `${plainPath}/${item}`)
+    const whole = hasOtherKeys(entity) ? [`request ${path} ${JSON.stringify(input)}`] : []
+    return [...whole, ...itemPaths, ...ofValues]
+  }
   // A name that is unique only within its parent, such as an ACL group, is shared by many rows.
   const isKey = key !== undefined && (entity.keyWithin === undefined || isUuid(key.toLowerCase()))
-  return [path, ...(isKey ? [subjectOf(table, key)] : []), ...ofBody]
+  return [...new Set([path, plainPath]), ...(isKey ? [subjectOf(table, key)] : []), ...ofValues]
+}
+
+/** @param values  strings, lists of strings, or invalid input */
+function keysIn(values: readonly unknown[]): string[] {
+  return values
+    .flat()
+    .filter((key) => typeof key === 'string')
+    .slice(0, itemKeysMax)
 }
 
 function hasOtherKeys({ uniqueTogether, fields }: Entity): boolean {

@@ -8,23 +8,48 @@ import { GatewayModel } from '../../../src/model/model.ts'
 import type { Entity } from '../../../src/model/schema.ts'
 import { pluginTypes } from '../../../src/node/host/plugins.ts'
 
-describe('two equal POSTs', () => {
+type Request = readonly [line: string, entity: string, input?: JsonObject]
+
+describe('two write requests', () => {
   const { entities } = new GatewayModel({
     plugins: pluginTypes([]),
     clock: systemClock,
     random: systemRandom,
   })
-  const takeTurns = (name: string, input: JsonObject) => {
-    const ctx = { method: 'POST', path: `/${name}`, params: {} } as RouterContext
-    return requestSubjects(ctx, entities.get(name) as Entity, input).length > 0
+
+  function subjectsOf([line, entity, input = {}]: Request): Set<string> {
+    const [method, path = ''] = line.split(' ')
+    const params = method === 'POST' ? {} : { [entity]: decodeURIComponent(path.split('/').at(-1) ?? '') }
+    const ctx = { method, path, params } as RouterContext
+    return new Set(requestSubjects(ctx, entities.get(entity) as Entity, input))
   }
+  const takeTurns = (first: Request, second = first) => !subjectsOf(first).isDisjointFrom(subjectsOf(second))
 
   it('take turns if they would create the same row', () => {
-    expect(takeTurns('consumers', { username: 'ada' })).to.equal(true)
-    expect(takeTurns('plugins', { name: 'cors' })).to.equal(true)
+    expect(takeTurns(['POST /consumers', 'consumers', { username: 'ada' }])).to.equal(true)
+    expect(takeTurns(['POST /plugins', 'plugins', { name: 'cors' }])).to.equal(true)
   })
 
   it('can share a commit if each generates its own key', () => {
-    expect(takeTurns('keyauth_credentials', { consumer: { username: 'ada' } })).to.equal(false)
+    expect(takeTurns(['POST /consumers/ada/key-auth', 'keyauth_credentials'])).to.equal(false)
+  })
+
+  it('take turns for an ACL group of one consumer, however its path is encoded', () => {
+    const add: Request = ['POST /consumers/ada/acls/', 'acls', { group: 'team:a' }]
+    const paths = ['ada/acls/team:a', 'ada/acls/team%3Aa', 'bo/acls/team:a']
+    const found = paths.map((path) => takeTurns(add, [`DELETE /consumers/${path}`, 'acls']))
+    expect(found).to.deep.equal([true, true, false])
+  })
+
+  it('take turns for a server name, in a certificate or by itself', () => {
+    const requests: Request[] = [
+      ['POST /certificates', 'certificates', { snis: ['a.test'] }],
+      [`PUT /certificates/${crypto.randomUUID()}`, 'certificates', { snis: ['b.test', 'a.test'] }],
+      ['DELETE /certificates/a.test', 'certificates'],
+      ['DELETE /snis/a.test', 'snis'],
+    ]
+    for (const first of requests)
+      for (const second of requests)
+        expect(takeTurns(first, second), `${first[0]}, ${second[0]}`).to.equal(true)
   })
 })
