@@ -72,13 +72,16 @@ export function findUnjudged(
 ): string[] {
   const { unknown, unjudged = [] } = findings
   const unasked = plugins.filter(({ name }) => unknown.includes(name))
+  const hidesCallers = unasked.some(({ authenticates }) => authenticates)
   const isUnjudged = (risk: Risk): boolean => {
     switch (risk.kind) {
       case 'guard':
-        if (risk.isForCallers && unasked.some(({ authenticates }) => authenticates)) return true
+        if (risk.isForCallers && hidesCallers) return true
         return unjudged.includes(risk.name) || !plugins.find(({ name }) => name === risk.name)?.foresees
       case 'limit':
         return rateAt(risk.id) > risk.perSecond
+      case 'limit-of-callers':
+        return hidesCallers
       case 'credential':
         return unasked.some(({ gatewayEntities }) =>
           gatewayEntities?.some(({ name }) => name === risk.entity),

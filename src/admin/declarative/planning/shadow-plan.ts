@@ -11,7 +11,7 @@ import type { Reference } from '../../../reports/request-explanation.ts'
 import { isDescriptive } from '../guards/change-kinds.ts'
 import { describeGuardChanges } from '../guards/guard-changes.ts'
 import { pluginRoles } from '../guards/plugin-roles.ts'
-import { type ChangeOf, rowsOf } from '../guards/typed-rows.ts'
+import { type ChangeOf, finalRows, rowsOf } from '../guards/typed-rows.ts'
 import { loweredTimeouts } from './lowered-timeouts.ts'
 import type { StoredRows } from './matching.ts'
 import { type Change, type Plan, writesOf } from './plan.ts'
@@ -40,6 +40,8 @@ export type Risk = { readonly label: string } & (
   | { readonly kind: 'guard'; readonly name: string; readonly isForCallers: boolean }
   /** `perSecond` is the highest steady rate of one caller that fits into every window of the limit. */
   | { readonly kind: 'limit'; readonly id: string; readonly perSecond: number }
+  /** A consumer or a group may get a lower limit. Only requests that are known to be theirs can show that. */
+  | { readonly kind: 'limit-of-callers' }
   | { readonly kind: 'credential'; readonly entity: string }
   | { readonly kind: 'untried' }
 )
@@ -97,6 +99,7 @@ export function shadowPlanOf(plan: Plan, stored: StoredRows, model: GatewayModel
     guardChanges: describeGuardChanges(plan, stored, model),
     risks: [
       ...plan.changes.flatMap((change) => riskOf(change, model) ?? []),
+      ...changedLimitsOfCallers(plan, model),
       ...loweredTimeouts(plan).map((label): Risk => ({ label, kind: 'untried' })),
     ],
     keptLimits: keptLimitsOf(plan, stored, model),
@@ -124,6 +127,26 @@ function riskOf(change: Change, model: GatewayModel): Risk | undefined {
     comparedSeconds.every((time) => allowance(after.config, time) >= allowance(before.config, time))
   if (isNoLower) return undefined
   return { label, kind: 'limit', id: after.id, perSecond: allowance(after.config, yearSeconds) / yearSeconds }
+}
+
+/** Callers that lose their own limit come under another one of that plugin, if there is any. */
+function changedLimitsOfCallers(plan: Plan, model: GatewayModel): Risk[] {
+  const { isLimit } = pluginRoles(model)
+  const widerLimits = new Set(
+    rowsOf(finalRows(plan), 'plugins').flatMap((row) => (!row.consumer && isLimit(row) ? row.name : [])),
+  )
+  return plan.changes.flatMap((change) => {
+    if (change.kind !== 'plugins') return []
+    const { before, after } = change as ChangeOf<'plugins'>
+    const isLower = after && callersOf(after) && riskOf(change, model)?.kind === 'limit'
+    const isLost =
+      before &&
+      callersOf(before) &&
+      isLimit(before) &&
+      !(after && isLimit(after)) &&
+      widerLimits.has(before.name)
+    return isLower || isLost ? { label: describe(change), kind: 'limit-of-callers' } : []
+  })
 }
 
 /** Leaves out the limits of single consumers, of which there can be a million. */
