@@ -44,10 +44,31 @@ describe('a plugin server', () => {
       },
     })
 
+    /** Adds a route that takes over the requests for /new. */
+    const addRoute = () =>
+      lua.gateway.add('routes', {
+        name: 'new',
+        service: lua.route.service as string,
+        hosts: ['test'],
+        paths: ['/new'],
+      })
+    /** Runs before the server's plugin, and makes the request start over once that has ended. */
+    const early = definePlugin({
+      name: 'early',
+      priority: 2000,
+      config: {},
+      phases: {
+        access(_request, _config, tools) {
+          if (passes++ === 0) addRoute()
+          return lookUpAnyRow(tools)
+        },
+      },
+    })
+
     beforeEach(async () => {
       passes = 0
       lua = await LuaGateway.start({
-        plugins: [...loadServerPlugins('mock', JSON.stringify(server.description)), late],
+        plugins: [...loadServerPlugins('mock', JSON.stringify(server.description)), early, late],
       })
       lua.gateway.add('plugins', { name: 'scripted', config: { key: null } })
     })
@@ -140,12 +161,7 @@ describe('a plugin server', () => {
           if (phase !== 'access') return
           runs++
           yield [call]
-          lua.gateway.add('routes', {
-            name: 'new',
-            service: lua.route.service as string,
-            hosts: ['test'],
-            paths: ['/new'],
-          })
+          addRoute()
         }
         expect([(await lua.send('/new')).status, runs, passes]).to.deep.equal([
           status,
@@ -153,6 +169,24 @@ describe('a plugin server', () => {
           status === 200 ? 2 : 1,
         ])
       })
+
+    it('gives 503 for a request that starts over after the server has failed in the middle of a phase', async () => {
+      let runs = 0
+      lua.gateway.add('plugins', { name: 'early', config: {} })
+      server.script = function* (phase, _config, socket) {
+        if (phase !== 'access') return
+        runs++
+        yield ['kong.request.get_path']
+        socket.destroy()
+      }
+      const { status } = await lua.send('/new')
+      expect({ status, forwarded: lua.upstream.requests, runs, passes }).to.deep.equal({
+        status: 503,
+        forwarded: 0,
+        runs: 1,
+        passes: 2,
+      })
+    })
   })
 
   describe('and its instances', () => {

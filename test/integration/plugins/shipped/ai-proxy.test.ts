@@ -331,6 +331,19 @@ describe('ai-proxy @slow', () => {
       expect(at.second.asked[0]?.headers).not.any.keys(added)
     })
 
+    it('so that a fallback gets none of these headers while the first provider is tried last', async () => {
+      await withFallback()
+      await at.plugin.setup.add('request-transformer', { add: { headers: ['X-Title:shop'] } })
+      at.first.reply = failsWith(500)
+      await at.post(chat)
+      at.second.reply = failsWith(500)
+      await at.post(chat, ['OpenAI-Project', 'p'])
+      expect(at.records[1]).nested.include({ 'ai.proxy.meta.request_model': 'one' })
+      const added = { 'x-title': 'shop', 'openai-project': 'p' }
+      expect(at.second.asked[1]?.headers).not.any.keys(added)
+      expect(at.first.asked[1]?.headers).include(added)
+    })
+
     it('in the responses of proxy-cache', async () => {
       await configure({ route_type: 'preserve' })
       await at.plugin.setup.add('proxy-cache', { strategy: 'memory' })
