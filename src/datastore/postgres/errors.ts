@@ -121,7 +121,7 @@ export class OutcomeUnknown extends TroopError {
   constructor(
     cause: unknown,
     message = 'the connection was lost during the commit: the change may or may not have happened',
-    hint = 'read it again before repeating the request',
+    hint = 'repeat the request, since a read may not show the change yet',
   ) {
     super('outcome-unknown', message, { cause, expose: true, hint })
   }
