@@ -6,6 +6,7 @@ import { makeSelfSigned } from '../../../src/node/host/self-signed.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { adminSetup, startAdmin, type TestAdmin } from '../../support/admin/admin.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
+import { freePort } from '../../support/network/free-port.ts'
 import { ask, connectTls, exchange } from '../../support/proxy/raw-http.ts'
 
 describe('Admin API over HTTPS', () => {
@@ -97,8 +98,8 @@ describe('Admin API over HTTPS', () => {
   it('closes both ports when it stops', async () => {
     const stopping = new AdminServer(adminSetup(plain.options), { certificate, key: certificateKey })
     const ports = [
-      await stopping.start({ host: '127.0.0.1', port: 0 }),
-      await stopping.start({ host: '127.0.0.1', port: 0, ssl: true }),
+      await stopping.start({ host: '127.0.0.1', port: await freePort() }),
+      await stopping.start({ host: '127.0.0.1', port: await freePort(), ssl: true }),
     ].map((address: Pick<AddressInfo, 'port'>) => address.port)
     await stopping.stop()
     for (const closed of ports) {

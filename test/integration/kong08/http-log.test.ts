@@ -240,7 +240,7 @@ describe('http-log', () => {
             react(socket, ++nth)
           }
         })
-      }).listen(0, '127.0.0.1')
+      }).listen(await freePort(), '127.0.0.1')
       await once(server, 'listening')
       add({ http_endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}` })
     })

@@ -9,6 +9,7 @@ import type { Exchange } from '../../../src/proxy/outbound/outbound.ts'
 import { type Counter, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { freePort } from '../../support/network/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
 import { answeredTo, type PendingExchange } from '../../support/proxy/raw-http.ts'
@@ -56,7 +57,7 @@ forEachProtocol('buffered uploads', (way) => {
     seen = []
     readBytes = () => 0
     clock = new ManualClock()
-    upstream = await new Upstream().start()
+    upstream = await new Upstream(await freePort()).start()
     upstream.answer = (request, response) => {
       const entry = { request, body: '' }
       seen.push(entry)

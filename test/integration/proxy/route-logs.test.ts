@@ -12,6 +12,7 @@ import { workspace } from '../../../src/model/logged-row.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
+import { freePort } from '../../support/network/free-port.ts'
 import { UdpSink } from '../../support/network/udp-sink.ts'
 import { TestGateway, type TestGatewayOptions } from '../../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../../support/proxy/models.ts'
@@ -98,7 +99,7 @@ describe('log plugins for routes', () => {
     }[]
 
     beforeEach(async () => {
-      receiver = await new Upstream().start()
+      receiver = await new Upstream(await freePort()).start()
       bodies = []
       heads = []
       answer((response) => void response.end())

@@ -4,6 +4,7 @@ import net, { type Socket } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { fairClock } from '../base/fair-clock.ts'
 import { nextEvent } from '../wait.ts'
+import { freePort } from './free-port.ts'
 
 export interface DeafServer {
   readonly port: number
@@ -12,15 +13,16 @@ export interface DeafServer {
 
 /** Its program accepts nothing, and the system's small queue is full. */
 export async function deafServer(host = '127.0.0.1'): Promise<DeafServer> {
+  const port = await freePort()
   const script = `
     const { parentPort } = require('node:worker_threads')
     const server = require('node:net').createServer()
-    server.listen({ port: 0, host: '${host}', backlog: 1 }, () => {
-      parentPort.postMessage(server.address().port)
+    server.listen({ port: ${port}, host: '${host}', backlog: 1 }, () => {
+      parentPort.postMessage('listening')
       setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))
     })`
   const worker = new Worker(script, { eval: true })
-  const [port] = (await nextEvent(worker, 'message')) as [number]
+  await nextEvent(worker, 'message')
   const waiting = await fill(host, port)
   return {
     port,

@@ -1,6 +1,7 @@
 // A gateway with a route for `Host: test`, for the tests of one plugin.
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
+import { freePort } from '../network/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../proxy/gateway.ts'
 import { ModelSetup, route } from '../proxy/models.ts'
 import { ask, type RawRequest, type RawResponse } from '../proxy/raw-http.ts'
@@ -19,7 +20,9 @@ export class RoutePlugin {
   }
 
   static async start(name: string, options: TestGatewayOptions = {}): Promise<RoutePlugin> {
-    return new RoutePlugin(name, await new Upstream().start(), await new TestGateway(options).start())
+    // Some tests stop the upstream, and then expect its port to be closed.
+    const upstream = await new Upstream(await freePort()).start()
+    return new RoutePlugin(name, upstream, await new TestGateway(options).start())
   }
 
   async stop(): Promise<void> {

@@ -6,6 +6,7 @@ import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
+import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
@@ -43,7 +44,7 @@ describe('failing upstream', () => {
         act(socket)
       })
     })
-    server.listen(0, '127.0.0.1')
+    server.listen(await freePort(), '127.0.0.1')
     await nextEvent(server, 'listening')
   })
 

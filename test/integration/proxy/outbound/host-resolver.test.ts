@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { Clock } from '../../../../src/base/clock.ts'
+import { canBind } from '../../../../src/base/os/port.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { SrvHosts } from '../../../../src/proxy/balancing/srv-hosts.ts'
 import { resolveRecords } from '../../../../src/proxy/balancing/srv-records.ts'
@@ -18,6 +19,7 @@ import {
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
+import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
@@ -81,7 +83,7 @@ describe('host resolver', () => {
 
   it('tells whether a name accepts connections', async () => {
     dns.names.set('web.test', { addresses: ['127.0.0.1'], ttlSeconds: 60 })
-    const server = createServer().listen(0, '127.0.0.1')
+    const server = createServer().listen(await freePort(), '127.0.0.1')
     await nextEvent(server, 'listening')
     const address = { host: 'web.test', port: (server.address() as AddressInfo).port }
     const whileListening = await canConnect(address, names.lookup)
@@ -392,13 +394,8 @@ describe('host resolver', () => {
 })
 
 /** Linux has all of 127.0.0.0/8, others have what they were given. */
-function hasAddress(address: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer()
-    server.once('error', () => {
-      console.warn(`      ${address} is no address of this machine: not tried`)
-      resolve(false)
-    })
-    server.listen(0, address, () => server.close(() => resolve(true)))
-  })
+async function hasAddress(host: string): Promise<boolean> {
+  const isOwn = await canBind({ host, port: await freePort() })
+  if (!isOwn) console.warn(`      ${host} is no address of this machine: not tried`)
+  return isOwn
 }

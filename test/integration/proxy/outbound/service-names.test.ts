@@ -4,7 +4,7 @@
 import { once } from 'node:events'
 import http from 'node:http'
 import http2 from 'node:http2'
-import net, { type AddressInfo, type Server, type Socket } from 'node:net'
+import net, { type Server, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
@@ -19,6 +19,7 @@ import { counterCount, ProxyCounters } from '../../../../src/proxy/stats/proxy-c
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
+import { freePort } from '../../../support/network/free-port.ts'
 import { createOutbound } from '../../../support/proxy/outbound.ts'
 import { askUntil, eventually, until } from '../../../support/wait.ts'
 
@@ -40,7 +41,9 @@ describe('names of services', () => {
   beforeEach(async () => {
     dns = await new DnsServer().start()
     clock = new ManualClock()
-    ;[port, servers, sockets] = [0, [], []]
+    // A port that the system chooses for one address can belong to another test on a second address.
+    port = await freePort()
+    ;[servers, sockets] = [[], []]
     start()
   })
   afterEach(async () => {
@@ -72,7 +75,6 @@ describe('names of services', () => {
   async function listen(server: Server, address: string): Promise<Server> {
     servers.push(server.on('connection', (socket) => sockets.push(socket)))
     await once(server.listen(port, address), 'listening')
-    port = (server.address() as AddressInfo).port
     return server
   }
 

@@ -9,6 +9,7 @@ import { type Counter, ProxyCounters } from '../../../../src/proxy/stats/proxy-c
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
+import { freePort } from '../../../support/network/free-port.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { forRoutesAndApis } from '../../../support/proxy/models.ts'
 import { ask, connect } from '../../../support/proxy/raw-http.ts'
@@ -125,7 +126,7 @@ forRoutesAndApis('upstream connections', (model) => {
   })
 
   it('counts open, busy, new, failed and reused connections', async () => {
-    const upstream = await new Upstream().start()
+    const upstream = await new Upstream(await freePort()).start()
     forward(upstream.url)
     const counters = new ProxyCounters(gateway.counters)
     const names = ['upstreamOpen', 'upstreamInUse', 'upstreamOpened', 'upstreamNotOpened', 'upstreamReused']

@@ -18,7 +18,7 @@ import { Upstream } from '../../../../src/testing/upstream.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { certificate } from '../../../support/network/certificate.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
-import { freePort } from '../../../support/network/free-port.ts'
+import { freeAddress, freePort } from '../../../support/network/free-port.ts'
 import { TcpProxy } from '../../../support/network/tcp-proxy.ts'
 import { TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { GrpcClient, GrpcServer, tlsCredentials } from '../../../support/proxy/grpc-server.ts'
@@ -33,7 +33,7 @@ forRoutesAndApis('gRPC through the gateway', (model) => {
   let client: GrpcClient
 
   beforeEach(async () => {
-    server = await new GrpcServer().start()
+    server = await new GrpcServer().start(undefined, await freeAddress())
     gateway = await new TestGateway().start()
     client = new GrpcClient(gateway.tlsPort)
   })
