@@ -940,7 +940,7 @@ describe('balancing', () => {
         stream.end(Buffer.alloc(5))
       })
     })
-    await Promise.all(servers.map((server) => nextEvent(server.listen(0, '127.0.0.1'), 'listening')))
+    for (const server of servers) await nextEvent(server.listen(await freePort(), '127.0.0.1'), 'listening')
     const hosts = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`)
     update(targetRows(Object.fromEntries(hosts.map((host) => [host, 100]))), {
       healthchecks: { passive: passiveChecks(1) },
