@@ -1,6 +1,5 @@
 // Kong's variables for name resolution. Kong has two DNS clients, each with variables of its own. Troop reads
 // both sets, and the variable of the client that `KONG_NEW_DNS_CLIENT` chooses comes first.
-
 import { timerMsMax } from '../../base/clock.ts'
 import type { SettingName } from '../settings.ts'
 import { type Context, each, isOn, type Row, setting, translated, unneeded } from './row.ts'

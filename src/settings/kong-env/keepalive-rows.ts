@@ -1,5 +1,4 @@
 // Kong's variables for the connections that stay open to services.
-
 import { timerMsMax } from '../../base/clock.ts'
 import { type Row, translated } from './row.ts'
 

@@ -1,6 +1,5 @@
 // Edits of named values: headers, parameters or JSON members. The order is remove, rename, replace, add,
 // append.
-
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import type { PluginHeaders } from '../../api/request.ts'

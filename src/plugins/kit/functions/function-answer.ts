@@ -1,5 +1,4 @@
 // Turns the result of a cloud function into the answer of a plugin.
-
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'

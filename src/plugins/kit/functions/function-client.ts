@@ -1,3 +1,4 @@
+// Sends the calls of cloud functions. Each configuration can have its own proxy and idle time.
 import { timerMsMax } from '../../../base/clock.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { ClientCache } from '../http/client-cache.ts'

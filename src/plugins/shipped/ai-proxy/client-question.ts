@@ -1,6 +1,5 @@
 // Decides which parts of a client's request a provider gets. A client's credential can have any name, so the
 // lists here name the headers and parameters that are harmless.
-
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { encodePath } from '../../../base/http/request-path.ts'
 import { type Json, type JsonObject, mapObject } from '../../../base/json.ts'

@@ -1,5 +1,4 @@
 // The work of ai-response-transformer, which is loaded by its first request.
-
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { isObject, type Json, tryParseObject } from '../../../base/json.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'

@@ -1,5 +1,4 @@
 // Lets another service decide about each request, as oauth2-proxy and Authelia do.
-
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { Fault } from '../../../model/fault.ts'
 import {

@@ -1,5 +1,4 @@
 // The configuration of mtls-auth, with the names and defaults of Kong's plugin.
-
 import { timerMsMax } from '../../../base/clock.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
