@@ -48,7 +48,9 @@ export const crowdFaults = {
 
 /** Stalls all commits, and starts clients that give up and write again. */
 function duringStall(world: World, draws: readonly number[], stall: () => () => void): () => void {
-  const clients = [0, 1].map((i) => new ImpatientClient(world, chanceFor(world.plan.seed, `${draws} ${i}`)))
+  const clients = [0, 1, 2, 3].map(
+    (i) => new ImpatientClient(world, chanceFor(world.plan.seed, `${draws} ${i}`)),
+  )
   const ends = new Ends()
   ends.add(world.disturb())
   ends.add(stall())

@@ -58,7 +58,12 @@ export class ImpatientClient {
     const retried = pick(random, this.#healthy)
     if (!retried.dataPlane && random.fraction() < 0.3) await this.#abandon(retried, first)
     const last = pick(random, ['PUT', 'PATCH', 'DELETE'] as const)
-    const expected = await this.#insist(last)
+    // A node keeps its own writes in order, so most mistakes show only through another one.
+    const others = this.#healthy.filter((one) => one !== node)
+    const expected = await this.#insist(
+      last,
+      others.length > 0 && random.fraction() < 0.7 ? others : this.#healthy,
+    )
     if (expected === undefined || !(await isUndisturbed)) return
     marks.note(`order: ${first}, then ${last}`)
     const check = () => {
@@ -92,9 +97,9 @@ export class ImpatientClient {
   }
 
   /** Repeats a write until it is answered. Returns the row's serial after it, or null if there is no row. */
-  async #insist(method: Method): Promise<string | null | undefined> {
+  async #insist(method: Method, nodes: readonly SimulatedNode[]): Promise<string | null | undefined> {
     for (let attempt = 0; attempt < attemptsMax && !this.#world.workload.isResting; attempt++) {
-      const node = pick(this.#random, this.#healthy)
+      const node = pick(this.#random, nodes)
       await this.#giveCompany(node)
       const exists = await this.#send(node, method, 'last').catch(this.#onError)
       if (exists !== undefined) return exists ? `${this.#id} last` : null
