@@ -1,5 +1,6 @@
 import { relative, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
+import { replacePrefix, withoutReplace } from '../../src/base/plugin-entry.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { loadConfig } from '../../src/settings/config.ts'
@@ -13,7 +14,10 @@ export class PluginCheck extends TroopCommand {
     'troop plugin check --server my-server',
   ]
   static override args = {
-    folder: Args.string({ description: 'the folder that has handler.lua', default: '.' }),
+    folder: Args.string({
+      description: 'the folder that has handler.lua, as in custom_plugins',
+      default: '.',
+    }),
   }
   static override flags = {
     server: Flags.string({
@@ -29,8 +33,15 @@ export class PluginCheck extends TroopCommand {
     const { args, flags } = await this.parse(PluginCheck)
     if (flags.server !== undefined) return this.#checkServer(flags.server, flags.config, flags.json)
     const { checkLuaPlugin } = await import('../../src/plugins/lua/lua.ts')
-    const report = await checkLuaPlugin(resolve(this.callerDir, args.folder))
+    const { isFreeForRoutes } = await import('../../src/node/host/plugins.ts')
+    const folder = resolve(this.callerDir, withoutReplace(args.folder))
+    const report = await checkLuaPlugin(folder)
     const findings = report.findings.map((one) => ({ ...one, file: relative(this.callerDir, one.file) }))
+    if (report.plugin && !isFreeForRoutes(report.plugin.name) && !args.folder.startsWith(replacePrefix)) {
+      const remedy = `to run yours instead, write ${replacePrefix}${folder} in custom_plugins, and for this command`
+      const message = `Troop runs its own ${report.plugin.name}; ${remedy}`
+      findings.push({ file: args.folder, line: null, message })
+    }
     if (findings.length > 0) process.exitCode = 1
     if (flags.json) return this.printJson({ ...report, findings })
     for (const { file, line, message } of findings)

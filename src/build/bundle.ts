@@ -1,6 +1,6 @@
 // Bundles the program into a few files of JavaScript, which start much faster than its sources. The package,
 // the image and the tests run this bundle. docs/internals/building.md describes it.
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { cp, glob, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, posix, relative, sep } from 'node:path'
 import { type BuildOptions, build, type OutputFile, type Plugin } from 'esbuild'
 import { keepClassNames } from './class-names.ts'
@@ -96,6 +96,8 @@ export async function writeBundle(dist: string): Promise<void> {
     }),
   ])
   await Promise.all(results.flatMap(({ outputFiles }) => outputFiles).map((file) => writeOutput(dist, file)))
+  // The libraries of Lua read these files from their own place.
+  for await (const path of glob('src/**/*.lua', { cwd: root })) await cp(join(root, path), join(dist, path))
   const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs))
   await writeFile(join(dist, 'LICENSES'), await licencesOf(root, inputs))
 }

@@ -4,7 +4,7 @@ import { memoize } from '../base/memoize.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
 import { Relations } from '../catalog/relations.ts'
 import type { Relation } from '../datastore/rows/store.ts'
-import { type Lookup, lookupById, type Table } from '../model/tables/define.ts'
+import { type Lookup, lookupById, lookupByName, type Table } from '../model/tables/define.ts'
 import { isCounterTable } from '../plugins/kit/limits/counter-table.ts'
 import { windowsTable } from '../plugins/kit/limits/window-batch.ts'
 import { WriteRefused } from './errors.ts'
@@ -55,9 +55,10 @@ export class OfferedTables {
     throw new RpcProtocol(`there are no counters ${name}`)
   }
 
-  /** `troop cluster verify` reads the rows of any table by their ids. */
-  lookup({ name, lookups }: Table, prefix: string): Lookup {
-    const lookup = [...lookups, lookupById({ name })].find((one) => one.prefix === prefix)
+  /** `troop cluster verify` reads the rows of any table by their ids, and `NamedRows` by their names. */
+  lookup({ name, lookups, fields }: Table, prefix: string): Lookup {
+    const byName = 'name' in fields ? [lookupByName({ name })] : []
+    const lookup = [...lookups, lookupById({ name }), ...byName].find((one) => one.prefix === prefix)
     if (!lookup) throw new RpcProtocol(`${name} has no lookup ${prefix}`)
     return lookup
   }

@@ -7,6 +7,7 @@ import { LogThrottle } from '../base/logs/log-throttle.ts'
 import { type Logger, silentLogger } from '../base/logs/logger.ts'
 import type { Deadline } from '../base/threads/deadline.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { tableOf } from '../model/stored.ts'
 import type { Plugin } from '../plugins/api/plugin.ts'
 import type { CompressionRule, NodeHost } from '../plugins/api/shipped.ts'
 import type { EndedCounts, RequestOwner } from '../reports/ended-requests.ts'
@@ -39,6 +40,7 @@ import { Termination } from './pipeline/termination.ts'
 import { UpstreamFailureLog } from './pipeline/upstream-failure-log.ts'
 import { CertificateRequests } from './routing/certificate-requests.ts'
 import { gatewayHeaders, type HeaderOptions } from './routing/dialect/gateway-headers.ts'
+import { configSource } from './routing/plans/config-source.ts'
 import type { RouteTables } from './routing/plans/route-tables.ts'
 import { RouteRouting } from './routing/route-routing.ts'
 import { StreamRouting } from './routing/stream-routing.ts'
@@ -122,6 +124,11 @@ export interface ProxyOptions {
 }
 
 export interface Gateway {
+  /**
+   * Starts the plugins that work between requests. Call it once, before the first request and after the
+   * catalog has loaded. Resolves when requests no longer have to wait for them.
+   */
+  start(): Promise<void>
   readonly handle: RequestHandler
   readonly handleStream: StreamHandler
   readonly contextFor: ContextFor
@@ -171,7 +178,8 @@ export function createProxy(options: ProxyOptions): Gateway {
   const trusts = (remoteAddress: string) => peerTrust?.({ remoteAddress }) ?? false
   const readVault = (reference: string) => options.routes.vaults.read(reference)
   const { promise: retired, resolve: retire } = Promise.withResolvers<void>()
-  const host = { ...options.host, publicPorts: headers.publicPorts, trusts, readVault, retired }
+  const tables = options.routePlugins.flatMap(({ gatewayEntities = [] }) => gatewayEntities.map(tableOf))
+  const host = { ...options.host, publicPorts: headers.publicPorts, trusts, readVault, retired, tables }
   const chains = new PluginChains(options.kong08Plugins, host, pluginActivity)
   const routeChains = new PluginChains(options.routePlugins, host, pluginActivity, chains)
   const connect = (
@@ -267,6 +275,7 @@ export function createProxy(options: ProxyOptions): Gateway {
     },
   }
   return {
+    start: () => routeChains.start((name) => configSource(name, options.routes, routeChains, retired)),
     handleStream(stream) {
       const active = new ActiveStream(streamDeps, stream)
       openRequests.add(active)

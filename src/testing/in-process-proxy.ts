@@ -240,6 +240,7 @@ export class InProcessProxy {
   }
 
   async start(): Promise<this> {
+    void this.gateway.start()
     const anyPort = { host: '127.0.0.1', port: 0 }
     this.#port = (await this.inbound.start(anyPort)).port
     if (this.tlsInbound) this.#tlsPort = (await this.tlsInbound.start(anyPort)).port

@@ -8,6 +8,7 @@ import { LookupUnavailable } from '../catalog/errors.ts'
 import { cacheKey } from '../catalog/keys.ts'
 import { isProjected } from '../catalog/projected-tables.ts'
 import { gatewayTables } from '../model/stored.ts'
+import { namedPartOf } from '../model/tables/define.ts'
 
 export class ScriptedCatalog implements Catalog {
   /** Called before each lookup, which waits for the promise and fails if it throws. */
@@ -123,6 +124,9 @@ export class ScriptedCatalog implements Catalog {
     const stored = Object.values(gatewayTables).find(({ name }) => name === entity)
     const kept = (row: Row | null) => (row && (!stored || isProjected(stored, row)) ? row : null)
     if (kept(old) || kept(next)) this.#projections[entity]?.patch(kept(old), kept(next))
+    const named = (row: Row | null) => (kept(row) ? null : row)
+    if (stored && (named(old) || named(next)))
+      this.#projections[namedPartOf(stored)]?.patch(named(old), named(next))
     for (const { position, resolve } of this.#waiters) if (position <= this.#position) resolve()
   }
 }

@@ -47,7 +47,7 @@ const parts: Readonly<Record<string, Part>> = {
   },
   load: {
     files: [
-      'system/plugins/{credentials,canary}',
+      'system/plugins/{credentials,canary,lua-gates}',
       'system/admin/{config-atomicity,shadow-verdicts,shared-commits}',
       'system/hybrid/size',
       'clients/{many-writers,rolling-replacement}',

@@ -19,7 +19,7 @@ import {
 import { readReference, type VaultSources } from '../../model/secrets/vault-values.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import type { Table } from '../../model/tables/define.ts'
-import { isReplaceable } from '../../node/host/plugins.ts'
+import { forRoutes, isReplaceable } from '../../node/host/plugins.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { serverOf } from '../../plugins/api/plugin-server.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
@@ -60,12 +60,13 @@ export class ClusterAbilities implements NodeAbilities {
   }
 
   async findUnmet(needs: RowNeeds): Promise<UnmetNeed[]> {
+    const own = customNames(this.#deps.plugins())
     const [nodes, unresolved, down] = await Promise.all([
-      mayBeCustom(needs).length > 0 ? this.#deps.readProxying() : [],
+      mayBeCustom(needs, own).length > 0 ? this.#deps.readProxying() : [],
       needs.references.length > 0 ? this.#askForReferences(needs) : [],
       this.#askForServers(needs),
     ])
-    return [...findLacking(needs, nodes, customNames(this.#deps.plugins())), ...unresolved, ...down]
+    return [...findLacking(needs, nodes, own), ...unresolved, ...down]
   }
 
   async guardWrite({ name: table }: Table) {
@@ -128,7 +129,7 @@ export function referenceAnswers(storedVaults: () => readonly Row[], sources: ()
 
 /** @param own  the names of this node's custom plugins */
 function findLacking(needs: RowNeeds, nodes: readonly ProxyingNode[], own: readonly string[]): UnmetNeed[] {
-  return mayBeCustom(needs).flatMap((plugin) => {
+  return mayBeCustom(needs, own).flatMap((plugin) => {
     const isShipped = findShipped(needs, plugin) !== undefined
     const isReplaced = own.includes(plugin) || nodes.some(({ plugins }) => plugins?.includes(plugin))
     if (isShipped && !isReplaced) return []
@@ -147,10 +148,10 @@ function findLacking(needs: RowNeeds, nodes: readonly ProxyingNode[], own: reado
   })
 }
 
-function mayBeCustom(needs: RowNeeds): string[] {
+function mayBeCustom(needs: RowNeeds, own: readonly string[]): string[] {
   return needs.plugins.filter((name) => {
     const shipped = findShipped(needs, name)
-    return !shipped || isReplaceable(shipped)
+    return !shipped || isReplaceable(shipped) || (needs.table !== apiPlugin.name && own.includes(name))
   })
 }
 
@@ -159,7 +160,7 @@ function findShipped({ table }: RowNeeds, name: string): Plugin | undefined {
 }
 
 function customNames(plugins: readonly Plugin[]): string[] {
-  return plugins.filter((plugin) => !kong08Plugins.includes(plugin)).map(({ name }) => name)
+  return plugins.filter((plugin) => !kong08Plugins.includes(plugin)).map((entry) => forRoutes(entry).name)
 }
 
 function listNames(nodes: readonly { readonly name: string }[]): string {

@@ -92,10 +92,17 @@ function createExpected(node: FeatureNode): ExpectedConfiguration {
   })
 }
 
+const ofCustomPlugins = { entity: 'settings', id: 'custom_plugins', field: null }
+
 function problemsOfNode(node: FeatureNode): RowProblem[] {
   return [
     ...lagProblems(node.agent),
     ...bodyProblems((lack) => node.workers.highest(lack), node.services.clock.now()),
+    ...node.workers.pluginFaults.map(({ plugin: name, ...fault }) => ({
+      ...ofCustomPlugins,
+      name,
+      ...fault,
+    })),
     ...node.lostChanges.problems,
     ...(node.vault?.problems ?? []),
     ...loginProblems(node.datastore.database?.logins.refusal),

@@ -104,6 +104,16 @@ export function lookupById({ name }: { readonly name: string }): Lookup {
   return { prefix: `${name}_id`, by: ['id'] }
 }
 
+/** Returns a lookup of all rows with a name. It is never cached, so no table declares it. */
+export function lookupByName({ name }: { readonly name: string }): Lookup {
+  return { prefix: `${name}_named`, by: ['name'], many: true }
+}
+
+/** Returns the name under which projections get the rows of catalog/named-rows.ts. */
+export function namedPartOf({ name }: Table): string {
+  return `${name} by name`
+}
+
 /** Route of entities that belong to a consumer: `/consumers/{consumer}/<path>/`. */
 export interface Owner {
   readonly column: string

@@ -3,10 +3,12 @@
 
 import type { Zones } from '../../base/net/zones.ts'
 import { deadlineBuffer } from '../../base/threads/deadline.ts'
+import { NamedRows } from '../../catalog/named-rows.ts'
 import type { ClusterOptions } from '../../cluster/cluster.ts'
 import { permitsMethod } from '../../limits/concurrency/message.ts'
 import { NodePermits } from '../../limits/concurrency/node-permits.ts'
 import type { VaultSources } from '../../model/secrets/vault-values.ts'
+import { gatewayTables } from '../../model/stored.ts'
 import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
@@ -21,7 +23,7 @@ import { openCopyFolder } from '../host/copy-folder.ts'
 import { findZones, identify, rename } from '../host/identity.ts'
 import { createResolver } from '../host/network-options.ts'
 import { bringsConfiguration } from '../host/own-configuration.ts'
-import { entitiesOf, routePlugins } from '../host/plugins.ts'
+import { entitiesOf, namesWithAllConfigs, routePlugins } from '../host/plugins.ts'
 import type { WithDatastore } from './datastore.ts'
 import { assumesNoLag, cacheBytesOf, retentionOf } from './node-setup.ts'
 
@@ -52,6 +54,9 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     ...copyOptions(folder, config, datastore, () => setup.plugins),
     datastore,
     entities: entitiesOf(setup.plugins),
+    named: takesTraffic(config)
+      ? new NamedRows(gatewayTables.plugins, namesWithAllConfigs(setup.plugins))
+      : undefined,
     heartbeatIntervalMs: config['cluster.heartbeat_interval'],
     cluster: {
       attach: datastore.attach,

@@ -13,7 +13,13 @@ import { templateSettings } from '../../settings/template-files.ts'
 import type { Reloaded } from '../control/control.ts'
 import { migrateDatastore } from '../host/datastore.ts'
 import { LookupsChanged, PluginMissing } from '../host/errors.ts'
-import { entitiesOf, findMissingPlugins, loadUsablePlugins, logSharedNames } from '../host/plugins.ts'
+import {
+  entitiesOf,
+  findMissingPlugins,
+  loadUsablePlugins,
+  logSharedNames,
+  namesWithAllConfigs,
+} from '../host/plugins.ts'
 import type { FeatureNode } from './feature.ts'
 import type { Reloading } from './later-parts.ts'
 import { type NodeSetup, readListenerSetup, retentionOf, withPlugins } from './node-setup.ts'
@@ -86,6 +92,7 @@ export class Reloader implements Reloading {
     const dropped = setup.plugins.find(({ name }) => missing.includes(name))
     if (dropped) throw new PluginMissing(dropped.name)
     agent.catalog.addEntities(entitiesOf(plugins))
+    await agent.catalog.addNames(namesWithAllConfigs(plugins))
   }
 
   async #reloadWorkers({ plugins, proxy }: NodeSetup): Promise<void> {

@@ -11,7 +11,16 @@ import { WriteFailed } from '../host/errors.ts'
 import { byEntity } from './row-writer.ts'
 import type { WorkerLogLine } from './worker-protocol.ts'
 
+/** The reason why a plugin is not ready in a worker. */
+export interface PluginFault {
+  readonly plugin: string
+  readonly reason: string
+  readonly closes: boolean
+}
+
 export interface AgentMethods extends RowWriter {
+  /** Replaces the fault with this key. */
+  reportFault(key: string, fault: PluginFault | undefined): void
   /** @param id  names the batch in `onCountLate` */
   count(requests: readonly CountRequest[], id: number): Promise<readonly CountOutcome[]>
   readonly writeLines: WriteLines
@@ -27,6 +36,7 @@ export interface AgentClient {
   /** Passes on the agent's notice that a batch is late. */
   onCountLate(id: number, failures: readonly CountFailure[]): void
   readonly writer: Writer
+  readonly reportFault: AgentMethods['reportFault']
   readonly orderPermits: (orders: readonly PermitOrder[]) => void
   /** @throws if a field can't be cloned */
   log(line: WorkerLogLine): void
@@ -50,6 +60,7 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
     onCountLate: (id, failures) => lateListeners.get(id)?.(failures),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
     orderPermits: (orders) => agent.notify('orderPermits', orders),
+    reportFault: (key, fault) => agent.notify('reportFault', key, fault),
     postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),
     log: (line) => agent.notify('log', line),

@@ -34,6 +34,7 @@ import {
 } from '../../proxy/stats/subject-counters.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { WorkerFailed } from '../host/errors.ts'
+import type { PluginFault } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
 import { SubjectSeries } from './subject-series.ts'
 import { type Stall, Watchdog } from './watchdog.ts'
@@ -222,6 +223,12 @@ export class WorkerPool {
 
   get hangs(): number {
     return this.#hangs
+  }
+
+  /** One for each plugin that is not ready in some worker. */
+  get pluginFaults(): PluginFault[] {
+    const all = this.#threads().flatMap(({ pluginFaults }) => [...pluginFaults.values()])
+    return [...new Map(all.map((fault) => [fault.plugin, fault])).values()]
   }
 
   /** See `stallLimitMs`. */

@@ -22,7 +22,7 @@ import {
 import { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
 import { semiSpaceMb } from '../../settings/memory-plan.ts'
 import { WorkerFailed } from '../host/errors.ts'
-import type { AgentMethods } from './agent-client.ts'
+import type { AgentMethods, PluginFault } from './agent-client.ts'
 import { loopDelayBoundsMs } from './loop-delay.ts'
 import { stackOf } from './stack.ts'
 import type { ThreadSample, WatchedThread } from './watchdog.ts'
@@ -55,6 +55,7 @@ export class WorkerThread implements WatchedThread {
   /** Resolves when the thread has ended, with the error that ended it if there was one. */
   readonly ended: Promise<unknown>
   readonly rpc: ThreadRpc<WorkerMethods>
+  readonly pluginFaults = new Map<string, PluginFault>()
   readonly #clock: Clock
   readonly #thread: Worker
   readonly #link: AgentLink
@@ -98,6 +99,8 @@ export class WorkerThread implements WatchedThread {
       ...rowWriter,
       count: (requests, id) =>
         countBatch(requests, (failures) => this.rpc.notify('onCountLate', id, failures)),
+      reportFault: (key, fault) =>
+        fault ? this.pluginFaults.set(key, fault) : this.pluginFaults.delete(key),
       orderPermits: ownPermits.order,
       writeLines,
       log: ({ level, scope, sentence, fields }) =>

@@ -78,7 +78,7 @@ import { reserveForConnections, roomForConnections } from '../../settings/open-f
 import { createResolver, gzipOptionsOf, poolLimitsOf, tlsPolicyOf } from '../host/network-options.ts'
 import { isForNamesake, routePlugins, shippedParts } from '../host/plugins.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
-import { createAgentClient } from './agent-client.ts'
+import { type AgentClient, createAgentClient } from './agent-client.ts'
 import { bodyRoomOf, uploadRoomOf } from './body-room.ts'
 import { lineRelay } from './line-relay.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
@@ -121,9 +121,13 @@ class ProxyWorker implements WorkerMethods {
   readonly #balancing: Balancing
   readonly #pluginActivity: PluginActivityTracker
   #upstreamTls = new UpstreamTlsContext({ verify: true })
+  #first: Promise<Gateway> | undefined
   #gateway: Gateway | undefined
   /** Gateways that a reload has replaced, until their last requests finish. */
   readonly #replaced = new Map<Gateway, Promise<void>>()
+  readonly #reportFault: AgentClient['reportFault']
+  /** Counts the gateways, whose plugins overlap during a reload. */
+  #generations = 0
   #pair: KeyPair
 
   constructor(setup: WorkerSetup, port: MessagePort) {
@@ -181,6 +185,7 @@ class ProxyWorker implements WorkerMethods {
       cluster: new ClusterCounters({ count: agent.count, pluginCounters, ...common }),
     }
     this.#writer = agent.writer
+    this.#reportFault = agent.reportFault
     this.#permits = new PermitClient(agent.orderPermits)
     this.#writeLines = lineRelay(agent, common)
     this.#accessLog = this.#openAccessLog(config)
@@ -218,7 +223,8 @@ class ProxyWorker implements WorkerMethods {
   }
 
   async prepare(): Promise<string | undefined> {
-    this.#gateway = await this.#makeGateway(this.#setup.proxy)
+    this.#first = this.#makeGateway(this.#setup.proxy)
+    this.#gateway = await this.#first
     await this.#catalog.ready
     this.#memoryRelease.noteBurst()
     return currentThread()
@@ -226,6 +232,7 @@ class ProxyWorker implements WorkerMethods {
 
   async open(listeners: readonly Listener[]): Promise<readonly Listener[]> {
     const isTrusted = (peer: string) => this.#gateway?.trusts(peer) ?? false
+    if (listeners.length > 0) void this.#start(this.#gateway as Gateway)
     const bound: Listener[] = []
     for (const listener of listeners) {
       const tls = listener.ssl && { tls: this.#tlsOptions() }
@@ -241,12 +248,22 @@ class ProxyWorker implements WorkerMethods {
   }
 
   async reload(setup: ProxySetup): Promise<void> {
+    await this.#first
     const before = this.#gateway
     for (const inbound of this.#inbounds) inbound.present(setup.pair)
     this.#pair = setup.pair
     this.#hosts.expireAll()
-    this.#gateway = await this.#makeGateway(setup)
+    const next = await this.#makeGateway(setup)
+    // The former plugins serve the requests while the new ones load their data.
+    if (this.#inbounds.length > 0) await this.#start(next)
+    this.#gateway = next
     if (before) this.#replaced.set(before, this.#retire(before))
+  }
+
+  #start(gateway: Gateway): Promise<void> {
+    // Asking for the position applies the changes that have been posted.
+    this.#catalog.position()
+    return gateway.start()
   }
 
   /** Resolves after the gateway's last request. */
@@ -356,6 +373,7 @@ class ProxyWorker implements WorkerMethods {
     const logger = this.#logger
     const freshness = new Deadline(this.#setup.freshness, systemClock)
     const plugins = await loadPlugins(shippedParts, config.custom_plugins, pluginDir, pluginVersions)
+    const generation = ++this.#generations
     this.#loopDelay.fitStallLimit(config.worker_timeout)
     // Creating one is slow, so a reload keeps it unless its options changed.
     if (!this.#upstreamTls.hasOptions(upstreamTls)) this.#upstreamTls = new UpstreamTlsContext(upstreamTls)
@@ -388,6 +406,8 @@ class ProxyWorker implements WorkerMethods {
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
         traceSamplingRate: config['proxy.trace_sampling_rate'],
         isForNamesake,
+        reportFault: (plugin, fault) =>
+          this.#reportFault(`${generation} ${plugin}`, fault && { plugin, ...fault }),
         cacheShare: cacheShare(),
         responseCache: new SharedCache(this.#setup.responseCache),
         hasUpstream: (name) => this.#balancing.find(name) !== undefined,

@@ -107,6 +107,7 @@ export class PluginActivityTracker {
         }),
       logs: logs?.bind(untracked),
       noteVariant: untracked.noteVariant,
+      start: untracked.start,
       certificate:
         certificate &&
         ((name, config, tools) =>

@@ -5,11 +5,10 @@
 import type { JsonObject, Row } from '../../base/json.ts'
 import { isSealed } from '../../base/sealed-row.ts'
 import type { PluginRow, Unchecked } from '../../model/entity-rows.ts'
-import { tableOf } from '../../model/stored.ts'
 import type { VaultValues } from '../../plugins/api/host.ts'
 import type { Phases } from '../../plugins/api/plugin.ts'
 import { openInScope } from '../../plugins/api/plugin-scope.ts'
-import type { NodeHost, ShippedPhases, ShippedPlugin } from '../../plugins/api/shipped.ts'
+import type { ConfigSource, NodeHost, ShippedPhases, ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { findDamaged } from '../http/damaged-rows.ts'
 import { PluginFailed, RowUnusable } from '../http/errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
@@ -73,7 +72,6 @@ export class PluginChains {
     this.#shared = shared
     this.#isForNamesake = host.isForNamesake
     const sorted = [...plugins].sort((a, b) => b.priority - a.priority)
-    const tables = plugins.flatMap(({ gatewayEntities = [] }) => gatewayEntities.map(tableOf))
     const installed = new Map<string, OpenedPlugin>()
     this.#installed = installed
     for (const [order, plugin] of sorted.entries()) {
@@ -81,9 +79,7 @@ export class PluginChains {
       try {
         const phases =
           shared?.phasesOf(plugin) ??
-          pluginActivity.track(plugin.name, () =>
-            openInScope(plugin, () => plugin.open({ ...host, logger, tables })),
-          )
+          pluginActivity.track(plugin.name, () => openInScope(plugin, () => plugin.open({ ...host, logger })))
         installed.set(plugin.name, { plugin, order, phases, configs: new WeakMap() })
       } catch (error) {
         void this.stop().catch(() => undefined)
@@ -103,6 +99,14 @@ export class PluginChains {
       this.#chains.set(rows, chain)
     }
     return chain
+  }
+
+  /** Starts the Lua plugins in their order, and resolves when they are ready. */
+  async start(sourceOf: (name: string) => ConfigSource): Promise<void> {
+    const lua = [...this.#installed.values()].filter(({ plugin }) => plugin.luaFolder !== undefined)
+    await Promise.all(
+      lua.map(({ plugin, phases }) => (phases as ShippedPhases).start?.(sourceOf(plugin.name))),
+    )
   }
 
   /** Closes all plugins, even if one fails to close. */

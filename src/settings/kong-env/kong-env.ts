@@ -11,6 +11,7 @@ import type { BlankSetting, ParsedSource, RawSetting, Refusal } from '../source.
 import { fillText, kindOf } from '../unfilled.ts'
 import { isDefaultWord } from '../value.ts'
 import { proxyBlocks } from './nginx-rows.ts'
+import { findIgnoredCopies } from './plugin-rows.ts'
 import { serverVariables } from './postgres-rows.ts'
 import type { Context, Outcome, Row, SettingTexts } from './row.ts'
 import { kongDefaults, rowOf, rows } from './table.ts'
@@ -81,6 +82,8 @@ export function translateVariables(variables: readonly KongVariable[], around: S
     if (warning) warnings.push({ ...about, reason: warning })
     if (unused && !one.row.isQuiet) notices.push({ ...about, reason: unused })
   }
+  const ownPlugins = around.own.findLast(({ name }) => name === 'custom_plugins')?.raw
+  warnings.push(...findIgnoredCopies(context, String(ownPlugins)))
   const latest = new Map(given.map((raw) => [raw.name, raw]))
   const isUsed = ({ name }: RawSetting) => !context.isOwn(name) && !whyUnusedFromKong(context.role, name)
   return {

@@ -94,7 +94,7 @@ export const nodeSettings = {
     defaultWord: 'bundled',
     default: [],
     reload: true,
-    help: 'Additional plugins: names of installed modules, paths of modules, or paths of folders with [plugins in Lua](lua-plugins.md). A relative path begins with `./` or `../`, and starts at the folder of the configuration file.',
+    help: 'Additional plugins: names of installed modules, paths of modules, or paths of folders with [plugins in Lua](lua-plugins.md). A relative path begins with `./` or `../`, and starts at the folder of the configuration file. With `replace:` before its path, a Lua plugin [replaces the shipped plugin](lua-plugins.md#replace-a-shipped-plugin) of its name.',
   },
   plugin_servers: {
     type: 'servers',

@@ -117,6 +117,23 @@ describe("Kong's variables", () => {
     expect(warnings.map(({ reason }) => reason).join()).to.include('names gone, but')
   })
 
+  it("name a copy of one of Kong's plugins until it replaces the shipped one, but not a whole Kong", async () => {
+    const folder = join(dir, 'copies/kong/plugins/jwt')
+    await mkdir(folder, { recursive: true })
+    await writeFile(join(folder, 'handler.lua'), '')
+    const loadWith = (env = {}) => load({ KONG_LUA_PACKAGE_PATH: `${dir}/copies/?.lua`, ...env })
+    const warns = async (env = {}) =>
+      (await loadWith(env)).warnings.some(({ reason }) => reason.includes(`Troop ignores ${folder}`))
+    const replacing = { KONG_PLUGINS: 'bundled,replace:jwt' }
+    expect((await loadWith(replacing)).config.custom_plugins).to.deep.equal([`replace:${folder}`])
+    const cases = [{}, { KONG_PLUGINS: 'jwt' }, { ...replacing, TROOP_CUSTOM_PLUGINS: './own.js' }]
+    for (const env of cases) expect(await warns(env), JSON.stringify(env)).to.equal(true)
+    for (const env of [replacing, { KONG_PLUGINS: 'acl' }, { TROOP_CUSTOM_PLUGINS: `replace:${folder}` }])
+      expect(await warns(env), JSON.stringify(env)).to.equal(false)
+    await writeFile(join(dir, 'copies/kong/init.lua'), '')
+    expect(await warns()).to.equal(false)
+  })
+
   describe('without kong_env', () => {
     it('have no effect, and each notice names the replacement or says that there is no need for one', async () => {
       const env = {

@@ -6,22 +6,39 @@ import type { NodeHost } from '../../api/shipped.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
 import { PdkContext, type ThreadServices } from '../pdk/context.ts'
 import { LuaFault } from '../runtime/errors.ts'
+import { liveShareMax } from '../runtime/runtime.ts'
 import type { HostValue, LuaRef, LuaValue } from '../runtime/values.ts'
+import type { Warmup } from './warmup.ts'
 
 /** So many timers with a log record each take about a third of Lua's default memory. */
 const timersMax = 4096
 /** This is the default of nginx. Further timers that are due wait for a place. */
 const runningMax = 256
+/** A plugin with this many timers gets no more for its requests while Lua's memory is short. */
+const backlogMax = 16
 /** At a stop, the queues stay open this long for the entries of the last timers. */
 const lastEntriesMs = 1000
 /** After that, the timers get as much time as a queue has for its flush. */
 const lastTimersMs = 5000
 
+const dropped = 'they were dropped, since the memory of Lua was full'
+
 export const exiting = 'process exiting'
+
+/** What the timers of an installed plugin need of it. */
+export interface Life {
+  /** Called before each timer. */
+  update(runtime: PdkContext['runtime']): void
+  /** Called when the thread has replaced its runtime. */
+  wake(): void
+}
 
 /** A function of Lua with the rights of the code that has passed it. It does not keep the request alive. */
 export interface Callback extends Pick<PdkContext, 'thread' | 'owner' | 'runtime' | 'pluginId'> {
   readonly fn: LuaRef
+  /** True for work that grows with the traffic. It is dropped before Lua has to start again. */
+  readonly isOfRequest: boolean
+  readonly warmup?: Warmup | undefined
 }
 
 interface LuaTimer {
@@ -33,17 +50,21 @@ interface LuaTimer {
 
 export class Background {
   readonly host: NodeHost
+  readonly life: Life | undefined
   /** The function that flushes the plugin's queues, once it has any. */
   closeQueues: (() => Promise<unknown>) | undefined
   #stage: 'open' | 'exiting' | 'ended' = 'open'
   readonly #sleeping = new Map<LuaTimer, Timer>()
   readonly #due: LuaTimer[] = []
+  /** The timers of requests that have not begun, and the calls for requests that have. */
+  readonly #backlog = new Set<LuaTimer | PdkContext>()
   #running = 0
   #onIdle: (() => void) | undefined
   readonly #failures: FailureLog
 
-  constructor(host: NodeHost) {
+  constructor(host: NodeHost, life: Life | undefined) {
     this.host = host
+    this.life = life
     this.#failures = new FailureLog(host, 'timers of Lua failed', (failed) => ({ failed }))
   }
 
@@ -59,27 +80,53 @@ export class Background {
     return this.#running
   }
 
+  get backlogCount(): number {
+    return this.#backlog.size
+  }
+
+  /** True if further work for requests could fill the memory of other plugins. */
+  isCrowded({ runtime, isOfRequest }: Callback): boolean {
+    const count = Math.max(this.pendingCount + this.#running, this.#backlog.size)
+    return isOfRequest && count > 1 && runtime.isShort(count < backlogMax ? liveShareMax : undefined)
+  }
+
+  /** Drops the work for requests. */
+  shed(): void {
+    for (const work of this.#backlog)
+      if (work instanceof PdkContext) work.runtime.abandon(work, new Error(dropped))
+      else work.callback.fn.release()
+    this.#backlog.clear()
+  }
+
   /** @returns the reason, in the words of nginx, if the timer is refused */
   addTimer(timer: LuaTimer): string | undefined {
     if (this.#stage === 'ended' || (this.isExiting && timer.delayMs > 0)) return exiting
-    if (this.pendingCount + this.#running >= timersMax) {
+    if (this.pendingCount + this.#running >= timersMax || this.isCrowded(timer.callback)) {
       this.host.pluginCounters?.add('timersRefused')
       return 'too many pending timers'
     }
+    if (timer.callback.isOfRequest) this.#backlog.add(timer)
+    timer.callback.warmup?.add(timer.callback)
     this.#schedule(timer, timer.delayMs)
     return undefined
   }
 
   /** Calls Lua in the phase `timer`, with the bounds of any other call. */
-  async call({ thread, owner, runtime, pluginId, fn }: Callback, argument: HostValue): Promise<LuaValue[]> {
+  async call(callback: Callback, argument: HostValue): Promise<LuaValue[]> {
+    const { thread, owner, runtime, pluginId, fn, isOfRequest, warmup } = callback
     const isOver = () => this.#stage === 'ended' || runtime.broken
     if (isOver()) throw new Error(exiting)
+    this.life?.update(runtime)
     const context = new PdkContext(thread, owner, 'timer', undefined, runtime)
     context.pluginId = pluginId
-    context.timer = { isOver, tables: new Map() }
+    context.warmup = warmup
+    context.timer = { isOver, tables: new Map(), leaveWarmup: () => warmup?.remove(callback) }
+    if (isOfRequest) this.#backlog.add(context)
     try {
       return await context.call(fn, [argument])
     } finally {
+      this.#backlog.delete(context)
+      context.timer.leaveWarmup()
       for (const table of context.timer.tables.values()) table.release()
     }
   }
@@ -126,11 +173,17 @@ export class Background {
     const { clock } = this.host
     const nextAt = clock.monotonic() + timer.delayMs
     this.#running++
-    await this.call(timer.callback, timer.isPremature).catch((error) => this.#failures.add(1, error))
+    const { callback } = timer
+    const isDropped = callback.isOfRequest && !this.#backlog.delete(timer)
+    const repeats = timer.repeats && !timer.isPremature
+    const done = isDropped ? Promise.reject(new Error(dropped)) : this.call(callback, timer.isPremature)
+    // The call has the function now, so abandoning it frees the arguments.
+    if (!repeats) callback.fn.release()
+    await done.catch((error) => this.#failures.add(1, error))
     this.#running--
-    if (timer.repeats && !timer.isPremature)
-      this.#schedule(timer, Math.max(Math.round(nextAt - clock.monotonic()), 0))
-    else timer.callback.fn.release()
+    if (repeats) this.#schedule(timer, Math.max(Math.round(nextAt - clock.monotonic()), 0))
+    // Asking for the runtime replaces an exhausted one, which an idle worker would otherwise keep.
+    if (!this.isExiting) void callback.thread.runtime
     this.#dispatch()
   }
 
@@ -146,8 +199,13 @@ export class Background {
 export const backgroundsOf = memoize((_thread: ThreadServices) => new Map<string, Background>())
 
 /** Lets a plugin have timers and queues, and returns the function that ends them. */
-export function openBackground(thread: ThreadServices, host: NodeHost, name: string): () => Promise<void> {
-  const backgrounds = backgroundsOf(thread).set(name, new Background(host))
+export function openBackground(
+  thread: ThreadServices,
+  host: NodeHost,
+  name: string,
+  life?: Life,
+): () => Promise<void> {
+  const backgrounds = backgroundsOf(thread).set(name, new Background(host, life))
   void host.retired?.then(() => backgrounds.get(name)?.retire())
   return async () => backgrounds.get(name)?.stop()
 }
@@ -157,8 +215,17 @@ export function renewBackgrounds(thread: ThreadServices): void {
   for (const [name, background] of backgroundsOf(thread)) {
     if (background.isExiting) continue
     void background.stop()
-    backgroundsOf(thread).set(name, new Background(background.host))
+    backgroundsOf(thread).set(name, new Background(background.host, background.life))
+    background.life?.wake()
   }
+}
+
+/** Drops the largest backlog. A single timer may be the loop of a guard, so it stays. */
+export function shedBackground(thread: ThreadServices): boolean {
+  const [largest] = [...backgroundsOf(thread).values()].sort((a, b) => b.backlogCount - a.backlogCount)
+  if (!largest || largest.backlogCount < 2) return false
+  largest.shed()
+  return true
 }
 
 /**
@@ -171,6 +238,10 @@ export function backgroundOf({ thread, owner }: PdkContext): Background | undefi
   throw new LuaFault('only plugins and snippets can use timers and queues')
 }
 
-export function callbackOf({ thread, owner, runtime, pluginId }: PdkContext, fn: LuaValue): Callback {
-  return { thread, owner, runtime, pluginId, fn: fn as LuaRef }
+export function callbackOf(
+  { thread, owner, runtime, pluginId }: PdkContext,
+  fn: LuaValue,
+  isOfRequest: boolean,
+): Callback {
+  return { thread, owner, runtime, pluginId, fn: fn as LuaRef, isOfRequest }
 }

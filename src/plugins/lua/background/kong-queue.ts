@@ -18,7 +18,7 @@ export const kongQueue: LuaLibrary<PdkContext> = {
     has_room: (context, name, entry) => queuesOf(context)?.hasRoom(String(name), entry) ?? true,
     enqueue(context, name, tag, conf, entry, fn) {
       const settings = { name: String(name), tag: toText(String(tag)), options: optionsOf(conf as LuaTable) }
-      const handler = callbackOf(context, fn)
+      const handler = callbackOf(context, fn, true)
       const refusal = queuesOf(context)?.enqueue(settings, handler, entry)
       if (refusal === undefined) return true
       handler.fn.release()

@@ -131,6 +131,7 @@ class HandlerSender implements RecordSender<Entry> {
     // The handler must not run within `enqueue`, nor hold the worker by enqueueing without end.
     await nextTurn()
     if (!this.#handler) throw new Error(exiting)
+    if (this.#background.isCrowded(this.#handler)) throw new Error('the memory of Lua is short')
     const values = entries.map(({ value }) => value)
     const { promise, resolve, reject } = Promise.withResolvers<LuaValue[]>()
     this.#aborts.add(reject)

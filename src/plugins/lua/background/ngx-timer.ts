@@ -20,8 +20,11 @@ export const ngxTimer: LuaLibrary<PdkContext> = {
       const repeats = name === 'every'
       if (!(seconds >= 0)) throw badArgument(1, String(name), 'the delay must be 0 or more')
       if (repeats && seconds === 0) throw new LuaFault('delay cannot be zero')
+      const { warmup, state, hasWaited } = context
+      // A timer that starts itself again must not keep requests waiting forever.
+      const isAwaited = seconds === 0 && !hasWaited && (!context.timer || (warmup?.remainingMs ?? 0) > 0)
       const timer = {
-        callback: callbackOf(context, fn),
+        callback: { ...callbackOf(context, fn, !!state && !repeats), warmup: isAwaited ? warmup : undefined },
         delayMs: boundedMs(Math.ceil(seconds * 1000)),
         repeats,
       }

@@ -2,6 +2,7 @@
 import { once } from '../../../base/packages.ts'
 import { luaLibraries } from '../libraries.ts'
 import { absentMembers } from '../pdk/absent-members.ts'
+import { kongDbLimit } from '../pdk/kong-db.ts'
 import { validateRegex } from '../pdk/ngx-re.ts'
 import { variableNames } from '../pdk/ngx-variables.ts'
 import { isLogMember, isSetMember } from '../pdk/request-tables.ts'
@@ -24,7 +25,6 @@ export interface Surroundings {
 
 /** Kong has these globals, so code that names one expects it. Any other unknown global is nil in Kong too. */
 const globalsOfKong = new Set([
-  'io',
   'debug',
   'package',
   'jit',
@@ -61,17 +61,27 @@ const readByKong = /^ngx\.ctx\.(?:(?:buffered_proxying|delay(?:ed)?_response)$|(
  */
 const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
 
+const files = /^io\b/
+const credentials = /^kong\.db\.(?:acls|jwt_secrets|\w+auth_credentials|oauth2_(?:credentials|tokens))\b/
+
 /** Only installed plugins have these names, with which they read the node's secrets. */
-const forPlugins = new Map([
-  ['os.getenv', 'the environment'],
-  ['kong.vault', 'vaults'],
-])
+const forPlugins: readonly (readonly [path: RegExp, what: string])[] = [
+  [/^os\.getenv\b/, 'the environment'],
+  [/^kong\.vault\b/, 'vaults'],
+  [files, 'files'],
+  [credentials, 'credentials'],
+]
 
 const declared = once(() => {
   const names = NameTree.of([...standardLibraries, ...luaLibraries])
   for (const name of variableNames) names.globals.add(['ngx', 'var', name])
   return names
 })
+
+/** True for a use of the libraries that need snippets to be isolated. */
+export function readsSecrets({ module, names }: Use): boolean {
+  return [files, credentials].some((pattern) => pattern.test(pathOf(module, names)))
+}
 
 export function isReplaceable(module: string): boolean {
   return luaLibraries.some(({ name, replaceable }) => replaceable && name === module)
@@ -90,13 +100,24 @@ export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack
   for (const use of uses) {
     const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, around) : undefined)
     const fault = use.regex ? validateRegex(use.regex.pattern, use.regex.options) : validateWrite(use)
-    const message = name === undefined || defined.has(name) ? fault : describeLack(name)
+    // Only plugins have modules of their own.
+    const refusal = around.hasModule ? undefined : findRefusal(use)
+    const message = refusal ?? (name === undefined || defined.has(name) ? fault : describeLack(name))
     if (message !== undefined && !lines.has(message)) lines.set(message, use.line)
   }
   return [...lines].map(([message, line]) => ({ line, message }))
 }
 
-function validateWrite({ kind, module, names }: Use): string | undefined {
+function findRefusal(use: Use): string | undefined {
+  for (const [pattern, what] of isNeeded(use) ? forPlugins : []) {
+    const [name] = pattern.exec(pathOf(use.module, use.names)) ?? []
+    if (name) return `Troop lacks ${name} here: only installed plugins can read ${what}`
+  }
+  return undefined
+}
+
+function validateWrite({ kind, module, names, writesFile }: Use): string | undefined {
+  if (writesFile) return 'Troop lacks io.open for writing: Lua can only read files'
   if (kind !== 'write' || module !== undefined) return undefined
   const path = names.join('.')
   if (readByKong.test(path)) return `Troop ignores an assignment to ${path}`
@@ -117,9 +138,6 @@ function findMissing({ module, names }: Use, { hasModule, isStrict }: Surroundin
   if (module !== undefined && hasModule?.(module) && !isReserved(module)) return undefined
   const tree = module === undefined ? declared().globals : treeOf(module)
   if (module !== undefined && !tree) return `the module ${module}`
-  // Only plugins have modules of their own.
-  const start = pathOf(module, names.slice(0, 2))
-  if (!hasModule && forPlugins.has(start)) return start
   const missing = tree?.findMissing(names)
   if (!missing) return undefined
   const isNilInKong = module === undefined && missing.length === 1 && !globalsOfKong.has(names[0] as string)
@@ -138,12 +156,10 @@ function pathOf(module: string | undefined, names: readonly string[]): string {
 }
 
 function describeLack(name: string): string {
-  if (forPlugins.has(name))
-    return `Troop lacks ${name} here: only installed plugins can read ${forPlugins.get(name)}`
   const [reason] = Object.entries(absentMembers).find(([, names]) => names.includes(name)) ?? []
   if (reason) return `Troop lacks ${name}: ${reason}`
   if (isLogMember(name)) return `Troop lacks ${name} before the phase log`
-  if (name.startsWith('kong.db.')) return `Troop lacks ${name}: Lua can only read consumers`
+  if (name.startsWith('kong.db.')) return `Troop lacks ${name}: ${kongDbLimit}`
   const module = name.replace('the module ', '')
   if (goneFromKong.has(module)) return `Troop lacks ${name}, and so does Kong 3`
   return `Troop lacks ${name}${Object.hasOwn(refusedModules, module) ? `: ${refusedModules[module]}` : ''}`

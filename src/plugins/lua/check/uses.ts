@@ -14,6 +14,8 @@ export interface Use extends Reference {
   readonly kind: 'read' | 'write' | 'try'
   /** Set for a call of `ngx.re` whose pattern is a literal. */
   readonly regex?: { readonly pattern: string; readonly options: string }
+  /** True for a call of `io.open` with a literal mode that writes. */
+  readonly writesFile?: boolean
 }
 
 /** Returns the uses in the order of the text. Names that are computed at run time are not found. */
@@ -81,20 +83,24 @@ class UseFinder {
   #visitChildren(node: Node): void {
     const tried = this.#triedModule(node)
     if (tried !== undefined) this.#add({ module: tried, names: [] }, node, 'try')
-    if (node.type === 'CallExpression') this.#addRegex(node)
+    if (node.type === 'CallExpression') this.#addCall(node)
     for (const [name, child] of Object.entries(node)) {
       if (name === 'body') this.#visitBlock(child)
       else if (name !== 'globals') this.#visitAll([child].flat())
     }
   }
 
-  #addRegex(call: CallExpression): void {
+  /** Adds a use for the literal arguments that Troop may refuse. */
+  #addCall(call: CallExpression): void {
     const callee = this.#referenceOf(call.base)
-    const name = /^ngx\.re\.(\w+)$/.exec([callee?.module ?? [], callee?.names ?? []].flat().join('.'))?.[1]
-    const pattern = textOf(call.arguments[1])
-    if (!callee || name === undefined || pattern === undefined) return
-    const options = textOf(call.arguments[name.endsWith('sub') ? 3 : 2]) ?? ''
-    this.uses.push({ ...callee, line: call.loc?.start.line ?? 0, kind: 'read', regex: { pattern, options } })
+    const second = textOf(call.arguments[1])
+    if (!callee || second === undefined) return
+    const path = [callee.module ?? [], callee.names].flat().join('.')
+    const use = { ...callee, line: call.loc?.start.line ?? 0, kind: 'read' } as const
+    if (path === 'io.open') this.uses.push({ ...use, writesFile: /[wa+]/.test(second) })
+    if (!/^ngx\.re\.\w+$/.test(path)) return
+    const options = textOf(call.arguments[path.endsWith('sub') ? 3 : 2]) ?? ''
+    this.uses.push({ ...use, regex: { pattern: second, options } })
   }
 
   #visitAll(nodes: readonly (Node | null | undefined)[]): void {

@@ -6,6 +6,7 @@ import { memoize } from '../../../base/memoize.ts'
 import type { LogRecord, PluginRequest } from '../../api/request.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { warnOfLua } from '../check/source-check.ts'
+import type { PdkContext } from '../pdk/context.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
 import { checkSyntax, type LuaRuntime } from '../runtime/runtime.ts'
@@ -73,5 +74,5 @@ function compiled(source: string, chunk: string) {
     if (!(error instanceof LuaSyntaxError)) throw error
     throw new SyntaxError(source.includes('\n') ? `line ${error.line}: ${error.reason}` : error.reason)
   }
-  return memoize((runtime: Pick<LuaRuntime<never>, 'compile'>) => runtime.compile(source, chunk))
+  return memoize((runtime: LuaRuntime<PdkContext>) => runtime.snippets().compile(source, chunk))
 }

@@ -20,8 +20,17 @@ import { restyTemplate } from './resty-template.ts'
 import { socketUrl } from './socket-url.ts'
 import { stringBuffer } from './string-buffer.ts'
 
+const inspect: LuaLibrary<unknown> = {
+  name: 'inspect',
+  kind: 'module',
+  replaceable: true,
+  names: ['inspect'],
+  source: new URL('./inspect.lua', import.meta.url),
+}
+
 export const luaModules: readonly LuaLibrary<ModuleContext>[] = [
   ...cjsonModules,
+  inspect,
   jwtParser,
   ...kongTools,
   mimeType,

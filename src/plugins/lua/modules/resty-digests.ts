@@ -74,6 +74,13 @@ export const digestModules: readonly LuaLibrary<ModuleContext>[] = [
     replaceable: true,
     functions: { get_fips_mode: () => getFips() === 1 },
   },
+  {
+    name: 'resty.hmac',
+    kind: 'module',
+    replaceable: true,
+    names: ['ALGOS', ':new', ':final', ':reset', ':update'],
+    source: new URL('./resty-hmac.lua', import.meta.url),
+  },
   { name: 'resty.openssl.rand', kind: 'module', functions: { bytes: randomBytesOf } },
   ...['md5', 'sha1', 'sha224', 'sha256', 'sha384', 'sha512'].map((algorithm) =>
     digestModule(`resty.${algorithm}`, `function M.new() return new_digest("${algorithm}") end`),

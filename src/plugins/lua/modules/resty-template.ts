@@ -25,14 +25,15 @@ local entities = { ['&'] = '&amp;', ['<'] = '&lt;', ['>'] = '&gt;', ['"'] = '&qu
 entities['{'], entities['}'] = '&#123;', '&#125;'
 
 -- A template usually stands in a configuration, so it must not get a plugin's rights through require, load, os.getenv
--- or kong.vault.
-local globals = { template = M, os = { clock = os.clock, date = os.date, difftime = os.difftime, time = os.time } }
+-- or kong.vault, and it gets the tables of snippets.
+local snippets = host.snippet_globals()
+local globals = { os = { clock = os.clock, date = os.date, difftime = os.difftime, time = os.time } }
 for name in ([[assert error ipairs math next ngx pairs pcall select string table tonumber tostring type unpack]]):gmatch('%w+') do
-  globals[name] = _G[name]
+  globals[name] = snippets[name]
 end
 globals.kong = setmetatable({}, {
   __index = function(_, name)
-    if name ~= 'vault' then return kong[name] end
+    if name ~= 'vault' then return snippets.kong[name] end
   end,
 })
 for _, name in ipairs({ 'require', 'load', 'loadstring' }) do
@@ -80,6 +81,7 @@ end
 function M.process(view, context) return M.compile(view)(context) end
 function M.caching(is_enabled) return is_enabled ~= false end
 M.compile_string, M.process_string = M.compile, M.process
+globals.template = table.clone(M)
 `,
 }
 

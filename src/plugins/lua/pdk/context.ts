@@ -5,6 +5,7 @@ import type { Logger } from '../../../base/logs/logger.ts'
 import type { SharedDictionary } from '../../../base/threads/shared-dictionary.ts'
 import type { LuaOptions } from '../../api/host.ts'
 import type { NodeHost } from '../../api/shipped.ts'
+import type { Warmup } from '../background/warmup.ts'
 import type { CallIdentity, ModuleContext, ModuleHost } from '../modules/module-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { HostFunction } from '../runtime/library.ts'
@@ -31,7 +32,7 @@ export interface LuaOwner {
 export interface ThreadServices {
   readonly host: ModuleHost &
     Pick<NodeHost, 'nodeId' | 'hasUpstream' | 'publicPorts' | 'errorTemplates' | 'pluginCounters'> &
-    Pick<NodeHost, 'trusts' | 'readVault' | 'kongConfiguration' | 'clusterId' | 'connectionCounts'>
+    Pick<NodeHost, 'trusts' | 'readVault' | 'kongConfiguration' | 'clusterId' | 'connectionCounts' | 'tables'>
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
   readonly runtime: LuaRuntime<PdkContext>
@@ -53,12 +54,15 @@ export class PdkContext implements ModuleContext {
   /** The whole call stays with this runtime, also if the thread replaces it while the call waits. */
   readonly runtime: LuaRuntime<PdkContext>
   sleptMs = 0
+  hasWaited = false
+  /** Set if requests wait for this call, or for the timers without a delay that it starts. */
+  warmup: Warmup | undefined
   /** `kong.cache` stores no result of a callback during which this count has grown. */
   rowLookups = 0
   /** The id of the row whose configuration runs. */
   pluginId: string | undefined
   /** A call in the phase `timer` has its own `ngx.ctx`, and can wait until its plugin stops. */
-  timer: { readonly tables: Map<string, LuaRef>; isOver(): boolean } | undefined
+  timer: { readonly tables: Map<string, LuaRef>; isOver(): boolean; leaveWarmup(): void } | undefined
 
   constructor(
     thread: ThreadServices,
@@ -106,6 +110,7 @@ export class PdkContext implements ModuleContext {
 
   requireWaiting(): void {
     if (!this.mayWait) throw new LuaFault(`API disabled in the context of ${this.phase}_by_lua*`)
+    this.hasWaited = true
   }
 
   /** @throws {LuaFault} in other phases, as in Kong (kong/pdk/private/phases.lua) */

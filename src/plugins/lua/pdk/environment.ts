@@ -10,7 +10,6 @@ export const environment: LuaLibrary<PdkContext> = {
   kind: 'global',
   names: ['getenv'],
   internals: {
-    is_installed: ({ modules }) => modules !== undefined,
     getenv({ modules }, name) {
       const value = modules && process.env[toText(stringArgument(name, 1, 'getenv'))]
       return typeof value === 'string' ? toBytes(value) : undefined

@@ -1,9 +1,16 @@
-// `kong.db`, which only reads consumers, and the events with which plugins in Kong follow their changes.
+// `kong.db`, which only reads consumers and credentials, and the events with which plugins in Kong follow
+// their changes.
+import type { Json, Row } from '../../../base/json.ts'
+import { findUnusableCredential, secretColumns } from '../../../model/secrets/unusable-secrets.ts'
 import { gatewayTables } from '../../../model/stored.ts'
-import { lookupBy } from '../../../model/tables/define.ts'
+import { lookupBy, type Table } from '../../../model/tables/define.ts'
+import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
-import { andThen } from '../../api/plugin.ts'
+import { andThen, Refusal } from '../../api/plugin.ts'
+import { hasExpired } from '../../kit/auth/authenticator.ts'
+import { LuaFault } from '../runtime/errors.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
+import type { HostValue } from '../runtime/values.ts'
 import { toText } from '../strings.ts'
 import { text } from './arguments.ts'
 import { tableOfRow } from './caller-tables.ts'
@@ -12,53 +19,71 @@ import { writeLog } from './kong-log.ts'
 
 const { consumers } = gatewayTables
 
-export const kongDb: LuaLibrary<PdkContext> = {
-  name: 'kong.db',
-  kind: 'global',
-  names: ['cache_key', 'select', 'select_by_custom_id', 'select_by_username'].map(
-    (name) => `consumers:${name}`,
-  ),
-  internals: {
-    find(context, field, key) {
-      const value = toText(text(key, String(field)))
-      if (field !== 'id') return findConsumer(context, String(field), value)
-      const id = value.toLowerCase()
-      return isUuid(id)
-        ? findConsumer(context, 'id', id)
-        : results(undefined, 'invalid primary key: expected a valid UUID')
-    },
-  },
-  source: `local M, host = ...
-M.consumers = {}
-
-function M.consumers:select(key)
-  if type(key) ~= 'table' then error('primary_key must be a table') end
-  return host.find('id', key.id)
-end
-function M.consumers:select_by_username(name) return host.find('username', name) end
-function M.consumers:select_by_custom_id(id) return host.find('custom_id', id) end
-function M.consumers:cache_key(key) return 'consumers:' .. (type(key) == 'table' and key.id or key) .. ':::::' end
-
-for path, members in pairs { ['kong.db.'] = M, ['kong.db.consumers.'] = M.consumers } do
-  setmetatable(members, {
-    __index = function(_, name) error(path .. name .. ' does not exist in Troop: Lua can only read consumers') end,
-  })
-end`,
+/** The fields by which Lua can select the rows of each entity. Snippets have only the consumers. */
+const keysOfEntities = {
+  consumers: ['id', 'username', 'custom_id'],
+  acls: ['consumer'],
+  basicauth_credentials: ['id', 'username'],
+  hmacauth_credentials: ['id', 'username'],
+  jwt_secrets: ['id', 'key'],
+  keyauth_credentials: ['id', 'key'],
+  oauth2_credentials: ['id', 'client_id'],
+  oauth2_tokens: ['access_token'],
 }
 
-/** Plugins ask for the events of consumers to clear `kong.cache`, which holds no consumers in Troop. */
+const methodsById: Readonly<Record<string, string>> = { id: 'select', consumer: 'each_for_consumer' }
+
+export const kongDbLimit =
+  'Lua can only read consumers, and installed plugins also the credentials that their code names'
+
+export const kongDb: readonly LuaLibrary<PdkContext>[] = [
+  {
+    name: 'kong.db',
+    kind: 'global',
+    source: `setmetatable((...), {
+  __index = function(_, name) error('kong.db.' .. name .. ' does not exist in Troop: ${kongDbLimit}') end,
+})`,
+  },
+  ...Object.entries(keysOfEntities).map(([entity, keys]) => entityLibrary(entity, keys)),
+]
+
+function entityLibrary(entity: string, keys: readonly string[]): LuaLibrary<PdkContext> {
+  const isCredential = entity !== 'consumers'
+  return {
+    name: `kong.db.${entity}`,
+    kind: 'global',
+    ...(isCredential && { forPlugins: true }),
+    names: [':cache_key', ...keys.map((field) => `:${methodsById[field] ?? `select_by_${field}`}`)],
+    source: new URL('./kong-db.lua', import.meta.url),
+    internals: {
+      keys: () => results(entity, keys),
+      find(context, name, key) {
+        const field = String(name)
+        const given = toText(text(key, field))
+        const value = field in methodsById ? given.toLowerCase() : given
+        if (field in methodsById && !isUuid(value))
+          return results(undefined, 'invalid primary key: expected a valid UUID')
+        return isCredential
+          ? findCredential(context, entity, field, value)
+          : findConsumer(context, field, value)
+      },
+    },
+  }
+}
+
+/** Plugins ask for the events of these rows to clear `kong.cache`, which holds no rows in Troop. */
 export const kongWorkerEvents: LuaLibrary<PdkContext> = {
   name: 'kong.worker_events',
   kind: 'global',
   functions: {
     register(context, _callback, source, event) {
-      if (source === 'crud' && String(event).split(':')[0] === 'consumers') return
+      if (source === 'crud' && Object.hasOwn(keysOfEntities, String(event).replace(/:.*/, ''))) return
       writeLog(context, 'warn', ['Troop never calls the handler of the worker event ', source, ' ', event])
     },
   },
 }
 
-/** Returns the consumer as a table, or nil. All lookups come here, so that `kong.cache` learns of them. */
+/** Returns the consumer as a table, or nil. Each lookup counts, so that `kong.cache` skips its result. */
 export function findConsumer(
   context: PdkContext,
   field: string,
@@ -72,4 +97,36 @@ export function findConsumer(
       'Troop cannot load a consumer for a request that was answered before any Lua ran',
     )
   return andThen(tools.catalog.one(consumers, lookupBy(consumers, field), value), tableOfRow)
+}
+
+/** A lookup that fails ends the call with 503, so nil always means that there is no such row. */
+function findCredential(
+  context: PdkContext,
+  entity: string,
+  field: string,
+  value: string,
+): HostResult | Promise<HostResult> {
+  if (!context.modules) throw new LuaFault('only installed plugins can read credentials')
+  context.rowLookups++
+  const { tools } = context.stateIn(withRequest)
+  const table = context.host.tables?.find(({ name }) => name === `gateway_${entity}`)
+  if (!tools || !table) throw new LuaFault('Troop cannot load a credential for this request')
+  const lookup = lookupBy(table, field)
+  const convert = (row: Row | null) => (row ? tableOfCredential(context, table, row) : undefined)
+  return lookup.many
+    ? andThen(tools.catalog.many(table, lookup, value), (rows) => rows.map(convert))
+    : andThen(tools.catalog.one(table, lookup, value), convert)
+}
+
+/** The text of a vault reference must never serve as the secret. */
+function tableOfCredential({ host, clock }: PdkContext, { name }: Table, row: Row): HostValue {
+  if (hasExpired(row, clock.now())) return undefined
+  const read = host.readVault ?? (() => ({ variable: undefined, value: undefined }))
+  if (findUnusableCredential(name, row, read)) throw new Refusal(503, 'A credential is not available')
+  const { expires_at: expiresAt, ...shown }: Record<string, Json> = row
+  if (expiresAt) shown.ttl = Math.ceil((Number(expiresAt) - clock.now()) / 1000)
+  if (shown.credential) shown.credential = { id: shown.credential }
+  for (const column of secretColumns[name.replace('gateway_', '')] ?? [])
+    if (isMeantAsReference(shown[column])) shown[column] = read(String(shown[column])).value ?? null
+  return tableOfRow(shown)
 }

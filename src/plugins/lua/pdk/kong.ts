@@ -10,7 +10,7 @@ export const kong: LuaLibrary<PdkContext> = {
   name: 'kong',
   kind: 'global',
   constants: { version: '3.9.3', version_num: 3_009_003 },
-  internals: { ...requestTableInternals, is_installed: ({ modules }) => modules !== undefined },
+  internals: requestTableInternals,
   source: `local M, host = ...
 ${requestTableSource}
 M.ctx = setmetatable({}, {

@@ -4,7 +4,7 @@ import { SharedDictionary, sharedDictionaryBuffer } from '../../../base/threads/
 import type { LuaOptions } from '../../api/host.ts'
 import type { LogRecord, PluginRequest } from '../../api/request.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import { renewBackgrounds } from '../background/background.ts'
+import { renewBackgrounds, shedBackground } from '../background/background.ts'
 import { luaLibraries } from '../libraries.ts'
 import { defaultBounds } from '../runtime/budget.ts'
 import { LuaRuntime } from '../runtime/runtime.ts'
@@ -23,6 +23,8 @@ export class LuaThread implements ThreadServices {
   readonly host: LuaHost
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
+  /** See `RealmOptions`. It must be set before any Lua runs. */
+  isolatesSnippets = false
   #runtime: LuaRuntime<PdkContext> | undefined
   /** The oldest comes first. */
   #retired: WeakRef<LuaRuntime<PdkContext>>[] = []
@@ -41,9 +43,11 @@ export class LuaThread implements ThreadServices {
       libraries: luaLibraries,
       clock: this.host.clock,
       bounds: this.options.bounds,
-      refusalOfModule: (name, { modules }) => (modules ? undefined : this.#refusalOf(name)),
+      refusalOfModule: (name) => this.#refusalOf(name),
       findModule: (name, { modules }) => modules?.(name),
-      hasModules: ({ modules }) => modules !== undefined,
+      isolatesSnippets: this.isolatesSnippets,
+      shed: () => shedBackground(this),
+      runsPlugin: ({ modules }) => modules !== undefined,
     })
     return this.#runtime
   }
@@ -62,7 +66,7 @@ export class LuaThread implements ThreadServices {
   }
 
   #retire(runtime: LuaRuntime<PdkContext>): void {
-    const { logger } = this.host
+    const logger = this.host.logger.scope('plugins')
     logger.warn('the memory of Lua stayed full, so its variables and caches start empty')
     renewBackgrounds(this)
     this.#retired = [...this.#retired.filter((old) => old.deref()), new WeakRef(runtime)]

@@ -10,8 +10,11 @@ export const ngxWorker: LuaLibrary<PdkContext> = {
     id: (context) => workerOf(context).id,
     count: (context) => workerOf(context).count,
     pid: () => process.pid,
-    exiting: ({ thread, owner, runtime }) =>
-      runtime.exhausted || backgroundsOf(thread).get(owner.name)?.isExiting === true,
+    exiting({ thread, owner, runtime, timer, hasWaited }) {
+      // A loop asks this after its first round, and never ends.
+      if (hasWaited) timer?.leaveWarmup()
+      return runtime.exhausted || backgroundsOf(thread).get(owner.name)?.isExiting === true
+    },
   },
 }
 

@@ -94,6 +94,7 @@ export const ngx: LuaLibrary<PdkContext> = {
       context.requireWaiting()
       const ms = numberArgument(seconds, 1, 'sleep') * 1000
       if (!(ms >= 0)) throw new LuaFault(`invalid sleep duration "${seconds}"`)
+      if (context.timer) return sleepInTimer(context, ms)
       context.sleptMs += Math.max(ms, 1)
       if (context.sleptMs > sleepMsMax)
         throw new RangeError(`Lua may sleep for ${sleepMsMax / 1000} s in one phase`)
@@ -177,6 +178,15 @@ export const printing: LuaLibrary<PdkContext> = {
   name: '_G',
   kind: 'global',
   functions: { print: logAt('info') },
+}
+
+/** A timer may loop until its worker exits, so each sleep renews its bounds. */
+async function sleepInTimer({ runtime, clock, timer, warmup }: PdkContext, ms: number): Promise<void> {
+  runtime.renewBounds()
+  if (warmup && ms >= warmup.remainingMs) timer?.leaveWarmup()
+  // A long sleep must not keep the runtime of a stopped plugin alive.
+  for (let leftMs = Math.max(ms, 1); leftMs > 0 && !timer?.isOver(); leftMs -= sleepMsMax)
+    await clock.sleep(Math.min(leftMs, sleepMsMax))
 }
 
 /** The output is sent as one body when the phase ends. */

@@ -3,6 +3,7 @@ import { ngxTimer } from '../background/ngx-timer.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { PdkContext } from './context.ts'
 import { environment } from './environment.ts'
+import { ioLibraries } from './io.ts'
 import {
   kong,
   kongCluster,
@@ -42,7 +43,7 @@ export const pdkLibraries: readonly LuaLibrary<PdkContext>[] = [
   kongRouter,
   kongLog,
   kongCache,
-  kongDb,
+  ...kongDb,
   kongWorkerEvents,
   kongNode,
   kongCluster,
@@ -67,4 +68,5 @@ export const pdkLibraries: readonly LuaLibrary<PdkContext>[] = [
   ngxReModule,
   printing,
   environment,
+  ...ioLibraries,
 ]

@@ -129,6 +129,8 @@ local function metatable_of(prefix)
 end
 local metatables = { shared = metatable_of('shared.'), ngx = metatable_of('ngx.') }
 local function request_table(kind)
+  -- A snippet can leave a function in a shared table, which then runs in the call of a plugin.
+  if kind == 'plugin' and host.is_isolated and host.runs_plugin() then return nil end
   local members, is_new = host.request_table(kind)
   if is_new then setmetatable(members, metatables[kind]) end
   return members

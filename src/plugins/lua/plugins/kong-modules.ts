@@ -18,6 +18,15 @@ const meta: LuaLibrary<unknown> = {
   },
 }
 
+const deprecation: LuaLibrary<unknown> = {
+  name: 'kong.deprecation',
+  kind: 'module',
+  names: ['raise'],
+  source: `local M = ...
+M.raise = kong.log.deprecation
+setmetatable(M, { __call = function(_, ...) M.raise(...) end })`,
+}
+
 const constants: LuaLibrary<unknown> = {
   name: 'kong.constants',
   kind: 'module',
@@ -87,6 +96,8 @@ end`,
 export const kongModules: readonly LuaLibrary<unknown>[] = [
   typedefs,
   meta,
+  { name: '_KONG', kind: 'global', constants: { _NAME: 'kong', _VERSION: kongVersion } },
+  deprecation,
   constants,
   reports,
   queueSchema,

@@ -22,7 +22,7 @@ export const kongSandbox: LuaLibrary<PdkContext> = {
       const globals: Record<string, LuaRef> = Object.fromEntries(env as LuaTable)
       let fn: LuaRef | undefined
       try {
-        fn = runtime.compile(toText(stringArgument(source, 1, 'sandbox')), 'sandbox', globals)
+        fn = runtime.snippets().compile(toText(stringArgument(source, 1, 'sandbox')), 'sandbox', globals)
         return results(...runtime.callSync(fn, args, context).map((value) => fromData(toData(value), null)))
       } catch (error) {
         const isCatchable = error instanceof LuaSyntaxError || (error instanceof LuaError && !error.bound)
@@ -36,7 +36,10 @@ export const kongSandbox: LuaLibrary<PdkContext> = {
   source: `local M, host = ...
 function M.sandbox(source, options)
   local env = {}
-  for name, value in pairs(options and options.env or {}) do env[name] = host.hold(value) end
+  for name, value in pairs(options and options.env or {}) do
+    -- Loggers pass their kong and ngx. The code gets those of snippets instead.
+    if value ~= _G[name] then env[name] = host.hold(value) end
+  end
   return function(...) return host.run(source, env, ...) end
 end`,
 }

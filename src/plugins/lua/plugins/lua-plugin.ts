@@ -1,20 +1,15 @@
 // Makes a plugin of a folder with handler.lua and schema.lua.
 import type { JsonObject, Row } from '../../../base/json.ts'
-import { memoize } from '../../../base/memoize.ts'
-import type { Field } from '../../../model/schema.ts'
-import type { Phases } from '../../api/plugin.ts'
-import type { NodeHost, ShippedPlugin } from '../../api/shipped.ts'
+import type { NodeHost, ShippedPhases, ShippedPlugin } from '../../api/shipped.ts'
 import { openBackground } from '../background/background.ts'
-import { PdkContext } from '../pdk/context.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { luaPhases } from '../pdk/phases.ts'
 import { configsOf } from '../row-config.ts'
-import type { LuaRuntime } from '../runtime/runtime.ts'
 import { namesSentBody } from '../sent-body.ts'
 import { requestPhases } from './handler.ts'
 import { describePlugin, type PluginDescription } from './plugin-description.ts'
+import { PluginLife } from './plugin-life.ts'
 import { PluginSources } from './plugin-sources.ts'
-import { RunningPlugin } from './running-plugin.ts'
 
 /** The newest version of each folder, as a thread keeps the modules that it has imported. */
 const loaded = new Map<string, { readonly version: string; readonly plugin: ShippedPlugin }>()
@@ -41,6 +36,7 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
     schema,
     isLua: true,
     luaFolder: folder,
+    needsAllConfigs: description.phases.includes('configure'),
     rewritesFirst: () => description.phases.includes('rewrite'),
     readsBodyLate: () => runsLate,
     readsSentBody: () => readsSentBody,
@@ -54,20 +50,17 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
   })
 }
 
-function open(host: NodeHost, { name, phases, schema }: PluginDescription, sources: PluginSources): Phases {
+function open(host: NodeHost, description: PluginDescription, sources: PluginSources): ShippedPhases {
+  const { name, phases } = description
   const owner = { name, logger: host.logger, modules: (module: string) => sources.find(module, name) }
-  const runningIn = memoize(
-    (runtime: LuaRuntime<PdkContext>) =>
-      new RunningPlugin(
-        name,
-        schema.fields.config as Field,
-        (phase) => new PdkContext(threadOf(host), owner, phase, undefined, runtime),
-      ),
-  )
+  threadOf(host).isolatesSnippets ||= sources.readsSecrets
+  const life = new PluginLife(host, owner, description)
   const running = luaPhases<JsonObject>(host, {
     ...owner,
     phases: requestPhases.filter((phase) => phases.includes(phase)),
-    call: (runtime, _phase, config, context) => runningIn(runtime).call(context, config),
+    admit: (context, config, tools) => life.admit(context, config, tools),
+    call: (runtime, _phase, config, context) => life.update(runtime, true).plugin?.call(context, config),
   })
-  return { ...running, stop: openBackground(threadOf(host), host, name) }
+  const stop = openBackground(threadOf(host), host, name, life)
+  return { ...running, start: (source) => life.start(source), stop }
 }

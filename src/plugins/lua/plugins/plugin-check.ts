@@ -1,6 +1,6 @@
 // Says before a move from Kong whether a plugin in Lua will run.
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { describeError, TroopError } from '../../../base/errors.ts'
 import { findLacks } from '../check/lacks.ts'
 import { describePlugin } from './plugin-description.ts'
@@ -68,7 +68,8 @@ function checkFiles(sources: PluginSources): Finding[] {
 }
 
 function checkUnreadFiles(folder: string): Finding[] {
-  return Object.entries(unreadFiles)
+  const ofJwt = basename(folder) === 'jwt' ? { 'jwt_parser.lua': 'it has its own module of this name' } : {}
+  return Object.entries({ ...unreadFiles, ...ofJwt })
     .map(([name, reason]) => ({
       file: join(folder, name),
       line: null,

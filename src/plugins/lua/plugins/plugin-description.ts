@@ -44,7 +44,8 @@ export function describePlugin(sources: PluginSources): PluginDescription {
 
 /** Returns a maker of contexts, which share a runtime of their own. */
 function contextsOf(sources: PluginSources): () => PdkContext {
-  const thread = once(() => new LuaThread({ logger: silentLogger, clock: systemClock, random: systemRandom }))
+  const host = { logger: silentLogger, clock: systemClock, random: systemRandom }
+  const thread = once(() => Object.assign(new LuaThread(host), { isolatesSnippets: sources.readsSecrets }))
   const owner = { name: basename(sources.folder), modules: (module: string) => sources.find(module) }
   return () => thread().context(owner, 'init_worker')
 }
@@ -52,7 +53,7 @@ function contextsOf(sources: PluginSources): () => PdkContext {
 function runSchema(context: PdkContext, sources: PluginSources): LuaValue {
   const module = `kong.plugins.${basename(sources.folder).replaceAll('.', '-')}.schema`
   if (!sources.find(module)) throw new TypeError('there is no schema.lua beside handler.lua')
-  return context.runtime.callSync(context.runtime.require, [module], context)[0]
+  return context.runtime.callSync(context.runtime.plugins().require, [module], context)[0]
 }
 
 /**

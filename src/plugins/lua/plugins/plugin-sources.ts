@@ -2,7 +2,7 @@
 // reload, and no request reads a file.
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, sep } from 'node:path'
-import { isReplaceable, isReserved } from '../check/lacks.ts'
+import { isReplaceable, isReserved, readsSecrets } from '../check/lacks.ts'
 import { findUses, type Use } from '../check/uses.ts'
 import { parseLua } from '../runtime/compiler.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
@@ -26,6 +26,8 @@ const rocksTree = '/usr/local/share/lua/5.1'
 
 export class PluginSources {
   readonly folder: string
+  /** True if the code names `io` or the credentials of `kong.db`. */
+  readsSecrets = false
   /**
    * The folder's files, by the name of the module within the plugin, such as `policies` for
    * `policies/init.lua`.
@@ -70,7 +72,11 @@ export class PluginSources {
     const roots = this.nameInPath === undefined ? [rocksTree] : [join(this.folder, '../../..'), rocksTree]
     const unread = this.files
     for (const file of unread) {
-      for (const module of await requiredBy(file)) {
+      const uses = usesOf(file)
+      // A syntax error is reported when the file is required or checked.
+      if (!Array.isArray(uses)) continue
+      this.readsSecrets ||= uses.some(readsSecrets)
+      for (const module of await requiredBy(file, uses)) {
         const library = isReserved(module) || this.find(module) ? undefined : await readLibrary(module, roots)
         if (!library || (isReplaceable(module) && callsC(library))) continue
         this.#libraries.set(module.replaceAll('/', '.'), library)
@@ -91,12 +97,9 @@ export function usesOf({ source, chunk }: LuaFile): Use[] | LuaSyntaxError {
 
 /**
  * A file that computes names for `require` may need each module in the folder of its name, as
- * `resty/session.lua` needs those in `resty/session`. A file that does not compile requires nothing: its
- * error is reported when it is required or checked.
+ * `resty/session.lua` needs those in `resty/session`.
  */
-async function requiredBy(file: LuaFile): Promise<Set<string>> {
-  const uses = usesOf(file)
-  if (!Array.isArray(uses)) return new Set()
+async function requiredBy(file: LuaFile, uses: readonly Use[]): Promise<Set<string>> {
   const modules = new Set(uses.flatMap(({ module }) => module ?? []))
   const computesNames = uses.some(({ module, names }) => module === undefined && names[0] === 'require')
   const folder = file.path.replace(moduleEnding, '')

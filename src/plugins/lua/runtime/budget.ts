@@ -62,6 +62,12 @@ export class Budget {
     this.#checkTime()
   }
 
+  renew(): void {
+    this.#instructions = 0
+    this.#nextCheck = instructionsPerCheck
+    this.#cpuMs = 0
+  }
+
   /** Other requests use the thread while the call waits, and their time must not count. */
   pause(): void {
     this.#checkedAtMs = undefined

@@ -1,5 +1,7 @@
 // How functions of the host and Lua of Troop's own are declared. The runtime, the check of a plugin and the
 // manual all read these declarations.
+import { readFileSync } from 'node:fs'
+import { memoize } from '../../../base/memoize.ts'
 import type { HostValue, LuaValue } from './values.ts'
 
 export interface LuaLibrary<Context> {
@@ -12,6 +14,8 @@ export interface LuaLibrary<Context> {
   readonly kind: 'global' | 'module'
   /** True if the module reaches the network, so that a snippet needs the permission of the settings. */
   readonly network?: boolean
+  /** True if the library exists only in a runtime that isolates snippets, and only for plugins. */
+  readonly forPlugins?: true
   /** A user's file of this name comes first. A new module without this could hide a file that works. */
   readonly replaceable?: true
   readonly functions?: Readonly<Record<string, HostFunction<Context>>>
@@ -19,12 +23,12 @@ export interface LuaLibrary<Context> {
   /** Functions that only `source` sees. */
   readonly internals?: Readonly<Record<string, HostFunction<Context>>>
   /**
-   * Lua 5.4 that begins with `local M, host = ...`. `M` is the library's table, with its functions and
-   * constants, and `host` has the internals, `hold`, `used_bytes`, `null` and `array_mt`. A result of the
-   * source takes the place of `M`. It must not wait. Its `require` is not restricted, and errors name the
-   * line of the user's code that called it.
+   * Lua 5.4, or a `.lua` file, that begins with `local M, host = ...`. `M` is the library's table, with its
+   * functions and constants, and `host` has the internals, `hold`, `used_bytes`, `null` and `array_mt`. A
+   * result of the source takes the place of `M`. It must not wait. Its `require` is not restricted, and
+   * errors name the line of the user's code that called it.
    */
-  readonly source?: string
+  readonly source?: string | URL
   /** The public names that `source` adds. A method is written with a colon, such as `:request_uri`. */
   readonly names?: readonly string[]
 }
@@ -56,6 +60,12 @@ export class Results {
 /** Several results, as in `return nil, err`. */
 export function results(...values: HostValue[]): Results {
   return new Results(values)
+}
+
+const readSource = memoize((file: URL) => readFileSync(file, 'utf8'))
+
+export function sourceOf(source: string | URL): string {
+  return typeof source === 'string' ? source : readSource(source)
 }
 
 /** The public members of a library, without the library's own name. */

@@ -51,6 +51,7 @@ export class Machine<Context> {
   readonly #afterShortage: () => void
   readonly #functions: NativeFunction[] = []
   readonly #idle: Coroutine[] = []
+  readonly #waiting = new Set<Call<Context>>()
   #isRecovering = false
   #current: Call<Context> | undefined
   /** The thread that called the running host function. Lua counts nested calls through it. */
@@ -90,9 +91,23 @@ export class Machine<Context> {
     return this.#run(call, args.length)
   }
 
-  /** @throws {BoundReached} */
-  spend(instructions: number): void {
-    this.#call.budget.spend(instructions)
+  /** Calls Lua that uses no host function with a context. */
+  callOwn(fn: LuaRef, args: readonly HostValue[]): LuaValue[] {
+    return this.call(fn, args, undefined as Context, false) as LuaValue[]
+  }
+
+  /** The budget of the call that is running. */
+  get budget(): Budget {
+    return this.#call.budget
+  }
+
+  /** Frees the values of a call that waits. The call fails with `error` once its wait is over. */
+  abandon(context: Context, error: Error): void {
+    for (const call of this.#waiting) {
+      if (call.context !== context) continue
+      call.ending = { error }
+      call.coroutine.reference.release()
+    }
   }
 
   /** Keeps the value that `push` leaves on the main thread. */
@@ -206,11 +221,14 @@ export class Machine<Context> {
 
   async #runAfter(call: Call<Context>, awaited: Promise<HostResult>): Promise<LuaValue[]> {
     call.budget.pause()
+    this.#waiting.add(call)
     try {
       call.outcome = { value: await awaited }
     } catch (thrown) {
       call.outcome = { thrown }
     }
+    this.#waiting.delete(call)
+    if (call.ending) throw call.ending.error
     call.awaited = undefined
     return this.#run(call, 0)
   }

@@ -29,7 +29,6 @@ local getmetatable, ipairs, rawget, rawset, setmetatable = getmetatable, ipairs,
 local tonumber, tostring, type, xpcall = tonumber, tostring, type, xpcall
 
 M._VERSION = "Lua 5.1"
-getmetatable("").__metatable = false
 
 local function next_raw(list, index)
   local value = rawget(list, index + 1)
@@ -426,8 +425,8 @@ const noC = 'Lua cannot call C in Troop'
 export const refusedModules: Readonly<Record<string, string>> = {
   ffi: noC,
   jit: 'Troop does not run LuaJIT',
-  io: 'Lua cannot reach files in Troop',
-  lfs: 'Lua cannot reach files in Troop',
+  io: 'only installed plugins can read files',
+  lfs: 'Lua cannot list or change files in Troop',
   'ngx.pipe': 'Lua cannot start processes in Troop',
   'resty.shell': 'Lua cannot start processes in Troop',
   'kong.db': "Lua cannot reach Troop's database",

@@ -38,7 +38,7 @@ export function snippetPhases(host: NodeHost, name: string): SnippetPhases {
     call(runtime, phase, config, context) {
       const byPhase = compiled(runtime)(config)
       byPhase[phase] ??= config[phase as SnippetPhase].map((source, index) =>
-        runtime.compile(source ?? '', `${name}.${phase}[${index + 1}]`),
+        runtime.snippets().compile(source ?? '', `${name}.${phase}[${index + 1}]`),
       )
       return runFrom(0, byPhase[phase], context)
     },

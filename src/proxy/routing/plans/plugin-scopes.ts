@@ -1,23 +1,27 @@
-// The plugins without a consumer, by what they are for, and Kong's choice among the configurations of one
-// plugin.
+// The plugins by what they are for, and Kong's choice among the configurations of one plugin.
 
 import type { PluginRow, ServiceRow } from '../../../model/entity-rows.ts'
 import { precedenceOf } from '../../../model/plugin-precedence.ts'
 import type { Route } from '../router/route.ts'
 import { GroupedRows } from './grouped-rows.ts'
 
-/** Lists by the id of the consumer group, else of the route, else of the service, else ''. */
+/** Lists by the id of the consumer or its group, else of the route, else of the service, else ''. */
 export class PluginScopes extends GroupedRows<PluginRow> {
   /** A new object after each change of a group's plugin. */
   groupsVersion: object | undefined
-  readonly #countsByName = new Map<string, number>()
+  readonly #countsByName = new Map<string, { readonly count: number }>()
 
   constructor(mapMax: number) {
     super(scopeOf, mapMax)
   }
 
   hasName(name: string): boolean {
-    return Boolean(this.#countsByName.get(name))
+    return Boolean(this.#countsByName.get(name)?.count)
+  }
+
+  /** Returns a new object after each change of a row with this name. */
+  versionOf(name: string): object | undefined {
+    return this.#countsByName.get(name)
   }
 
   /** Reads all rows. */
@@ -38,12 +42,12 @@ export class PluginScopes extends GroupedRows<PluginRow> {
 
   #count({ name, consumer_group }: PluginRow, change: number): void {
     if (consumer_group) this.groupsVersion = {}
-    this.#countsByName.set(name, (this.#countsByName.get(name) ?? 0) + change)
+    this.#countsByName.set(name, { count: (this.#countsByName.get(name)?.count ?? 0) + change })
   }
 }
 
-function scopeOf({ consumer_group, route, service }: PluginRow): string {
-  return consumer_group ?? route ?? service ?? ''
+function scopeOf({ consumer, consumer_group, route, service }: PluginRow): string {
+  return consumer ?? consumer_group ?? route ?? service ?? ''
 }
 
 /**

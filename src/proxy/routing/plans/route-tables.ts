@@ -6,6 +6,8 @@ import { silentLogger } from '../../../base/logs/logger.ts'
 import type { VaultFiles } from '../../../base/vault-files.ts'
 import type { Projection, ProjectionBuilder } from '../../../catalog/catalog.ts'
 import type { ServiceRow } from '../../../model/entity-rows.ts'
+import { gatewayTables } from '../../../model/stored.ts'
+import { namedPartOf } from '../../../model/tables/define.ts'
 import type { Route } from '../router/route.ts'
 import { RouteIndex } from '../router/route-index.ts'
 import { ShardedMap } from '../router/sharded-map.ts'
@@ -29,6 +31,8 @@ interface Table {
 }
 
 export class RouteTables {
+  /** Called with every change, while it may be applied only in part. */
+  readonly listeners = new Set<() => void>()
   #vaultOptions: VaultOptions
   #revision = 0
   readonly #services = this.#follow(() => new RowTable<ServiceRow>())
@@ -39,6 +43,7 @@ export class RouteTables {
     () => new RouteIndex({ isServed: (route, plan) => this.isServed(route, plan) }),
   )
   readonly #plugins = this.#follow(() => new PluginScopes(tableLimits.mapMax))
+  readonly #consumerPlugins = this.#follow(() => new PluginScopes(tableLimits.mapMax))
   readonly #groups = this.#follow(() => new ConsumerGroups())
   readonly #serverNames = this.#follow(() => new ServerNames())
 
@@ -50,6 +55,7 @@ export class RouteTables {
     gateway_vaults: this.#vaults,
     gateway_routes: this.#routes,
     gateway_plugins: this.#plugins,
+    [namedPartOf(gatewayTables.plugins)]: this.#consumerPlugins,
     gateway_consumer_groups: this.#groups,
     gateway_snis: this.#serverNames,
   }
@@ -60,7 +66,7 @@ export class RouteTables {
 
   takeVaultFiles(files: VaultFiles): void {
     this.#vaultOptions = { ...this.#vaultOptions, files }
-    this.#revision++
+    this.#noteChange()
   }
 
   /**
@@ -87,8 +93,14 @@ export class RouteTables {
     return this.#routes.table
   }
 
+  /** Those without a consumer. */
   get plugins(): PluginScopes {
     return this.#plugins.table
+  }
+
+  /** Those with a consumer, but only of plugins with `needsAllConfigs`. Requests look theirs up. */
+  get consumerPlugins(): PluginScopes {
+    return this.#consumerPlugins.table
   }
 
   get groups(): ConsumerGroups {
@@ -140,7 +152,12 @@ export class RouteTables {
   }
 
   #follow<T extends Table>(makeTable: () => T): FollowedTable<T> {
-    return new FollowedTable(makeTable, () => this.#revision++)
+    return new FollowedTable(makeTable, () => this.#noteChange())
+  }
+
+  #noteChange(): void {
+    this.#revision++
+    for (const listener of this.listeners) listener()
   }
 }
 

@@ -50,14 +50,20 @@ describe('Lua in the background', () => {
   after(() => rm(folder, { recursive: true }))
   afterEach(stop)
 
-  async function start(options: Partial<LuaOptions> = {}): Promise<void> {
+  async function start(options: Partial<LuaOptions> = {}, plugins: Plugin[] = []): Promise<void> {
     clock = new ManualClock()
     lua = await LuaGateway.start({
       pluginClock: clock,
-      plugins: [plugin],
+      plugins,
       lua: luaOptions({ modules: ['*'], ...options }),
     })
     isRunning = true
+  }
+
+  async function startMine(options: Partial<LuaOptions> = {}): Promise<void> {
+    await start(options, [plugin])
+    lua.use('mine')
+    await pass(0)
   }
 
   async function stop(): Promise<void> {
@@ -106,8 +112,7 @@ describe('Lua in the background', () => {
     }
 
     it('repeats a timer of init_worker, and calls it a last time at a stop', async () => {
-      await start()
-      lua.use('mine')
+      await startMine()
       await lua.send()
       await pass(9999)
       expect(messages()).to.deep.equal([])
@@ -129,8 +134,7 @@ describe('Lua in the background', () => {
     })
 
     it('ends the timers at a reload while a request is open, and still takes the record of that request', async () => {
-      await start()
-      lua.use('mine')
+      await startMine()
       await lua.add('pre-function', { log: [`${prelude} Queue.enqueue({ name = "q" }, show, nil, "late")`] })
       const arrived = Promise.withResolvers<() => void>()
       lua.upstream.answer = (_, response) => arrived.resolve(() => response.end())
@@ -182,13 +186,11 @@ describe('Lua in the background', () => {
     })
 
     it('ends the timers of a runtime that is replaced', async () => {
-      await start()
-      lua.use('mine')
+      await startMine()
       await lua.send()
       await run('kept = { ("x"):rep(2 ^ 20) } for i = 2, 99 do kept[i] = kept[1] .. i end')
       lua.reset()
-      lua.use('mine')
-      await lua.send()
+      await run('')
       await expectMessages(['tick true', 'tick false'], 10_000)
     })
   })
@@ -305,8 +307,7 @@ describe('Lua in the background', () => {
     ['return 1', 'lua.enabled turns Lua off', false],
   ] as const) {
     it(`gives code in the sandbox only the rights of a snippet: ${code}`, async () => {
-      await start({ modules: [], isEnabled })
-      lua.use('mine')
+      await startMine({ modules: [], isEnabled })
       expect((await lua.send('/', ['code', code])).body).to.include(result)
     })
   }

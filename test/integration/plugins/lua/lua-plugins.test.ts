@@ -75,7 +75,7 @@ const stamp: Files = {
     local headers = require("kong.constants").HEADERS
     local Stamp = { PRIORITY = 900, VERSION = require("kong.meta").version, starts = 0 }
     function Stamp:init_worker() self.starts = self.starts + 1 end
-    function Stamp:configure(all) self.newest = all[#all] end
+    function Stamp:configure(all) self.newest = all and all[#all] end
     function Stamp:access(conf)
       if not conf.methods[kong.request.get_method()] then return kong.response.exit(405, { first = conf.methods[1] }) end
       if kong.request.get_path() == "/fail" then kong.db.routes:select() end
@@ -398,7 +398,7 @@ describe('a plugin in Lua', () => {
         'later.lua': `local request, json = kong.request, require "cjson"
           local function run()
             request.get_weather(json.encode(1), json.shrink)
-            return io.open("a"), require("resty.unknown").new(), ngx["thread"].spawn
+            return io.open("a"), io.open("a", "w"), io.popen, require("resty.unknown").new(), ngx["thread"].spawn
           end`,
         'daos.lua': 'return {}',
         'spec/a_spec.lua': 'require "spec.helpers"',
@@ -406,7 +406,8 @@ describe('a plugin in Lua', () => {
       expect(findings.map((text) => text.split(': ', 2).join(': '))).to.deep.equal([
         'later.lua:3: Troop lacks kong.request.get_weather',
         'later.lua:3: Troop lacks cjson.shrink',
-        'later.lua:4: Troop lacks io',
+        'later.lua:4: Troop lacks io.open for writing',
+        'later.lua:4: Troop lacks io.popen',
         'later.lua:4: Troop lacks the module resty.unknown',
         'later.lua:4: Troop lacks ngx.thread',
         'daos.lua:null: Troop does not read this file',

@@ -186,8 +186,10 @@ describe('the Lua runtime', () => {
         libraries: [],
         findModule: (_, owner) => (owner === 'plugin' ? { source: 'return 1', chunk: 'own.lua' } : undefined),
       })
-      expect(runtime.call(runtime.require, ['own'], 'plugin')).to.deep.equal([1])
-      expect(() => runtime.call(runtime.require, ['own'], 'snippet')).to.throw("module 'own' not found")
+      expect(runtime.call(runtime.plugins().require, ['own'], 'plugin')).to.deep.equal([1])
+      expect(() => runtime.call(runtime.plugins().require, ['own'], 'snippet')).to.throw(
+        "module 'own' not found",
+      )
     })
 
     it('says why a module is missing', async () => {

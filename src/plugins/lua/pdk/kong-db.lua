@@ -1,0 +1,30 @@
+-- One entity of `kong.db`. `host.keys` returns its name and the fields by which rows can be selected.
+local M, host = ...
+local entity, keys = host.keys()
+
+for _, field in ipairs(keys) do
+  if field == "id" then
+    function M:select(key)
+      if type(key) ~= "table" then error("primary_key must be a table") end
+      return host.find("id", key.id)
+    end
+  elseif field == "consumer" then
+    function M:each_for_consumer(key)
+      local rows, err = host.find("consumer", key.id)
+      local index = 0
+      if not rows then error(err) end
+      return function()
+        index = index + 1
+        return rows[index]
+      end
+    end
+  else
+    M["select_by_" .. field] = function(_, value) return host.find(field, value) end
+  end
+end
+
+function M:cache_key(key) return entity .. ":" .. (type(key) == "table" and key.id or key) .. ":::::" end
+
+setmetatable(M, {
+  __index = function(_, name) error("kong.db." .. entity .. "." .. name .. " does not exist in Troop") end,
+})

@@ -1,0 +1,171 @@
+// Keeps a plugin running in one worker. It starts with the worker and with each new runtime, and `configure`
+// gets each change before the next phase or timer. While that has failed or is incomplete, a plugin that may
+// be a guard lets no request pass.
+import { describeError } from '../../../base/errors.ts'
+import { nextTurn } from '../../../base/event-loop.ts'
+import type { JsonObject } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import { Throttle } from '../../../base/throttle.ts'
+import type { Field } from '../../../model/schema.ts'
+import { type AccessTools, Refusal } from '../../api/plugin.ts'
+import { attemptOf, type ConfigList, type ConfigSource, type NodeHost } from '../../api/shipped.ts'
+import { Warmup, warmupMs } from '../background/warmup.ts'
+import { type LuaOwner, type LuaPhase, PdkContext } from '../pdk/context.ts'
+import { threadOf } from '../pdk/lua-thread.ts'
+import { LuaError } from '../runtime/errors.ts'
+import type { LuaRuntime } from '../runtime/runtime.ts'
+import type { PluginDescription } from './plugin-description.ts'
+import { RunningPlugin } from './running-plugin.ts'
+
+/** The plugin's state in one runtime. */
+interface Instance {
+  warmup?: Warmup
+  /** Undefined until `init_worker` has succeeded. */
+  plugin?: RunningPlugin
+  /** The list of the last update, whether that has failed or not. */
+  list?: ConfigList
+  failure?: { readonly error: unknown; readonly atMs: number } | undefined
+}
+
+/** A failure is retried this often, and an idle worker follows a burst of changes at this pace. */
+const updateGapMs = 1000
+
+const noConfigs: ConfigList = { configs: [], unusable: undefined }
+
+export class PluginLife {
+  readonly #host: NodeHost
+  readonly #owner: LuaOwner
+  readonly #description: PluginDescription
+  readonly #mayGuard: boolean
+  readonly #guardsResponses: boolean
+  readonly #instanceIn = memoize((_runtime: LuaRuntime<PdkContext>): Instance => ({}))
+  readonly #throttle: Throttle
+  #source: ConfigSource | undefined
+  #current: Instance | undefined
+  #reported: string | undefined
+  #waking: Promise<void> | undefined
+  #isRetired = false
+
+  constructor(host: NodeHost, owner: LuaOwner, description: PluginDescription) {
+    this.#host = host
+    this.#owner = owner
+    this.#description = description
+    const has = (phase: string) => description.phases.includes(phase)
+    this.#guardsResponses = ['response', 'header_filter', 'body_filter'].some(has)
+    this.#mayGuard = this.#guardsResponses || has('rewrite') || has('access')
+    this.#throttle = new Throttle(host.clock, updateGapMs, () => {
+      if (!this.#isRetired) this.update(threadOf(host).runtime)
+    })
+    void host.retired?.then(() => {
+      this.#isRetired = true
+      this.#throttle.cancel()
+      this.#report()
+    })
+  }
+
+  /** Resolves when requests would no longer wait. */
+  async start(source: ConfigSource): Promise<void> {
+    if (this.#description.phases.includes('configure')) this.#source = source
+    this.#source?.watch(() => this.wake())
+    const { warmup } = this.update(threadOf(this.#host).runtime)
+    if (this.#mayGuard) await warmup?.wait()
+  }
+
+  /** Updates the plugin soon. The caller can be in the middle of a change, or of a call of Lua. */
+  wake(): void {
+    this.#waking ??= nextTurn().then(() => {
+      this.#waking = undefined
+      this.#throttle.call()
+    })
+  }
+
+  /**
+   * Returns a promise if the request must wait, and then ask again.
+   * @throws {Refusal} if the plugin cannot judge the request
+   */
+  admit({ runtime, state }: PdkContext, config: JsonObject, tools: AccessTools): Promise<void> | undefined {
+    if (!this.#mayGuard) return undefined
+    const { plugin, warmup, failure } = this.update(runtime, true)
+    const waiting = failure ? undefined : warmup?.wait()
+    if (waiting) return waiting
+    // The configuration has changed since the request was routed, so the plugin may have dropped its state.
+    const isOutdated = this.#source !== undefined && !plugin?.isConfiguredWith(config)
+    if (isOutdated) attemptOf(tools).resume()
+    if ((failure || isOutdated || !warmup?.isOver) && config.fault_tolerant !== true)
+      throw new Refusal(503, 'A plugin is not available', { 'Retry-After': '1' })
+    // The later phases must not run in a newer runtime, whose warmup they cannot wait for.
+    if (this.#guardsResponses) state?.tablesIn(runtime)
+    return undefined
+  }
+
+  /**
+   * Runs `init_worker` and `configure` if they are due. Never throws.
+   * @param mayRetry  false for timers, which a repeated `init_worker` would multiply
+   */
+  update(runtime: LuaRuntime<PdkContext>, mayRetry = false): Instance {
+    const instance = this.#instanceIn(runtime)
+    const list = this.#source?.read() ?? noConfigs
+    const { clock } = this.#host
+    const retries = mayRetry && instance.failure && clock.monotonic() - instance.failure.atMs >= updateGapMs
+    if (list === instance.list && !retries) return instance
+    if (!runtime.exhausted) this.#current = instance
+    instance.list = list
+    try {
+      this.#advance(instance, list, runtime)
+      instance.failure = undefined
+    } catch (error) {
+      instance.failure = { error, atMs: clock.monotonic() }
+    }
+    this.#report()
+    return instance
+  }
+
+  #advance(instance: Instance, { configs, unusable }: ConfigList, runtime: LuaRuntime<PdkContext>): void {
+    // A plugin that takes its addresses from a configuration cannot load anything before it has one.
+    const isCold = !instance.plugin?.hasConfigs
+    if (isCold && instance.warmup?.isOver !== false) {
+      instance.warmup = new Warmup(this.#host.clock)
+      void this.#watch(instance.warmup)
+    }
+    const contextOf = (phase: LuaPhase) => {
+      const context = new PdkContext(threadOf(this.#host), this.#owner, phase, undefined, runtime)
+      context.warmup = isCold ? instance.warmup : undefined
+      return context
+    }
+    const { name, schema } = this.#description
+    instance.plugin ??= new RunningPlugin(name, schema.fields.config as Field, contextOf('init_worker'))
+    // A list without that row could lack a ban.
+    if (unusable) throw unusable
+    instance.plugin.configure(configs, contextOf('configure'))
+    // Such a runtime refuses timers.
+    if (runtime.exhausted) throw new Error('Lua needs more memory than lua.memory_max')
+  }
+
+  async #watch(warmup: Warmup): Promise<void> {
+    await nextTurn()
+    for (let waiting = warmup.wait(); waiting; waiting = warmup.wait()) await waiting
+    this.#report()
+    await warmup.over
+    this.#report()
+  }
+
+  #report(): void {
+    const { plugin, warmup, failure, list } = (!this.#isRetired && this.#current) || {}
+    const isLate = warmup && !warmup.isOver && this.#mayGuard && warmup.remainingMs <= 0
+    const reason = failure
+      ? `${plugin ? 'configure' : 'init_worker'} failed${describeFailure(failure.error)}`
+      : (isLate && `its startup timers have run for more than ${warmupMs / 1000} s`) || undefined
+    const closes = this.#mayGuard && !(this.#source && list?.configs.length === 0 && !list.unusable)
+    const report = reason && `${closes} ${reason}`
+    if (report === this.#reported) return
+    this.#reported = report
+    if (reason) this.#host.logger.error('a Lua plugin is not ready', { reason, error: failure?.error })
+    this.#host.reportFault?.(this.#owner.name, reason ? { reason, closes } : undefined)
+  }
+}
+
+/** Read tokens see the result, and a message of Lua can contain a secret. */
+function describeFailure(error: unknown): string {
+  if (!(error instanceof LuaError)) return `: ${describeError(error)}`
+  return error.place ? ` at ${error.place.chunk}:${error.place.line}` : ''
+}
