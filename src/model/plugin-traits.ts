@@ -24,8 +24,8 @@ export interface PluginTraits extends EditionDefaults {
   readonly dependsOnTraffic?: boolean
   /** Returns the number of requests that a limit lets one caller make within `seconds`. */
   readonly allowance?: (config: JsonObject, seconds: number) => number
-  /** True if it calls a server of its own, so that its route needs no service. */
-  readonly replacesService?: boolean
+  /** The kind of stand-in that its `access` sets (plugins/api/stand-in.ts). Forecasts skip that phase. */
+  readonly standIn?: 'function' | 'providers'
   /** True if its edits of a request depend on chance. A shadow run compares its settings instead. */
   readonly usesChance?: boolean
   /**

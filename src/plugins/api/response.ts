@@ -6,8 +6,8 @@ export interface PluginResponse {
   status: number
   readonly headers: PluginHeaders
   /**
-   * `service`: the upstream has sent it. `error`: the upstream has failed. `exit`: the request did not go
-   * upstream.
+   * `service`: the upstream or a cloud function has sent it. `error`: that has failed. `exit`: the request
+   * did not go upstream.
    */
   readonly source: 'service' | 'error' | 'exit'
   /** The status before plugins changed it. */

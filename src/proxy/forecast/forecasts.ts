@@ -9,7 +9,13 @@ import { holdsSecret, mask } from '../../model/tables/masks.ts'
 import type { PluginHost } from '../../plugins/api/host.ts'
 import type { Phases, Plugin } from '../../plugins/api/plugin.ts'
 import type { PluginRequest } from '../../plugins/api/request.ts'
-import { type ShippedPhases, type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
+import {
+  type NotedRequest,
+  type ShippedPhases,
+  type ShippedPlugin,
+  traitsKey,
+} from '../../plugins/api/shipped.ts'
+import { isSourceFinal, type StandIn } from '../../plugins/api/stand-in.ts'
 import type { ExplainedPlugin } from '../../reports/request-explanation.ts'
 import type { Outbound } from '../outbound/outbound.ts'
 import { PluginChains, type PluginStep } from '../pipeline/plugin-chains.ts'
@@ -125,6 +131,7 @@ export class Forecasts {
         if (isHidden) reason = 'it uses secrets, and this token can only read'
         const giveUp = (): undefined => {
           if (authenticates) this.#unidentified.add(request)
+          assumeStandIn(request, plugin)
           record('unknown')
         }
         if (!foresees || isHidden || this.assumed.has(plugin.name)) return giveUp()
@@ -163,8 +170,10 @@ export function roleOf({ plugin, config }: Pick<PluginStep, 'plugin' | 'config'>
   return declaredRole(plugin[traitsKey], config)
 }
 
-export function replacesService({ plugin }: PluginStep): boolean {
-  return plugin[traitsKey]?.replacesService === true
+/** The stand-in has only its names, since a forecast serves nothing. */
+function assumeStandIn(request: NotedRequest, plugin: ShippedPlugin): void {
+  const kind = plugin[traitsKey]?.standIn
+  if (kind && !isSourceFinal(request)) request.standIn = { kind, plugin: plugin.name } as StandIn
 }
 
 function readsCaller(plugin: ShippedPlugin, config: JsonObject): boolean {

@@ -12,7 +12,7 @@ import type { Client, IncomingRequest } from '../http/request.ts'
 import type { PluginStep } from '../pipeline/plugin-chains.ts'
 import type { ProxyRequest } from '../pipeline/proxy-request.ts'
 import type { RequestResolver, Resolution } from '../pipeline/request-resolver.ts'
-import { type Configured, type ForecastDeps, Forecasts, replacesService, roleOf } from './forecasts.ts'
+import { type Configured, type ForecastDeps, Forecasts, roleOf } from './forecasts.ts'
 import { compareMessages } from './message-comparison.ts'
 import {
   type Difference,
@@ -87,7 +87,11 @@ export class RequestComparer {
     return {
       difference: kind && { ...describe(kind, before, after, incoming), ...(differs && { differs }) },
       unknown: [...before.unknown, ...after.unknown].map(nameOf),
-      unjudged: isServed ? stepsBeyond(after.unknown, before.unknown).filter(mayFail).map(nameOf) : [],
+      unjudged: isServed
+        ? stepsBeyond(after.unknown, before.unknown)
+            .filter((step) => mayFail(step, after))
+            .map(nameOf)
+        : [],
       limits: isServed ? limits.map(({ row }) => String(row.id)) : [],
       routes: [before, after].flatMap(({ shown }) => shown.route?.id ?? []),
     }
@@ -113,6 +117,7 @@ export class RequestComparer {
 
   #losesTargets(before: Side, after: Side): boolean {
     if (!before.upstream || !after.upstream || differsByChance(before, after)) return false
+    if (after.request?.standIn) return false
     const [now, next] = [before.upstream.host, after.upstream.host]
     const live = (name: string) => this.#outbound.upstreamNamed?.(name)
     return canServe(live(now)) && !canServe(live(next), this.#plan.upstreams.get(next))
@@ -172,11 +177,11 @@ function destinationOf({
   request,
   response,
   plugin,
-  steps,
 }: Resolution): Pick<Side, 'shown' | 'address' | 'upstream'> {
   const service = request?.service
-  const upstream = request && !response ? match?.upstreamOf(request) : undefined
-  const isServed = upstream || steps.some(replacesService)
+  const upstream =
+    request && !response && (service || !request.standIn) ? match?.upstreamOf(request) : undefined
+  const isServed = upstream || request?.standIn
   const own = response ?? (request && !isServed ? match?.dialect.withoutUpstream(request) : undefined)
   return {
     shown: {
@@ -215,6 +220,7 @@ function askedOnlyBefore(before: Side, after: Side): string | undefined {
 }
 
 /** An error in the Lua of a template fails the request, and so can a server that replaces the service. */
-function mayFail(step: PluginStep): boolean {
-  return isGuard(step) || replacesService(step) || step.plugin[traitsKey]?.runsLua?.(step.config) === true
+function mayFail(step: PluginStep, { request }: Side): boolean {
+  const standsIn = request?.standIn?.plugin === nameOf(step)
+  return isGuard(step) || standsIn || step.plugin[traitsKey]?.runsLua?.(step.config) === true
 }

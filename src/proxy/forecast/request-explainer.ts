@@ -25,7 +25,7 @@ import type { Resolution } from '../pipeline/request-resolver.ts'
 import { isGrpcType } from '../routing/dialect/error-message.ts'
 import type { Comparison } from '../routing/route-comparison.ts'
 import { type Holder, holderName } from '../stats/holder.ts'
-import { type ForecastDeps, Forecasts, replacesService } from './forecasts.ts'
+import { type ForecastDeps, Forecasts } from './forecasts.ts'
 import { maskedConfig } from './masked-config.ts'
 
 /** A request, with what this thread can't find out about it. */
@@ -68,6 +68,7 @@ export async function explainRequest(
   const { route, service, consumer } = request ?? {}
   const api = request && !route && resolution.match?.subject.id ? resolution.match.subject : null
   const outcome = outcomeOf(resolution, outbound)
+  const cache = !resolution.response && request?.standIn?.kind === 'cache' && request.standIn.plugin
   const disabled = route
     ? routing.disabledPlugins(String(route.id), service ? String(service.id) : undefined)
     : []
@@ -88,6 +89,7 @@ export async function explainRequest(
       on: scopeOf(step.row),
       ...groupOf(step.row, resolution.match),
       ...forecasts.of(request as ProxyRequest, step),
+      ...(step.plugin.name === cache && { outcome: 'answers' }),
       config: maskedConfig(step.plugin, step.config, isReader),
     })),
     ...(disabled.length > 0 && {
@@ -118,12 +120,13 @@ class AdmissionForecast implements Admission {
 }
 
 function outcomeOf(
-  { match, request, response, error, steps }: Resolution,
+  { match, request, response: own, error }: Resolution,
   outbound: RequestExplainerDeps['outbound'],
 ): Pick<RequestExplanation, 'outcome' | 'status' | 'message' | 'target' | 'url' | 'targets'> {
-  const sender = response ? undefined : steps.find(replacesService)
-  if (sender) {
-    const target = `the server of ${sender.plugin.name}`
+  const standIn = own ? undefined : request?.standIn
+  const response = standIn?.kind === 'cache' ? standIn.answer() : own
+  if (standIn && !response) {
+    const target = `the server of ${standIn.plugin}`
     return { outcome: 'served', status: null, message: null, target, url: null, targets: [] }
   }
   const configured = match && request && !response ? match.upstreamOf(request) : undefined
@@ -146,12 +149,12 @@ function outcomeOf(
       targets,
     }
   }
-  const own = response ?? (match as Match).dialect.withoutUpstream(request as ProxyRequest)
-  const { status } = own
+  const answer = response ?? (match as Match).dialect.withoutUpstream(request as ProxyRequest)
+  const { status } = answer
   const isUnmatched = status === 404 && !match?.subject.id
   const outcome = isUnmatched ? 'unmatched' : status < 400 ? 'answered' : 'refused'
   // The response does not name the row, as any client gets it.
-  const message = unusableRowOf(error)?.message ?? messageOf(own)
+  const message = unusableRowOf(error)?.message ?? messageOf(answer)
   return { outcome, status, message, target: null, url: null, targets }
 }
 

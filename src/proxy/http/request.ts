@@ -1,8 +1,8 @@
 // Requests and responses as the gateway sees them, independent of the protocol version.
 
 import type { Readable } from 'node:stream'
-import type { PluginRequest } from '../../plugins/api/request.ts'
-import type { NotedAnswer, TypedRequest } from '../../plugins/api/shipped.ts'
+import type { PluginAnswer, PluginRequest } from '../../plugins/api/request.ts'
+import type { TypedRequest } from '../../plugins/api/shipped.ts'
 import type { UploadHold } from './body-account.ts'
 import type { Headers } from './headers.ts'
 
@@ -79,7 +79,7 @@ export type RequestOwners = Pick<TypedRequest, 'route' | 'consumer'>
 export type MatchedRequest = RequestOwners & Pick<PluginRequest, 'cleanups'>
 
 /** A response of the gateway or a plugin, in place of the upstream's. */
-export interface GatewayResponse extends NotedAnswer {
+export interface GatewayResponse extends PluginAnswer {
   /** True on the page for an invalid head if global plugins are waiting to see it. */
   readonly isForPlugins?: boolean
   /** The message for an error template, if the body is not `{ message }`. */

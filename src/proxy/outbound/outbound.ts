@@ -79,7 +79,7 @@ export interface FailureReceiver {
 export interface ResponseReceiver extends FailureReceiver {
   /** An informational head (1xx), before `onHead`. */
   onInformational(status: number, headers: Headers): void
-  onHead(status: number, reason: string, headers: Headers): void
+  onHead(status: number, reason: string | undefined, headers: Headers): void
   /**
    * Returns false to pause until `resume`.
    * @param isOwned  see base/spare-bytes.ts

@@ -76,7 +76,7 @@ export class AccessPhase {
     for (;;) {
       if (this.#request.afterAccess) return this.#runBefore(this.#request.afterAccess)
       const step = this.#steps[this.#next]
-      if (!step) return undefined
+      if (!step) return this.#prepareStandIn()
       this.#next++
       this.#currentPlugin = step.plugin.name
       const { needsVariant, followsVariant } = step.plugin
@@ -85,6 +85,13 @@ export class AccessPhase {
       if (answer instanceof Promise) return answer.then((answer) => answer ?? this.#run())
       if (answer) return answer
     }
+  }
+
+  #prepareStandIn(): undefined | Promise<undefined> {
+    const { standIn } = this.#request
+    if (!standIn?.prepare) return undefined
+    this.#currentPlugin = standIn.plugin
+    return standIn.prepare().then(() => undefined)
   }
 
   /** Runs the remaining steps, and then the `afterAccess` of the present one. */

@@ -1,6 +1,7 @@
 // Turns a destination that a plugin has built into the request for the outbound. Its headers, query and body
 // never become those of the client's request, so no plugin and no log sees the keys in them.
 import assert from 'node:assert/strict'
+import type { Providers } from '../../plugins/api/stand-in.ts'
 import { streamOf } from '../http/buffered-body.ts'
 import { Headers } from '../http/headers.ts'
 import type { Upstream } from '../http/upstream.ts'
@@ -13,8 +14,11 @@ import type { ProxyRequest } from './proxy-request.ts'
  * its timeouts and its settings for TLS.
  * @throws {TypeError} for an invalid header
  */
-export function nextDestination(match: Match, request: ProxyRequest): OutboundRequest {
-  const { destinations = [] } = request
+export function nextDestination(
+  match: Match,
+  request: ProxyRequest,
+  { destinations }: Providers,
+): OutboundRequest {
   const build = destinations.shift()
   assert(build, 'no destination is left')
   const { url, headers: own, body } = build()

@@ -173,14 +173,21 @@ export class PluginChains {
   }
 }
 
-/** A step that needs the final variant moves right behind the step that chooses it. */
+/**
+ * A step that needs the final variant moves right behind the step that chooses it. A guard that can decide
+ * earlier moves right before the call of a model, so that a rejected request costs no tokens.
+ */
 function inOrder(steps: readonly PluginStep[]): PluginStep[] {
   const canary = steps.find(({ phases }) => (phases as ShippedPhases).noteVariant)
-  return steps
-    .map((step) =>
-      canary && step.plugin.followsVariant?.(step.config) ? { ...step, order: canary.order + 0.5 } : step,
-    )
-    .sort((a, b) => a.order - b.order)
+  const caller = steps.find(({ plugin }) => plugin.callsModel)
+  const moved = (step: PluginStep) => {
+    if (canary && step.plugin.followsVariant?.(step.config)) return { ...step, order: canary.order + 0.5 }
+    // The fraction keeps the order among these guards.
+    if (caller && step.plugin.precedesModel?.(step.config))
+      return { ...step, order: caller.order - 1 / step.order }
+    return step
+  }
+  return steps.map(moved).sort((a, b) => a.order - b.order)
 }
 
 function cachedConfig({ plugin, configs }: OpenedPlugin, stored: JsonObject): JsonObject {

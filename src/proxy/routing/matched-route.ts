@@ -83,8 +83,8 @@ export class MatchedRoute implements Match {
     return this.#plan.rewrites
   }
 
-  upstreamOf({ service: own, serviceChanges, targetPort, destinations }: ProxyRequest): Upstream | undefined {
-    const service = own ?? (destinations && blankService)
+  upstreamOf({ service: own, serviceChanges, targetPort, standIn }: ProxyRequest): Upstream | undefined {
+    const service = own ?? (standIn && blankService)
     const { upstream, certificate, authorities } = this.#plan
     if (!service || !serviceChanges) return upstream
     const changed = serviceUpstream(changedService(service, serviceChanges), certificate, authorities)

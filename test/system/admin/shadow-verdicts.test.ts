@@ -99,6 +99,16 @@ describe('the verdict of a shadow run', () => {
       expect([reasons, cloud.requests]).to.deep.equal(['unjudged', 0])
     })
 
+  it('stops a change that closes the route of a cloud function', async () => {
+    await using resources = new AsyncDisposableStack()
+    const cloud = resources.adopt(await new Upstream().start(), (made) => made.stop())
+    const azure = { name: 'azure-functions', config: aiAndFunctionConfigs(cloud.port)['azure-functions'] }
+    resources.defer(async () => void (await post('/config/apply', () => undefined)))
+    expect((await post('/config/apply', (file) => file.plugins.push(azure))).status).to.equal(200)
+    const closing: Change['edit'] = (file) => file.plugins.push(azure, { name: 'request-termination' })
+    expect(await reasonsFor(closing, { allow_guard_changes: true })).to.equal('requests')
+  })
+
   it('takes no random ID for a difference', async () => {
     expect(
       await reasonsFor((file) => Object.assign(service(file, 'cart'), { tags: ['new'] }), {

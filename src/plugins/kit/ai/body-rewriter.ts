@@ -6,13 +6,8 @@ import { memberAt, tryParseObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { formatAddress, unbracketed } from '../../../base/net/address.ts'
 import { Refusal } from '../../api/plugin.ts'
-import {
-  abortSignalOf,
-  type Destination,
-  type NodeHost,
-  type TypedRequest,
-  type TypedTools,
-} from '../../api/shipped.ts'
+import { abortSignalOf, type NodeHost, type TypedRequest, type TypedTools } from '../../api/shipped.ts'
+import type { Destination } from '../../api/stand-in.ts'
 import { FailureLog } from '../failure-log.ts'
 import { ClientCache } from '../http/client-cache.ts'
 import type { HttpResult } from '../http/http-client.ts'

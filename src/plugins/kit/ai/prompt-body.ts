@@ -1,6 +1,6 @@
 // The JSON body of a request to a model, which is parsed once for all AI plugins.
 import { isUtf8 } from 'node:buffer'
-import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { isObject, type Json, type JsonObject, tryParseExact } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 
@@ -54,22 +54,11 @@ export function hasOtherSpelling(object: JsonObject, names: readonly string[]): 
 
 function parsePrompt(bytes: Buffer): JsonObject | undefined {
   if (!isUtf8(bytes)) return undefined
-  const text = bytes.toString()
-  try {
-    const value = JSON.parse(text, /[:,[]\s*-?\d{16}/.test(text) ? keepLongInteger : undefined)
-    return isObject(value) && fitsDepth(value, depthMax) ? value : undefined
-  } catch {
-    return undefined
-  }
+  const value = tryParseExact(bytes.toString())
+  return isObject(value) && fitsDepth(value, depthMax) ? value : undefined
 }
 
 function fitsDepth(value: Json, levels: number): boolean {
   if (typeof value !== 'object' || value === null) return true
   return levels > 0 && Object.values(value).every((member) => fitsDepth(member, levels - 1))
-}
-
-/** A `seed` can have 64 bits, which a number would round. */
-function keepLongInteger(_name: string, value: unknown, context?: { readonly source: string }): unknown {
-  if (!context || !Number.isInteger(value) || Number.isSafeInteger(value)) return value
-  return (JSON as JSON & { rawJSON(text: string): unknown }).rawJSON(context.source)
 }

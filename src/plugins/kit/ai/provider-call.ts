@@ -1,6 +1,6 @@
 // Builds the request for one provider: its address, its key, its model and its options.
 import { type JsonObject, setMember } from '../../../base/json.ts'
-import type { Destination } from '../../api/shipped.ts'
+import type { Destination } from '../../api/stand-in.ts'
 import { withAnswerLimit } from './answer-limit.ts'
 import type { Model, Provider, RouteType } from './llm-fields.ts'
 

@@ -19,7 +19,8 @@ const members: Readonly<Record<string, (request: NotedRequest) => HostValue>> = 
   'ngx.request_uri': ({ incoming }) => pathAndQuery(incoming.target),
   'ngx.authenticated_jwt_token': ({ verifiedJwt }) => verifiedJwt,
   'shared.authenticated_jwt_token': ({ verifiedJwt }) => verifiedJwt,
-  'shared.proxy_cache_hit': ({ cacheHit }) => cacheHit && { res: cacheHit(), req: { body: '' } },
+  'shared.proxy_cache_hit': ({ standIn }) =>
+    standIn?.kind === 'cache' ? { res: standIn.show(), req: { body: '' } } : undefined,
 }
 
 const latencyOf = (record: JsonObject, name: string) => memberAt(record, ['latencies', name])

@@ -27,7 +27,7 @@ export const aiProxy = defineShippedPlugin({
   // The plugin lends a key to every caller, so adding it can open as much as removing it.
   traits: {
     role: 'unknown',
-    replacesService: true,
+    standIn: 'providers',
     plainFields: ['model', 'fallbacks.model'].flatMap(plainModelFields),
   },
   checkStored: (config) =>

@@ -3,7 +3,8 @@ import type { Clock } from '../../../base/clock.ts'
 import { appendChunk } from '../../api/body-hold.ts'
 import type { LogRecord } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
-import { type Destination, holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
+import { holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
+import type { Destination } from '../../api/stand-in.ts'
 import { KeyFilter } from '../../kit/ai/key-filter.ts'
 import type { Model, Provider } from '../../kit/ai/llm-fields.ts'
 import { type ProviderRequest, providerCall } from '../../kit/ai/provider-call.ts'
@@ -55,7 +56,7 @@ export class ModelExchange {
 
   onResponse(response: PluginResponse): void {
     // proxy-cache stores a response as the provider has sent it.
-    if (response.source !== 'service' && !this.#request.cacheHit) return
+    if (response.source !== 'service' && !this.#request.standIn) return
     response.pipeBody((body) => this.#keys.cleanBody(body), { dropsTrailers: true })
     this.#meter.hideUsageEvent(response)
     if (this.#config.logging.log_payloads) response.pipeBody((body) => this.#keepForLog(body))

@@ -1,12 +1,13 @@
 // The work of ai-proxy, which is loaded by its first request:
 //
 //   access       checks the prompt, and gives it the limit and the path by which ai-budget reserves
-//   afterAccess  takes the prompt as the later plugins have left it, and lists the providers to try
+//   prepare      takes the prompt as the later plugins have left it, and lists the providers to try
 //   the proxy    builds each attempt when its turn has come (model-exchange.ts), and sends it
 import type { Clock } from '../../../base/clock.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest, TypedTools } from '../../api/shipped.ts'
+import type { Providers } from '../../api/stand-in.ts'
 import { withAnswerLimit } from '../../kit/ai/answer-limit.ts'
 import type { Provider } from '../../kit/ai/llm-fields.ts'
 import { readPrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
@@ -36,15 +37,18 @@ export function openPhases({ clock }: NodeHost): Phases<ProxyConfig, TypedReques
       const exchange = new ModelExchange(request, config, candidates, clock)
       exchanges.set(request, exchange)
       request.recordEdits = [(record) => exchange.addTo(record, plugin.id), ...(request.recordEdits ?? [])]
-      request.afterAccess = async () => {
+      const destinations: Providers['destinations'] = []
+      const prepare = async () => {
         const question = await readQuestion(request, config, config.route_type)
         const forFirst = { ...question, headers: { ...question.headers, ...firstProviderHeaders(request) } }
-        request.destinations = rests.order(candidates).map((candidate, index, all) => () => {
+        const attempts = rests.order(candidates).map((candidate, index, all) => () => {
           const failed = all[index - 1]
           if (failed) rests.onFailure(failed)
           return exchange.beginAttempt(candidate, candidate.configured === config ? forFirst : question)
         })
+        destinations.push(...attempts)
       }
+      request.standIn = { kind: 'providers', plugin: plugin.name, destinations, prepare }
       return undefined
     },
     headers: (response, _config, request) => exchanges.get(request)?.onResponse(response),

@@ -19,6 +19,7 @@ export const aiRequestTransformer = defineShippedPlugin({
   },
   priority: 777,
   traits: transformerTraits,
+  callsModel: true,
   schema: {
     fields: { ...forHttp, ...notForConsumers, config: record(transformerFields) },
     entity_checks: transformerChecks,

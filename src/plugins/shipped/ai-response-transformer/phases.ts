@@ -1,6 +1,6 @@
 // The work of ai-response-transformer, which is loaded by its first request.
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
-import { isObject, type Json, tryParseObject } from '../../../base/json.ts'
+import { isObject, type Json, tryParseExact } from '../../../base/json.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
@@ -28,7 +28,7 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
     headers(response, config, request) {
       const tools = accessTools.get(request)
       // proxy-cache stores a response as the service has sent it.
-      if (!tools || (response.source !== 'service' && !request.cacheHit)) return
+      if (!tools || (response.source !== 'service' && !request.standIn)) return
       response.changeBody(async (body) => {
         if (body.length === 0) return body
         try {
@@ -57,8 +57,8 @@ function apply({ status, headers = {}, body }: PluginAnswer, response: PluginRes
 
 /** @throws {Refusal} with 500, as in Kong */
 function parseInstructions(text: string): PluginAnswer {
-  const instructions = tryParseObject(text)
-  if (!instructions) throw badInstructions('the answer is no JSON object')
+  const instructions = tryParseExact(text)
+  if (!isObject(instructions)) throw badInstructions('the answer is no JSON object')
   const status = Number(instructions.status ?? 200)
   if (!Number.isInteger(status) || status < 200 || status > 599)
     throw badInstructions('status must be from 200 to 599')

@@ -2,6 +2,7 @@
 import { Hash } from '@smithy/core/serde'
 import { SignatureV4 } from '@smithy/signature-v4'
 import type { Clock } from '../../../base/clock.ts'
+import { Refusal } from '../../api/plugin.ts'
 import type { FunctionClient } from '../../kit/functions/function-client.ts'
 import type { HttpResult } from '../../kit/http/http-client.ts'
 import type { LambdaConfig } from './schema.ts'
@@ -39,12 +40,16 @@ export class AwsClient {
     this.#clock = clock
   }
 
-  /** @throws {Error} for a status from 400, and as `HttpClient.send` does */
+  /**
+   * @throws {Refusal} for Lambda's 413 and 429
+   * @throws {Error} for another status from 400, and as `HttpClient.send` does
+   */
   async post(call: AwsCall, config: LambdaConfig): Promise<HttpResult> {
     const { service, url, body, signal } = call
     const headers = await this.#sign(call, regionOf(config))
     const result = await this.#client.send({ url, method: 'POST', headers, body, signal }, config)
     if (result.status < 400) return result
+    if (service === 'lambda') refuseAsLambda(result)
     // The message of an error can quote the request with its session token, so only the code is logged.
     const code = result.headers['x-amzn-errortype']?.[0] ?? elementOf(result.body, 'Code') ?? 'no code'
     const message = `${service} has answered ${result.status} (${code}) for ${config.function_name}`
@@ -75,6 +80,13 @@ export class AwsClient {
     const signer = new SignatureV4({ service, region, credentials, sha256, applyChecksum: false })
     return (await signer.sign(request, { signingDate: new Date(this.#clock.now()) })).headers
   }
+}
+
+/** Passes on the errors that a client can act on, by sending less or by retrying later. */
+function refuseAsLambda({ status, headers }: HttpResult): void {
+  if (status === 413) throw new Refusal(413, 'Payload too large')
+  if (status === 429)
+    throw new Refusal(429, 'Too many requests', { 'Retry-After': headers['retry-after']?.[0] ?? '1' })
 }
 
 export function regionOf({ aws_region }: LambdaConfig): string {

@@ -14,7 +14,7 @@ export const awsLambda = defineShippedPlugin({
   traits: {
     role: 'intercepts',
     distinctiveFields: ['empty_arrays_mode'],
-    replacesService: true,
+    standIn: 'function',
     plainFields: ['function_name', 'qualifier', 'aws_region', 'aws_role_session_name', 'host'],
   },
   // Without its key or its role, a call would be made with the rights of the node.

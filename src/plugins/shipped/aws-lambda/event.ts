@@ -1,11 +1,14 @@
 // Makes the event that a function gets, in Kong's three forms (kong/plugins/aws-lambda/request-util.lua).
-import { decodeHeader } from '../../../base/http/header-text.ts'
+import { isUtf8 } from 'node:buffer'
+import { decodeBytes, decodeHeader } from '../../../base/http/header-text.ts'
 import { parseQuery } from '../../../base/http/query.ts'
-import type { Json } from '../../../base/json.ts'
+import { type Json, tryParseExact } from '../../../base/json.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { readParts } from '../../kit/editing/multipart.ts'
+import type { Forwarded } from '../../kit/functions/function-phases.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
+import { hasHostOfService } from '../../kit/service-change.ts'
 import type { LambdaConfig } from './schema.ts'
 
 const textType = /^(?:text\/(?:plain|html|xml)|application\/(?:soap\+)?xml)$/
@@ -13,17 +16,22 @@ const textType = /^(?:text\/(?:plain|html|xml)|application\/(?:soap\+)?xml)$/
 /** Each parser returns undefined for a malformed body. */
 const parsers: readonly (readonly [RegExp, (body: Buffer, type: string) => object | undefined])[] = [
   [/^application\/json/i, parseJson],
-  [/^application\/x-www-form-urlencoded/i, (body) => parseQuery(body.toString())],
+  [/^application\/x-www-form-urlencoded/i, (body) => parseQuery(decodeBytes(body))],
   [/^multipart\/form-data/i, parseParts],
 ]
 
-export function eventOf(request: TypedRequest, body: Buffer, config: LambdaConfig): object {
-  if (config.awsgateway_compatible) return gatewayEvent(request, body, config)
+export function eventOf(
+  request: TypedRequest,
+  { headers: lines, body }: Forwarded,
+  config: LambdaConfig,
+): object {
+  const headers = headersOf(request, lines)
+  if (config.awsgateway_compatible) return gatewayEvent(request, { headers, body }, config)
   const type = request.headers.get('content-type') ?? ''
   const query = queryOf(request)
   const forwarded = {
     ...(config.forward_request_method && { request_method: request.method }),
-    ...(config.forward_request_headers && { request_headers: mapValues(headersOf(request), oneOrAll) }),
+    ...(config.forward_request_headers && { request_headers: mapValues(headers, oneOrAll) }),
     ...(config.forward_request_uri && {
       request_uri: pathAndQuery(request.incoming.target),
       request_uri_args: query,
@@ -37,16 +45,16 @@ export function eventOf(request: TypedRequest, body: Buffer, config: LambdaConfi
 
 function forwardedBody(body: Buffer, type: string, config: LambdaConfig): object {
   const parse = parserOf(type)
-  if (!parse && !textType.test(type) && config.base64_encode_body)
-    return { request_body: body.toString('base64'), request_body_args: {}, request_body_base64: true }
-  return { request_body: body.toString() || undefined, request_body_args: parse ? parse(body, type) : {} }
+  const request_body_args = parse ? parse(body, type) : {}
+  if (!isUtf8(body) || (!parse && !textType.test(type) && config.base64_encode_body))
+    return { request_body: body.toString('base64'), request_body_args, request_body_base64: true }
+  return { request_body: body.toString() || undefined, request_body_args }
 }
 
-function gatewayEvent(request: TypedRequest, body: Buffer, config: LambdaConfig): object {
-  const headers = headersOf(request)
+function gatewayEvent(request: TypedRequest, { headers, body }: Forwarded, config: LambdaConfig): object {
   const query = mapValues(queryOf(request), (value): Json[] => (Array.isArray(value) ? value : [value]))
   const namedCaptures = Object.entries(request.captures ?? {}).filter(([name]) => !/^\d+$/.test(name))
-  const isBase64Encoded = config.base64_encode_body !== false
+  const isBase64Encoded = config.base64_encode_body !== false || !isUtf8(body)
   return {
     version: '1.0',
     resource: request.routePath?.replace(/^~/, ''),
@@ -81,9 +89,10 @@ function contextOf(request: TypedRequest): object {
   }
 }
 
-function headersOf({ headers, incoming }: TypedRequest): Record<string, string[]> {
-  const lines = Object.keys(headers.toObject()).map((name) => [name, headers.all(name).map(decodeHeader)])
-  return { ...Object.fromEntries(lines), host: incoming.headers.all('host') }
+/** A function has no use for the service's host, so it gets the client's unless a plugin has set another. */
+function headersOf(request: TypedRequest, lines: Forwarded['headers']): Forwarded['headers'] {
+  const host = hasHostOfService(request) ? request.incoming.headers.all('host') : [request.host]
+  return { ...mapValues(lines, (values) => values.map(decodeHeader)), host }
 }
 
 function queryOf({ query = '' }: TypedRequest): Record<string, Json> {
@@ -95,13 +104,19 @@ function parserOf(type: string) {
 }
 
 /** Returns undefined unless the body is an object or a list in JSON. */
-export function parseJson(body: Buffer): object | undefined {
-  try {
-    const value: unknown = JSON.parse(body.toString())
-    return typeof value === 'object' && value !== null ? value : undefined
-  } catch {
-    return undefined
-  }
+function parseJson(body: Buffer): object | undefined {
+  const text = decodeBytes(body)
+  const value = tryParseExact(text) ?? tryParseExact(withEscapedBreaks(text))
+  return typeof value === 'object' && value !== null ? value : undefined
+}
+
+/** Kong's parser, lua-cjson, accepts line breaks and tabs inside strings. */
+function withEscapedBreaks(json: string): string {
+  let isInString = false
+  return json.replace(/\\.|["\t\n\r]/g, (token) => {
+    if (token === '"') isInString = !isInString
+    return isInString && token < ' ' ? JSON.stringify(token).slice(1, -1) : token
+  })
 }
 
 function parseParts(body: Buffer, type: string): object | undefined {

@@ -17,7 +17,7 @@ export function openPhases(host: NodeHost) {
 function invoker(client: FunctionClient, host: NodeHost): Invoke<LambdaConfig> {
   const aws = new AwsClient(client, host.clock)
   const sources = new CredentialSources(aws, host)
-  return async (request, body, config) => {
+  return async (request, forwarded, config) => {
     const signal = abortSignalOf(request)
     const call = {
       service: 'lambda',
@@ -28,7 +28,7 @@ function invoker(client: FunctionClient, host: NodeHost): Invoke<LambdaConfig> {
         'x-amz-log-type': config.log_type,
       },
       credentials: await whileClientWaits(sources.read(config), signal),
-      body: JSON.stringify(eventOf(request, body, config)),
+      body: JSON.stringify(eventOf(request, forwarded, config)),
       signal,
     }
     try {

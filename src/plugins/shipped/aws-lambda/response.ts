@@ -1,29 +1,52 @@
 // Makes the response for the client from that of Lambda.
-import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import {
+  isEmptyList,
+  isObject,
+  type Json,
+  type JsonObject,
+  mapObject,
+  tryParseExact,
+  tryParseJson,
+} from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { isJsonType } from '../../kit/editing/json-type.ts'
 import { isFieldName, isFieldValue } from '../../kit/header-field.ts'
 import type { HttpResult } from '../../kit/http/http-client.ts'
-import { parseJson } from './event.ts'
 import type { LambdaConfig } from './schema.ts'
+
+type Line = readonly [name: string, value: string]
+
+const quote = 0x22
 
 /** @throws {Refusal} with 502 if a proxy integration has a malformed result */
 export function responseOf(result: HttpResult, config: LambdaConfig): HttpResult {
   if (config.is_proxy_integration) return describedResponse(result)
   const { status, headers, body } = result
   const isUnhandled = headers['x-amz-function-error']?.[0] === 'Unhandled'
-  const isLegacy = config.empty_arrays_mode === 'legacy' && isJsonType(headers['content-type']?.[0] ?? '')
+  const isJson = isJsonType(headers['content-type']?.[0] ?? '')
   return {
     status: isUnhandled ? (config.unhandled_status ?? status) : status,
     headers,
-    body: isLegacy ? withoutEmptyArrays(body) : body,
+    body: isJson ? (textIn(body) ?? inArraysMode(body, config)) : body,
   }
 }
 
+function inArraysMode(json: Buffer, { empty_arrays_mode }: LambdaConfig): Buffer {
+  return empty_arrays_mode === 'legacy' ? withoutEmptyArrays(json) : json
+}
+
+/** Lambda encodes a function's string as JSON, which Kong's library for AWS decodes. */
+function textIn(json: Buffer): Buffer | undefined {
+  const text = json[0] === quote ? tryParseJson(json.toString()) : undefined
+  return typeof text === 'string' ? Buffer.from(text) : undefined
+}
+
 function describedResponse(result: HttpResult): HttpResult {
-  const described = parseJson(result.body) as JsonObject | undefined
-  if (!described) throw malformed('proxy response must be json format')
-  const { statusCode, headers = {}, multiValueHeaders, body = '', isBase64Encoded = false } = described
+  const described = tryParseExact(String(textIn(result.body) ?? result.body))
+  if (typeof described !== 'object' || !described) throw malformed('proxy response must be json format')
+  // A function in Go returns null for each member that it has not set.
+  const members = mapObject(described as JsonObject, (value) => value ?? undefined)
+  const { statusCode, headers = {}, multiValueHeaders = {}, body = '', isBase64Encoded = false } = members
   const status = typeof statusCode === 'object' ? 0 : Number(statusCode)
   if (!Number.isInteger(status) || status < 200 || status > 599)
     throw malformed('statusCode validation failed')
@@ -31,22 +54,38 @@ function describedResponse(result: HttpResult): HttpResult {
   if (typeof isBase64Encoded !== 'boolean') throw malformed('isBase64Encoded must be a boolean')
   return {
     status,
-    headers: { ...result.headers, ...parseHeaders(headers), ...parseHeaders(multiValueHeaders ?? {}) },
+    headers: { ...result.headers, ...mergeHeaders(parseHeaders(headers), parseHeaders(multiValueHeaders)) },
     body: Buffer.from(body, isBase64Encoded ? 'base64' : 'utf8'),
   }
 }
 
-function parseHeaders(headers: Json): HttpResult['headers'] {
+/**
+ * Merges as API Gateway does, which drops only the lines of `single` that `multiple` has too.
+ * @see https://docs.aws.amazon.com/apigateway/latest/developerguide/set-up-lambda-proxy-integrations.html
+ */
+function mergeHeaders(single: readonly Line[], multiple: readonly Line[]): HttpResult['headers'] {
+  const repeated = new Set(multiple.map(String))
+  const lines = [...single.filter((line) => !repeated.has(String(line))), ...multiple]
+  const byName = Map.groupBy(lines, ([name]) => name)
+  return Object.fromEntries([...byName].map(([name, named]) => [name, named.map(([, value]) => value)]))
+}
+
+function parseHeaders(headers: Json): Line[] {
   // PHP and Lua write an empty table as a list.
-  if (Array.isArray(headers) && headers.length === 0) return {}
+  if (isEmptyList(headers)) return []
   if (!isObject(headers)) throw malformed('headers must be a table')
-  const fields = Object.entries(headers).map(([name, value]) => {
-    const values: Json[] = Array.isArray(value) ? value : [value]
-    if (!isFieldName(name) || values.some((one) => typeof one === 'object' || !isFieldValue(String(one))))
+  return Object.entries(headers).flatMap(([name, value]) => {
+    const values: Json[] = Array.isArray(value) ? value : value === null ? [] : [value]
+    const texts = values.map(headerText)
+    if (!isFieldName(name) || texts.some((text) => text === undefined || !isFieldValue(text)))
       throw malformed('headers must have valid names and values')
-    return [name.toLowerCase(), values.map((one) => Buffer.from(String(one)).toString('latin1'))]
+    return texts.map((text = ''): Line => [name.toLowerCase(), Buffer.from(text).toString('latin1')])
   })
-  return Object.fromEntries(fields)
+}
+
+/** Returns undefined for an object, a list and null. A long number keeps its digits. */
+function headerText(value: Json): string | undefined {
+  return typeof value === 'string' ? value : /^(?:-?\d.*|true|false)$/.exec(JSON.stringify(value))?.[0]
 }
 
 /** Edits the text, so that numbers keep their digits. */

@@ -14,7 +14,7 @@ export const azureFunctions = defineShippedPlugin({
   traits: {
     role: 'intercepts',
     distinctiveFields: ['hostdomain'],
-    replacesService: true,
+    standIn: 'function',
     plainFields: ['appname', 'hostdomain', 'routeprefix', 'functionname'],
   },
   needsAllReferences: true,

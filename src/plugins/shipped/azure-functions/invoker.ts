@@ -11,10 +11,9 @@ export function openPhases(host: NodeHost) {
 }
 
 function invoker(client: FunctionClient): Invoke<AzureConfig> {
-  return (request, body, config) => {
-    const names = Object.keys(request.headers.toObject())
+  return (request, { headers, body }, config) => {
     const fields = endToEndFields({
-      ...Object.fromEntries(names.map((name) => [name, request.headers.all(name)])),
+      ...headers,
       'x-functions-key': config.apikey ? [config.apikey] : [],
       'x-functions-clientid': config.clientid ? [config.clientid] : [],
     })

@@ -11,10 +11,11 @@ import {
   text,
   withoutEffect,
 } from '../../../model/fields.ts'
-import { smallBodyBytes } from '../../api/body-hold.ts'
+import { smallBodyBytes, uncountedHold } from '../../api/body-hold.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest, ResponseObserver } from '../../api/request.ts'
-import { defineShippedPlugin, holdBodyOf, type NotedAnswer, type TypedRequest } from '../../api/shipped.ts'
+import { defineShippedPlugin, holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
+import { isSourceFinal } from '../../api/stand-in.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../kit/schema-fields.ts'
 import { adminRoutes } from './admin-routes.ts'
@@ -120,6 +121,7 @@ export const proxyCache = defineShippedPlugin({
   answers,
   open: ({ clock, responseCache: cache = new SharedCache(sharedCacheBuffer(ownBytes)) }) => ({
     access(request, config, tools) {
+      if (isSourceFinal(request)) return undefined
       const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives
       const outcome: Outcome = { status: 'Bypass' }
       outcomes.set(request, outcome)
@@ -127,7 +129,7 @@ export const proxyCache = defineShippedPlugin({
       if (!isCacheable(request, config.request_method, directives)) return undefined
       const { purges } = cache
       const id = tools.plugin.id
-      return andThen(keyOf(request, config, tools), (key): NotedAnswer | undefined => {
+      return andThen(keyOf(request, config, tools), (key) => {
         outcome.key = key
         const version = cache.versionOf(resourceOf(request))
         const found = readResponse(cache, key)
@@ -138,12 +140,21 @@ export const proxyCache = defineShippedPlugin({
           isSameVariant(found, request)
         if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
           const unchanged = notModified(request, found)
-          // The response of the service needs no memory, since it passes in chunks.
-          if (!unchanged && !directives.has('only-if-cached') && !hasRoomFor(found, request)) return undefined
-          Object.assign(outcome, { status: 'Hit', ageSeconds: found.initialAgeSeconds + storedSeconds })
-          request.cacheHit = () => showResponse(found, key)
-          const answer = unchanged ?? { status: found.status, headers: found.headers, body: found.body }
-          return { ...answer, isOfService: true }
+          // A hit is a copy that waits in memory, whereas the service's response passes in chunks.
+          const hold = unchanged || found.body.length <= smallBodyBytes ? uncountedHold : holdBodyOf(request)
+          if (!hold.keep(found.body.length) && !directives.has('only-if-cached')) return undefined
+          request.standIn = {
+            kind: 'cache',
+            plugin: tools.plugin.name,
+            show: () => showResponse(found, key),
+            answer() {
+              // The gateway counts the body again when it responds.
+              hold.release()
+              Object.assign(outcome, { status: 'Hit', ageSeconds: found.initialAgeSeconds + storedSeconds })
+              return unchanged ?? { status: found.status, headers: found.headers, body: found.body }
+            },
+          }
+          return undefined
         }
         if (directives.has('only-if-cached')) {
           outcomes.set(request, undefined)
@@ -246,18 +257,6 @@ function bodyOf(request: PluginRequest): Buffer | Promise<Buffer> {
 }
 
 const noBytes = Buffer.alloc(0)
-
-/**
- * Each hit is a copy, which stays in the worker's memory until the client has taken it. The gateway counts it
- * when it responds.
- */
-function hasRoomFor({ body }: CachedResponse, request: PluginRequest): boolean {
-  if (body.length <= smallBodyBytes) return true
-  const hold = holdBodyOf(request)
-  const hasRoom = hold.keep(body.length)
-  hold.release()
-  return hasRoom
-}
 
 /** Compares the headers that the upstream named in `Vary`. */
 function isSameVariant({ vary }: CachedResponse, request: PluginRequest): boolean {

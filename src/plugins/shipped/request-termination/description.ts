@@ -1,7 +1,7 @@
 // A response that shows the request as it arrived, and what it matched.
 import { hostname } from 'node:os'
 import { parseQuery } from '../../../base/http/query.ts'
-import { type Json, tryParseJson } from '../../../base/json.ts'
+import { type Json, tryParseExact } from '../../../base/json.ts'
 import { loggedSubject } from '../../../model/logged-row.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 
@@ -51,5 +51,5 @@ function captureGroups(captures: PluginRequest['captures'] = {}) {
 /** Returns undefined for other types than forms and JSON. */
 function parseBody(text: string, type: string | undefined): Json | undefined {
   if (type?.startsWith('application/x-www-form-urlencoded')) return parseQuery(text)
-  return tryParseJson(text)
+  return tryParseExact(text)
 }

@@ -26,6 +26,7 @@ export const requestTermination = defineShippedPlugin({
   priority: 2,
   traits: { role: 'refuses', plainFields: ['message', 'content_type', 'body', 'trigger'] },
   foresees: true,
+  precedesModel: ({ trigger, echo }) => !trigger && !echo,
   schema: {
     fields: {
       ...forHttp,

@@ -17,6 +17,7 @@ export const standardWebhooks = defineShippedPlugin({
   priority: 760,
   traits: { role: 'refuses', admitsBySecret: true },
   foresees: true,
+  precedesModel: () => true,
   checkStored: ({ secret_v1: secret }) =>
     lacksKey(String(secret)) ? `secret_v1 has no key after ${prefix}` : undefined,
   schema: {

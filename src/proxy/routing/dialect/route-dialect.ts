@@ -62,6 +62,8 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
     if (sends.upstreamStatus) headers.set('X-Kong-Upstream-Status', String(status))
     if (sends.upstreamLatency) headers.add(makeNamedField(names.upstreamLatency, wholeMs(upstreamMs)))
     if (sends.proxyLatency) headers.add(makeNamedField(names.proxyLatency, wholeMs(proxyMs)))
+    if (!upstream && sends.responseLatency)
+      headers.set('X-Kong-Response-Latency', wholeMs(proxyMs + upstreamMs))
     if (sends.requestId) headers.add(makeNamedField(names.requestId, request?.id ?? ids.next()))
   }
   return {
@@ -73,10 +75,10 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
       const headers = new Headers(sends.server ? [server] : [])
       for (const [name, value] of Object.entries(fields)) headers.set(name, value)
       const id = context.request?.id ?? headers.get('x-kong-request-id') ?? ids.next()
-      // 502 and 504 count as responses of the upstream.
-      if (context.upstream || response.isOfService) addResponseHeaders(headers, context, response.status)
-      if (!context.upstream && sends.responseLatency)
-        headers.set('X-Kong-Response-Latency', wholeMs(context.proxyMs))
+      // 502, 504 and cache hits count as responses of the upstream.
+      if (context.upstream || context.request?.standIn) addResponseHeaders(headers, context, response.status)
+      else if (sends.responseLatency)
+        headers.set('X-Kong-Response-Latency', wholeMs(context.proxyMs + context.upstreamMs))
       addCharset(headers, response.status)
       // The same as in the body.
       if (sends.requestId) headers.set('X-Kong-Request-Id', id)

@@ -90,6 +90,8 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       const response = await at.post('Hello')
       expect(response).include({ status: 209, body: '<a/>' })
       expect(response.headers).include({ 'x-a': '1' }).not.property('content-encoding')
+      at.first.reply = says('{"body":{"id":1234567890123456789}}')
+      expect((await at.post('Hello')).body).equal('{"id":1234567890123456789}')
       for (const answer of ['Sure!', '{"status":101}', '{"headers":{"a":"b\\nc"}}']) {
         at.first.reply = says(answer)
         expect(await at.post('Hello'))

@@ -98,6 +98,84 @@ describe('aws-lambda', () => {
     })
   })
 
+  it('forwards the Host that a plugin has set, and the forwarding headers', async () => {
+    await configure({ forward_request_headers: true })
+    await plugin.setup.add('request-transformer', { replace: { headers: ['host:other.test'] } })
+    const { request_headers } = await eventFor('/', 'text/plain', '')
+    expect(request_headers).include({
+      host: 'other.test',
+      'x-forwarded-host': 'test',
+      'x-real-ip': '127.0.0.1',
+    })
+  })
+
+  it('sends a body that is not UTF-8 in base64, whatever its type and base64_encode_body say', async () => {
+    const head = '--x\r\nContent-Disposition: form-data; name="file"\r\n\r\n'
+    const upload = Buffer.from(`${head}\x89PNG\xff\r\n--x--\r\n`, 'latin1')
+    const send = () => eventFor('/', 'multipart/form-data; boundary=x', upload)
+    await configure({ forward_request_body: true, base64_encode_body: false })
+    expect(await send()).include({ request_body: upload.toString('base64'), request_body_base64: true })
+    await configure({ awsgateway_compatible: true, base64_encode_body: false })
+    expect(await send()).include({ body: upload.toString('base64'), isBase64Encoded: true })
+  })
+
+  it('keeps the digits of the numbers in a body', async () => {
+    const body = '{"id":1234567890123456789,"list":[-0.12345678901234567890123,1e400,0.5]}'
+    await eventFor('/', 'application/json', body)
+    expect(lambda.seen.at(-1)?.body).equal(body)
+  })
+
+  it('reads line breaks and tabs inside the strings of a body, as Kong does', async () => {
+    expect(await eventFor('/', 'application/json', '{\n"a":"1\n\\"\t2"\n}')).deep.equal({ a: '1\n"\t2' })
+  })
+
+  it("sends a function's string without its quotes, and decodes it for a proxy integration", async () => {
+    const made = '{"statusCode": 201, "body": "made", "list": []}'
+    answer(200, JSON.stringify(made))
+    expect(await plugin.send('/')).include({ status: 200, body: made })
+    await configure({ is_proxy_integration: true })
+    expect(await plugin.send('/')).include({ status: 201, body: 'made' })
+  })
+
+  it('keeps the digits of a number in the headers of a proxy integration', async () => {
+    await configure({ is_proxy_integration: true })
+    answer(200, '{"statusCode":200,"headers":{"X-Id":1234567890123456789}}')
+    expect((await plugin.send('/')).headers).include({ 'x-id': '1234567890123456789' })
+  })
+
+  it('takes null in the result of a proxy integration as absent', async () => {
+    await configure({ is_proxy_integration: true })
+    answer(
+      200,
+      '{"statusCode":201,"headers":null,"multiValueHeaders":{"a":null},"body":null,"isBase64Encoded":null}',
+    )
+    expect(await plugin.send('/')).include({ status: 201, body: '' })
+  })
+
+  it('merges headers and multiValueHeaders as API Gateway does', async () => {
+    await configure({ is_proxy_integration: true })
+    const headers = { 'Set-Cookie': 'a=1', 'set-cookie': 'b=2', Location: '/a' }
+    const multiValueHeaders = { 'Set-Cookie': ['b=2', 'c=3'], Location: ['/b'] }
+    answer(200, JSON.stringify({ statusCode: 200, headers, multiValueHeaders }))
+    expect((await plugin.send('/')).headers).deep.include({
+      'set-cookie': ['a=1', 'b=2', 'c=3'],
+      location: '/b',
+    })
+  })
+
+  it("passes on Lambda's 429 and 413, without their messages", async () => {
+    for (const [status, headers, retryAfter] of [
+      [429, { 'Retry-After': '7' }, '7'],
+      [429, {}, '1'],
+      [413, {}, undefined],
+    ] as const) {
+      answer(status, '{"message":"hush"}', headers)
+      const response = await plugin.send('/')
+      expect([response.status, response.headers['retry-after']]).deep.equal([status, retryAfter])
+      expect(response.body).not.include('hush')
+    }
+  })
+
   it('sends the event of API Gateway, also for a route without a service', async () => {
     const { config } = await configure({ awsgateway_compatible: true })
     const { id } = plugin.gateway.add('routes', {
@@ -171,6 +249,7 @@ describe('aws-lambda', () => {
       { statusCode: 'a' },
       { statusCode: 101 },
       { headers: 'a' },
+      { headers: { a: {} } },
       { headers: { a: '1\r\nb: 2' } },
       { body: 1 },
       { isBase64Encoded: 'a' },

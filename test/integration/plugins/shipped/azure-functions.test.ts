@@ -36,6 +36,25 @@ describe('azure-functions', () => {
     expect(plugin.upstream.requests).equal(0)
   })
 
+  it("sends the gateway's forwarding headers in place of a client's", async () => {
+    await plugin.send('/a', [
+      'X-Real-IP',
+      '192.0.2.1',
+      'X-Forwarded-For',
+      '192.0.2.1',
+      'X-Forwarded-Proto',
+      'https',
+    ])
+    expect(app.seen.at(-1)?.headers).include({
+      'x-real-ip': '127.0.0.1',
+      'x-forwarded-for': '192.0.2.1, 127.0.0.1',
+      'x-forwarded-proto': 'http',
+      'x-forwarded-host': 'test',
+      'x-forwarded-port': String(plugin.gateway.port),
+      via: '1.1 troop/1.2.3',
+    })
+  })
+
   it('joins the prefix and the name with one slash', async () => {
     for (const [routeprefix, url] of [
       ['/a/b/', '/a/b/c'],

@@ -63,6 +63,15 @@ describe('request-termination', () => {
     expect(answers.map(({ status }) => status)).deep.equal([200, 503, 503, 503])
   })
 
+  it('keeps the digits of a long number with echo', async () => {
+    await add({ echo: true })
+    const [headers, body] = [
+      ['Host', 'test', 'Content-Type', 'application/json'],
+      '{"id":1234567890123456789}',
+    ]
+    expect((await ask(gateway.port, '/', { method: 'POST', headers, body })).body).contain(`"body":${body}`)
+  })
+
   it('shows the request and its route with echo', async () => {
     await add({ echo: true, status_code: 404 })
     const headers = ['Host', 'test', 'Content-Type', 'application/x-www-form-urlencoded']

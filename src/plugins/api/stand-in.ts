@@ -1,0 +1,61 @@
+// A stand-in serves a request in place of its service. Only shipped plugins have one.
+//
+// Invariant: nothing is served in place of the service until every plugin's `access` has passed. So `access`
+// only sets `NotedRequest.standIn`. The gateway uses it where it would call the service, and removes it if
+// the request gets any other response.
+import type { PluginAnswer, PluginHeaders } from './request.ts'
+
+export type StandIn = CacheHit | CloudFunction | Providers
+
+interface StandInBase {
+  /** The name of the plugin that has set it. */
+  readonly plugin: string
+  /** Runs once the last plugin's `access` has passed, and may throw a `Refusal` as that phase does. */
+  prepare?(): Promise<void>
+}
+
+/** The request does not count as sent, so it costs no tokens and no observer sees the response again. */
+interface CacheHit extends StandInBase {
+  readonly kind: 'cache'
+  answer(): PluginAnswer
+  /** Returns the stored response for Lua. Its strings are bytes. */
+  show(): Readonly<Record<string, number | string | Uint8Array | Record<string, string>>>
+}
+
+export interface CloudFunction extends StandInBase {
+  readonly kind: 'function'
+  /**
+   * Called at most once for a request.
+   * @param headers  the headers that a service would get
+   * @throws {Refusal}
+   */
+  call(headers: PluginHeaders): Promise<FunctionResponse>
+}
+
+export interface FunctionResponse {
+  readonly status: number
+  /** Names and values in turn, without those that frame the body. */
+  readonly headers: readonly string[]
+  readonly body: Buffer
+}
+
+export interface Providers extends StandInBase {
+  readonly kind: 'providers'
+  /**
+   * The next one is built and tried if one gives no response, or answers 429 or 5xx. The gateway empties the
+   * list, and the plugin must have read the client's body.
+   */
+  readonly destinations: (() => Destination)[]
+}
+
+/** A whole request for another server than the service. It gets nothing of the client's but the method. */
+export interface Destination {
+  readonly url: URL
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: Buffer
+}
+
+/** True if a function or the cache will respond. No later plugin then chooses another source. */
+export function isSourceFinal({ standIn }: { readonly standIn?: StandIn | undefined }): boolean {
+  return standIn !== undefined && standIn.kind !== 'providers'
+}

@@ -1,0 +1,127 @@
+// Cloud functions and cache hits beside other plugins.
+// test/system/proxy/combinations pairs them with all guards.
+import { expect } from 'chai'
+import type { JsonObject } from '../../../../src/base/json.ts'
+import { definePlugin, type Phases, Refusal } from '../../../../src/plugins/api/plugin.ts'
+import { aiAndFunctionConfigs } from '../../../support/plugins/ai-and-functions.ts'
+import { isolateAws } from '../../../support/plugins/aws-environment.ts'
+import { luaOptions } from '../../../support/plugins/lua-gateway.ts'
+import { MockProvider, says } from '../../../support/plugins/mock-provider.ts'
+import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
+import { until } from '../../../support/wait.ts'
+
+describe('stand-ins for the service', () => {
+  const cached = { strategy: 'memory', content_type: ['application/json'] }
+  let resources: AsyncDisposableStack
+  let route: RoutePlugin
+  let cloud: MockProvider
+  let late: Phases
+
+  beforeEach(async () => {
+    resources = new AsyncDisposableStack()
+    cloud = resources.adopt(await new MockProvider().start(), (made) => made.stop())
+    cloud.reply = (response) => response.setHeader('Content-Type', 'application/json').end('{"card":"4111"}')
+    resources.defer(isolateAws(cloud.url))
+    late = {}
+    const phases: Phases = {
+      access: (...args) => late.access?.(...args),
+      headers: (...args) => late.headers?.(...args),
+      log: (...args) => late.log?.(...args),
+    }
+    const options = { plugins: [definePlugin({ name: 'late', priority: 1, phases })], lua: luaOptions() }
+    route = resources.adopt(await RoutePlugin.start('proxy-cache', options), (made) => made.stop())
+    route.setup.configure('late', {})
+  })
+  afterEach(() => resources.disposeAsync())
+
+  describe('a cache hit', () => {
+    it('is withheld from a request that a later plugin rejects, and leaves no trace in its response', async () => {
+      await route.configure(cached)
+      await route.setup.add('post-function', {
+        header_filter: [
+          'kong.response.set_header("X-Seen", tostring(kong.ctx.shared.proxy_cache_hit ~= nil))',
+        ],
+      })
+      await route.send('/')
+      expect((await route.send('/')).headers)
+        .include({ 'x-cache-status': 'Hit', 'x-seen': 'true' })
+        .and.have.property('via')
+      late.access = () => Promise.reject(new Refusal(403, 'Forbidden'))
+      const { status, headers } = await route.send('/')
+      expect(status).equal(403)
+      expect(headers)
+        .include({ 'x-cache-status': 'Bypass', 'x-seen': 'false' })
+        .and.not.have.any.keys('age', 'via')
+    })
+
+    it('is withheld from a consumer as soon as request-termination shuts it out', async () => {
+      const consumer = route.setup.addConsumer('bob')
+      route.setup.addKey(consumer, 'key')
+      await route.configure(cached)
+      await route.setup.add('key-auth')
+      await route.send('/?apikey=key')
+      expect((await route.send('/?apikey=key')).headers).include({ 'x-cache-status': 'Hit' })
+      await route.setup.add('request-termination', { status_code: 403 }, consumer)
+      expect((await route.send('/?apikey=key')).status).equal(403)
+    })
+  })
+
+  for (const name of ['aws-lambda', 'azure-functions'])
+    describe(`the function of ${name}`, () => {
+      beforeEach(() => route.setup.add(name, aiAndFunctionConfigs(cloud.port)[name]))
+
+      it('gets the edits of later plugins, and responds as the service', async () => {
+        const sources: string[] = []
+        const records: JsonObject[] = []
+        late.access = (request) => void request.setBody(Buffer.from('{"late":1}'))
+        late.headers = ({ source }) => void sources.push(source)
+        late.log = (record) => void records.push(record)
+        const { headers } = await route.send('/', ['Content-Type', 'application/json'], { method: 'POST' })
+        await until(() => records.length > 0)
+        expect([cloud.asked[0]?.text, sources]).deep.equal(['{"late":1}', ['service']])
+        expect(records[0]).deep.include({ upstream_status: '200', tries: [] })
+        expect(headers).include.keys('via', 'x-kong-upstream-latency', 'x-kong-response-latency')
+      })
+
+      it('has its response rewritten by ai-response-transformer', async () => {
+        const model = resources.adopt(await new MockProvider().start(), (made) => made.stop())
+        model.reply = says('masked')
+        await route.setup.add(
+          'ai-response-transformer',
+          aiAndFunctionConfigs(model.port)['ai-response-transformer'],
+        )
+        expect((await route.send('/')).body).equal('masked')
+        cloud.reply = (response) => response.destroy()
+        expect([(await route.send('/')).status, model.requests]).deep.equal([500, 1])
+      })
+
+      it('is neither cached nor given to a canary', async () => {
+        const paths: string[] = []
+        late.access = ({ path }) => void paths.push(path)
+        await route.configure(cached)
+        await route.setup.add('canary', { upstream_uri: '/canary', percentage: 100 })
+        await route.send('/')
+        expect((await route.send('/')).headers).not.have.property('x-cache-status')
+        expect([cloud.requests, paths]).deep.equal([2, ['/', '/']])
+      })
+
+      it('is not called if the key was revoked during the upload', async () => {
+        const key = route.setup.addKey(route.setup.addConsumer('bob'), 'key')
+        await route.setup.add('key-auth')
+        late.access = () => void route.setup.remove('keyauth_credentials', key)
+        const { status } = await route.send('/?apikey=key', [], { method: 'POST', body: 'text' })
+        expect([status, cloud.requests]).deep.equal([401, 0])
+      })
+
+      it('is not called in a loop', async () => {
+        const { status } = await route.send('/', ['Via', Array(10).fill('1.1 troop/1').join(', ')])
+        expect([status, cloud.requests]).deep.equal([508, 0])
+      })
+
+      it('sends no body for HEAD, nor after a plugin has replaced it', async () => {
+        expect(await route.send('/', [], { method: 'HEAD' })).include({ status: 200, body: '' })
+        late.headers = (response) => response.replaceBody(Buffer.from('other'))
+        expect((await route.send('/')).body).equal('other')
+      })
+    })
+})
