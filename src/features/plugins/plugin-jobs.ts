@@ -21,6 +21,7 @@ import { entitiesOf, routePlugins } from '../../node/host/plugins.ts'
 import type { JobFailure, JobRows, JobTools, Transacted } from '../../plugins/api/job.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { handOver, runInScope } from '../../plugins/api/plugin-scope.ts'
+import type { NodeHost } from '../../plugins/api/shipped.ts'
 import { completeConfig, fillConfig } from '../../proxy/pipeline/stored-config.ts'
 import { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import { problemsMax, type RowProblem } from '../../reports/row-problem.ts'
@@ -37,6 +38,7 @@ export interface PluginJobsDeps {
   readonly vaultSources: () => VaultSources
   readonly authorities: () => string | undefined
   readonly outgoingProxy: () => JobTools['outgoingProxy']
+  readonly lookup?: NodeHost['lookup']
   readonly clock: Clock
   readonly random: Random
 }
@@ -158,8 +160,8 @@ export class PluginJobs {
     }
   }
 
-  #toolsOf(plugin: Plugin, job: RunningJob): JobTools {
-    const { agent, random, authorities, outgoingProxy } = this.#deps
+  #toolsOf(plugin: Plugin, job: RunningJob): JobTools & Pick<NodeHost, 'lookup'> {
+    const { agent, random, authorities, outgoingProxy, lookup } = this.#deps
     const { row, stopping, vaults } = job
     refuseSealed(gatewayTables.plugins.name, row)
     refuseSealed(gatewayTables.vaults.name, vaults.findSealed(row.config as Row) ?? {})
@@ -171,6 +173,7 @@ export class PluginJobs {
       vaults,
       authorities: authorities(),
       outgoingProxy: outgoingProxy(),
+      lookup,
       datastoreTime: () => handOver(this.#datastoreTime()),
       rows: (table) => agent.catalog.rows(table),
       list: (table) => handOver(this.#list(table)),

@@ -1,5 +1,6 @@
 // The parts of plugins that run in the main thread: Admin routes, questions to all nodes, and jobs.
 
+import { pluginLookupOf } from '../../node/host/network-options.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { byEntity } from '../../node/workers/row-writer.ts'
@@ -43,6 +44,7 @@ function createPlugins(node: FeatureNode) {
       vaultSources: node.vaultSources,
       authorities: () => setup.proxy.upstreamTls.authorities,
       outgoingProxy: () => setup.proxy.outgoingProxy,
+      lookup: pluginLookupOf(setup.config, node.resolver),
     })
   return {
     jobs,

@@ -1,6 +1,8 @@
 // The settings for name resolution, connections to services, gzip and the TLS of listeners, as the options of
 // the parts that use them.
 
+import { lookup as systemLookup } from 'node:dns'
+import { isIP, type LookupFunction } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import type { GzipOptions } from '../../proxy/compression/gzip-rule.ts'
 import type { TlsPolicy } from '../../proxy/inbound/tls-server.ts'
@@ -20,6 +22,23 @@ export function createResolver(config: PublicConfig, clock: Clock, counters?: Pr
     notFoundMs: config['dns.not_found_ttl'],
     errorMs: config['dns.error_ttl'],
   })
+}
+
+/**
+ * Returns the lookup for the servers of plugins, or undefined if no setting replaces the system's. The system
+ * gets the names that `resolver` cannot find, since name servers for services often know only those.
+ */
+export function pluginLookupOf(
+  config: PublicConfig,
+  resolver: Pick<HostResolver, 'lookup'>,
+  system = systemLookup as LookupFunction,
+): LookupFunction | undefined {
+  if (config['dns.servers'].length === 0 && !config['dns.hosts_file']) return undefined
+  return (name, options, done) => {
+    const askSystem = () => system(name, options, done)
+    if (isIP(name)) askSystem()
+    else resolver.lookup(name, options, (error, ...found) => (error ? askSystem() : done(null, ...found)))
+  }
 }
 
 /** Without a setting, each client may have a connection to the same service. */

@@ -75,7 +75,13 @@ import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
 import { cacheShare, memoryLimit, reserveWithin } from '../../settings/memory-plan.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
-import { createResolver, gzipOptionsOf, poolLimitsOf, tlsPolicyOf } from '../host/network-options.ts'
+import {
+  createResolver,
+  gzipOptionsOf,
+  pluginLookupOf,
+  poolLimitsOf,
+  tlsPolicyOf,
+} from '../host/network-options.ts'
 import { isForNamesake, routePlugins, shippedParts } from '../host/plugins.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { type AgentClient, createAgentClient } from './agent-client.ts'
@@ -399,6 +405,7 @@ class ProxyWorker implements WorkerMethods {
         series: this.#series,
         pluginCounters: this.#pluginCounters,
         calls: this.#calls,
+        lookup: pluginLookupOf(config, this.#hosts),
         authorities: upstreamTls.authorities,
         outgoingProxy: setup.outgoingProxy,
         errorTemplates: setup.errorTemplates && new ErrorTemplates(setup.errorTemplates),

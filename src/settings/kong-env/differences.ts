@@ -80,9 +80,7 @@ export const differingDirectives: Record<string, Row> = {
   ),
   ...each(
     'RESOLVER RESOLVER_TIMEOUT',
-    difference(
-      "services are resolved by dns.servers, and the servers of plugins by the system's name servers",
-    ),
+    difference("names are resolved by dns.servers, and those in Lua by the system's name servers"),
   ),
   ...each(
     'LUA_SOCKET_CONNECT_TIMEOUT LUA_SOCKET_SEND_TIMEOUT LUA_SOCKET_READ_TIMEOUT',

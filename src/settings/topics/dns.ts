@@ -6,12 +6,12 @@ export const dnsSettings = {
     type: 'list',
     default: [],
     items: 'name-server',
-    help: 'Name servers for [the names of upstreams](proxying.md#how-are-upstream-names-resolved), as `address` or `address:port`. Without any, the servers of `/etc/resolv.conf` are asked.',
+    help: 'Name servers for [the names of upstreams](proxying.md#how-are-upstream-names-resolved) and of the servers of plugins, as `address` or `address:port`. Without any, the servers of `/etc/resolv.conf` are asked.',
   },
   'dns.hosts_file': {
     type: 'file',
     defaultText: '`/etc/hosts`',
-    help: 'File in which the names of upstreams are looked up first.',
+    help: 'File in which the names of upstreams and of the servers of plugins are looked up first.',
   },
   'dns.valid_ttl': {
     type: 'duration',

@@ -11,15 +11,18 @@ import {
   sitesCertificateKey,
 } from '../../support/network/certificate.ts'
 import { DnsServer } from '../../support/network/dns-server.ts'
+import { UdpSink } from '../../support/network/udp-sink.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { runProgram } from '../../support/programs/run-program.ts'
 import { ask, connectTls, exchange } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
 
 describe("a node with Kong's variables", () => {
   let group: NodeGroup
   let dns: DnsServer
+  let udp: UdpSink
   let node: NodeProcess
   let env: Record<string, string>
   let gateway: { readonly routes: readonly object[] } & Record<string, unknown>
@@ -37,7 +40,16 @@ describe("a node with Kong's variables", () => {
       url: `http://${name}.test:${port}`,
       routes: [{ name, paths: [`/${name}`] }],
     }))
+    udp = await new UdpSink().start()
+    const azure = { appname: 'by-file', hostdomain: `test:${port}`, https: false, functionname: 'orders' }
+    const plugins = [
+      { name: 'azure-functions', config: azure },
+      { name: 'forward-auth', config: { uri: `http://by-dns.test:${port}/allow` } },
+      { name: 'http-log', config: { http_endpoint: `http://by-file.test:${port}/logs` } },
+      { name: 'udp-log', config: { host: 'by-dns.test', port: udp.port } },
+    ]
     const routes = [
+      { name: 'function', paths: ['/function'], plugins },
       { name: 'guarded', paths: ['/guarded'], service: 'by-file', plugins: [{ name: 'key-auth' }] },
     ]
     const certificates = [
@@ -67,7 +79,7 @@ describe("a node with Kong's variables", () => {
   })
   after(async () => {
     await group?.remove()
-    await dns?.stop()
+    await Promise.all([dns?.stop(), udp?.stop()])
   })
 
   const proxyPort = () => Number(new URL(node.proxy).port)
@@ -76,6 +88,12 @@ describe("a node with Kong's variables", () => {
     expect((await node.call('/by-dns')).status).to.equal(200)
     expect((await node.call('/by-file')).status).to.equal(200)
     expect(dns.asked).to.include('A by-dns.test').and.not.include('A by-file.test')
+  })
+
+  it('resolves the servers of plugins in the same way', async () => {
+    expect((await node.call('/function')).body).to.include({ url: '/api/orders' })
+    await udp.first(1)
+    await until(() => group.upstream.seen.some(({ url }) => url === '/logs'))
   })
 
   it('runs a guard that KONG_PLUGINS leaves out', async () => {

@@ -66,10 +66,11 @@ export class HttpClient {
   /** @param proxy  default: all calls go directly to their servers */
   constructor(host: ClientHost, proxy?: OutgoingProxyOptions, limits: ClientLimits = {}) {
     this.#host = host
-    this.#calls = (host as Partial<NodeHost>).calls
-    this.#transport = new HttpTransport(host.clock, limits.idleMs)
+    const { calls, lookup } = host as Partial<NodeHost>
+    this.#calls = calls
+    this.#transport = new HttpTransport(host.clock, limits.idleMs, lookup)
     this.#bodyBytesMax = limits.bodyBytesMax ?? bodyBytesMax
-    this.#proxy = proxy && new OutgoingProxy(proxy)
+    this.#proxy = proxy && new OutgoingProxy(proxy, lookup)
   }
 
   /**

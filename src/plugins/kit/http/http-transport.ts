@@ -1,7 +1,9 @@
 // Carries every HTTP request that a plugin sends: for `HttpClient`, for the senders of log records, and for
 // Lua.
+
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
 import https from 'node:https'
+import type { LookupFunction } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -80,10 +82,10 @@ export class HttpTransport {
   #timesClosed = 0
 
   /** @param idleMs  how long an unused connection stays open; 0 closes each connection after its request */
-  constructor(clock: Clock, idleMs = defaultIdleMs) {
+  constructor(clock: Clock, idleMs = defaultIdleMs, lookup?: LookupFunction) {
     this.#clock = clock
     this.#idleMs = idleMs
-    this.#silent = new SilentAddresses(clock, sharedLookup())
+    this.#silent = new SilentAddresses(clock, sharedLookup(lookup))
   }
 
   /**

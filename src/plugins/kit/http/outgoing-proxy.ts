@@ -1,6 +1,8 @@
 // Reaches servers through the HTTP proxy of the setting `outgoing_proxy` (RFC 9110, 9.3.6; RFC 9112, 3.2.2).
+
 import type { ClientRequest, RequestOptions } from 'node:http'
 import https from 'node:https'
+import type { LookupFunction } from 'node:net'
 import { isIP } from 'node:net'
 import { unescape as percentDecoded } from 'node:querystring'
 import type { Duplex } from 'node:stream'
@@ -17,9 +19,10 @@ export class OutgoingProxy {
   readonly #login: Readonly<Record<string, string>>
   readonly #exceptAddresses: AddressList
   readonly #exceptDomains: readonly string[]
-  readonly #silent = new SilentAddresses(systemClock)
+  readonly #silent: SilentAddresses
 
-  constructor({ url, exceptions }: OutgoingProxyOptions) {
+  constructor({ url, exceptions }: OutgoingProxyOptions, lookup?: LookupFunction) {
+    this.#silent = new SilentAddresses(systemClock, lookup)
     const isRange = (text: string) => validateRange(text) === undefined
     this.#url = new URL(url)
     const { username, password } = this.#url

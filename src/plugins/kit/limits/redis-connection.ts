@@ -4,7 +4,7 @@ import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
 import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
-import type { PluginHost } from '../../api/host.ts'
+import type { NodeHost } from '../../api/shipped.ts'
 import { isReplyError, loadLibrary, openClient, timeoutOf } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
@@ -23,7 +23,7 @@ const lingerMs = 30_000
 /** Replies of a server that has become a replica. It has changed nothing, so the script can run again. */
 const ofReplica = /\b(?:READONLY|MASTERDOWN)\b/
 
-type Host = Pick<PluginHost, 'clock' | 'authorities'>
+type Host = Pick<NodeHost, 'clock' | 'authorities' | 'lookup'>
 
 /** The script was not sent, or the server has refused it. */
 export class ScriptNotRun extends Error {}
@@ -48,7 +48,7 @@ export class RedisConnection {
   constructor(settings: RedisSettings, host: Host) {
     this.#settings = settings
     this.#host = host
-    this.#silent = new SilentAddresses(host.clock)
+    this.#silent = new SilentAddresses(host.clock, host.lookup)
   }
 
   /**

@@ -2,15 +2,14 @@
 import { isIP } from 'node:net'
 import { unescape as decode } from 'node:querystring'
 import type { ConnectionOptions } from 'node:tls'
-import type { Clock } from '../../../base/clock.ts'
 import { unbracketed } from '../../../base/net/address.ts'
 import { type Exchange, HttpTransport } from '../http/http-transport.ts'
 import { retryAfterMs } from '../retry-after.ts'
 import type { QueueOptions } from './queue-fields.ts'
 import { NotSent, type RecordSender, Rejected, RejectedForGood, Throttled } from './record-queue.ts'
-import type { ConnectionTimes } from './record-queues.ts'
+import type { ConnectionTimes, SenderHost } from './record-queues.ts'
 
-export interface HttpSenderOptions extends ConnectionTimes {
+export interface HttpSenderOptions extends ConnectionTimes, SenderHost {
   readonly endpoint: string
   readonly method: string
   /** Names and values, one after the other, besides `Content-Length` and the credentials of the endpoint. */
@@ -19,7 +18,6 @@ export interface HttpSenderOptions extends ConnectionTimes {
   readonly queue?: QueueOptions
   /** The statuses after which `queue` sends the records again. Default: all but 2xx. */
   readonly retriedStatuses?: readonly number[]
-  readonly clock: Clock
 }
 
 /** Higher values help with distant receivers; each is a connection from every worker of every node. */
@@ -82,7 +80,7 @@ export class HttpSender implements RecordSender {
     this.#endpoint = new URL(endpoint)
     // The path can contain a token, which must not be logged.
     this.receiver = { receiver: this.#endpoint.origin }
-    this.#transport = new HttpTransport(options.clock, keepaliveMs)
+    this.#transport = new HttpTransport(options.clock, keepaliveMs, options.lookup)
   }
 
   /**

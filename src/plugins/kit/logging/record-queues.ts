@@ -1,18 +1,19 @@
 // What logging plugins share: the times of their connections, and the queues of one worker.
 
-import { type Clock, timerMsMax } from '../../../base/clock.ts'
+import { timerMsMax } from '../../../base/clock.ts'
 import type { Json, JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { parseHost } from '../../../base/net/address.ts'
 import { newestFormOf, writtenFormOf } from '../../../model/secrets/vault-values.ts'
-import type { PluginHost } from '../../api/host.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { LogRecord, RequestTimes } from '../../api/request.ts'
-import type { TypedRequest } from '../../api/shipped.ts'
+import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
 import { RecordQueue, type RecordSender } from './record-queue.ts'
 
 export const defaultTimeoutMs = 10_000
 export const defaultKeepaliveMs = 60_000
+
+export type SenderHost = Pick<NodeHost, 'clock' | 'lookup'>
 
 export interface ConnectionTimes {
   readonly timeoutMs: number
@@ -48,9 +49,9 @@ const forgottenAfterMs = 60_000
  * @param textsOf    what is sent for a record; default: its JSON
  */
 export function sendRecords<Config extends object, Options extends object>(
-  host: PluginHost,
+  host: NodeHost,
   optionsOf: (config: Config) => Options,
-  open: (options: Options & { readonly clock: Clock }) => RecordSender,
+  open: (options: Options & SenderHost) => RecordSender,
   textsOf: (
     record: LogRecord,
     config: NoInfer<Config>,
@@ -63,7 +64,7 @@ export function sendRecords<Config extends object, Options extends object>(
     const [options, written] = [JSON.stringify(optionsOf(config)), writtenFormOf(config)]
     return { key: written ? JSON.stringify(written) : options, options }
   })
-  const senderFor = (config: Config) => open({ ...optionsOf(config), clock: host.clock })
+  const senderFor = (config: Config) => open({ ...optionsOf(config), clock: host.clock, lookup: host.lookup })
   const openFor = (config: Config) => {
     for (const [key, { queue }] of queues) {
       if (queue.idleMs < forgottenAfterMs) continue

@@ -2,21 +2,20 @@
 import { once } from 'node:events'
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
-import { type Clock, type Timer, withTimeout } from '../../../base/clock.ts'
+import { type Timer, withTimeout } from '../../../base/clock.ts'
 import { type Address, formatAddress } from '../../../base/net/address.ts'
 import { type Dial, SilentAddresses } from '../../../base/net/silent-addresses.ts'
 import type { QueueOptions } from './queue-fields.ts'
 import { NotSent, type RecordSender } from './record-queue.ts'
-import type { ConnectionTimes } from './record-queues.ts'
+import type { ConnectionTimes, SenderHost } from './record-queues.ts'
 
-export interface TcpSenderOptions extends ConnectionTimes {
+export interface TcpSenderOptions extends ConnectionTimes, SenderHost {
   readonly host: string
   readonly port: number
   readonly lineEnd: '\n' | '\r\n'
   /** Encrypts the connection. Default of `servername`: the host. */
   readonly tls?: ConnectionOptions | undefined
   readonly queue?: QueueOptions
-  readonly clock: Clock
 }
 
 export class TcpSender implements RecordSender {
@@ -41,7 +40,7 @@ export class TcpSender implements RecordSender {
     this.charsKept = options.queue?.bytesMax
     this.policy = options.queue
     this.#options = options
-    this.#silent = new SilentAddresses(options.clock)
+    this.#silent = new SilentAddresses(options.clock, options.lookup)
   }
 
   async send(records: readonly string[]): Promise<void> {

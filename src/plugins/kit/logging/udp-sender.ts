@@ -1,21 +1,21 @@
 // Sends records as UDP datagrams. Only a closed port is reported, if the system passes on the ICMP message.
 import { createSocket, type Socket } from 'node:dgram'
-import { lookup } from 'node:dns/promises'
+import { lookup as systemLookup } from 'node:dns'
 import { once } from 'node:events'
-import { type Clock, withTimeout } from '../../../base/clock.ts'
+import { isIPv6, type LookupFunction } from 'node:net'
+import { withTimeout } from '../../../base/clock.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import { formatAddress } from '../../../base/net/address.ts'
 import type { QueueOptions } from './queue-fields.ts'
 import { NotSent, type RecordSender } from './record-queue.ts'
-import { boundedMs, defaultTimeoutMs, receiverHost } from './record-queues.ts'
+import { boundedMs, defaultTimeoutMs, receiverHost, type SenderHost } from './record-queues.ts'
 
-export interface UdpSenderOptions {
+export interface UdpSenderOptions extends SenderHost {
   readonly host: string
   readonly port: number
   /** Time limit of the DNS lookup and of each send. */
   readonly timeoutMs: number
   readonly queue?: QueueOptions
-  readonly clock: Clock
 }
 
 export function udpOptions({ host, port, timeout }: JsonObject): Omit<UdpSenderOptions, 'clock'> {
@@ -98,10 +98,14 @@ export class UdpSender implements RecordSender {
 
   /** Only connected sockets learn about closed ports. */
   async #open(openedAt: number): Promise<Socket> {
-    const { host, port } = this.#options
+    const { host, port, lookup = systemLookup as LookupFunction } = this.#options
     // UDP can't tell which of several addresses works, and many receivers listen on IPv4 only.
-    const { address, family } = await lookup(host, { order: 'ipv4first' })
-    const socket = createSocket(family === 6 ? 'udp6' : 'udp4').unref()
+    const address = await new Promise<string>((resolve, reject) => {
+      lookup(host, { order: 'ipv4first' }, (error, found) =>
+        error ? reject(error) : resolve(found as string),
+      )
+    })
+    const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4').unref()
     socket.on('error', (error) => {
       this.#refusal = error
     })

@@ -17,7 +17,10 @@ import { endpointsOf, type IssuerSettings } from './issuer-settings.ts'
 /** The discovery document (OpenID Connect Discovery, 3). */
 export type Metadata = JsonObject & { readonly issuer: string }
 
-export type IssuersHost = Pick<NodeHost, 'clock' | 'logger' | 'authorities' | 'outgoingProxy' | 'cacheShare'>
+export type IssuersHost = Pick<
+  NodeHost,
+  'clock' | 'logger' | 'authorities' | 'outgoingProxy' | 'cacheShare' | 'lookup'
+>
 
 interface Documents {
   readonly metadata: Fetched<Metadata>
@@ -53,9 +56,10 @@ export class Issuers {
   constructor(host: IssuersHost) {
     this.#host = host
     this.#tokens = new TokenCache({ algorithms, isAnyType: true }, host.cacheShare)
-    const { clock, authorities, outgoingProxy } = host
+    const { outgoingProxy } = host
+    const unbounded = { ...host, calls: undefined }
     this.#forClients = new HttpClient(host, outgoingProxy)
-    this.#forGateway = new HttpClient({ clock, authorities }, outgoingProxy)
+    this.#forGateway = new HttpClient(unbounded, outgoingProxy)
     this.#failures = new FailureLog(host, 'calls to an OpenID issuer failed', (calls) => ({ calls }))
   }
 

@@ -48,7 +48,7 @@ export class Keeper {
       after: (delayMs, call) => own.after(delayMs, call),
       sleep: (delayMs, signal) => own.sleep(delayMs, signal),
     }
-    const client = new HttpClient({ clock, authorities: tools.authorities }, tools.outgoingProxy)
+    const client = new HttpClient({ ...tools, clock }, tools.outgoingProxy)
     this.#host = host
     this.#tools = tools
     this.#deps = { clock, logger, tools, client, config: tools.config as AcmeConfig }

@@ -1,5 +1,6 @@
 // Checks passwords on one LDAP server, over a pool of connections per worker thread.
 
+import type { LookupFunction } from 'node:net'
 import type { Timer } from '../../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../../base/concurrency-limiter.ts'
 import { TroopError } from '../../../base/errors.ts'
@@ -20,6 +21,7 @@ const waitersMax = 1000
 export interface DirectoryOptions extends ConnectionOptions {
   /** Lifetime of an idle connection. */
   readonly keepaliveMs: number
+  readonly lookup?: LookupFunction | undefined
 }
 
 interface Idle {
@@ -53,7 +55,7 @@ export class Directory {
   constructor(options: DirectoryOptions) {
     this.#options = options
     this.#name = formatAddress(options)
-    this.#silent = new SilentAddresses(options.clock)
+    this.#silent = new SilentAddresses(options.clock, options.lookup)
   }
 
   /** True without connections and requests. */

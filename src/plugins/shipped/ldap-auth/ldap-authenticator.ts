@@ -117,11 +117,12 @@ export class LdapAuthenticator {
     if (known) return known
     // Directories of old configurations have closed their idle connections by now.
     for (const [key, directory] of this.#directories) if (directory.isUnused) this.#directories.delete(key)
-    const { clock } = this.#host
+    const { clock, lookup } = this.#host
     const directory = new Directory({
       ...endpoint,
       keepaliveMs,
       clock,
+      lookup,
       context: () => trustedContext(this.#host),
     })
     this.#directories.set(key, directory)
