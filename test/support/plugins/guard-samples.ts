@@ -242,7 +242,7 @@ function signedWebhook(secret: string, seconds: number): Record<string, string> 
 }
 
 /** Accepts the password of ann alone. */
-function answerBinds(socket: Socket): void {
+export function answerBinds(socket: Socket): void {
   const [bindRequest, bindResponse, invalidCredentials] = [0x60, 0x61, 49]
   socket.on('error', () => socket.destroy())
   socket.on('data', (bytes: Buffer) => {

@@ -1,0 +1,105 @@
+// Pairs each way to reject a request with each other plugin, on a real node; properties.ts has the claims.
+// TEST_SEED draws other pairs, TEST_FULL_SIZE tries all pairs in all scopes, and TEST_RELEASE chooses the
+// commit of the node.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
+import { seededRandom } from '../../../simulation/chance.ts'
+import { testDatabase } from '../../../support/datastore/postgres.ts'
+import { type Issued, Issuing } from '../../../support/network/issuing.ts'
+import { NodeProcess } from '../../../support/node/node-process.ts'
+import { checkOutRelease } from '../../../support/node/released-checkout.ts'
+import { isolateAws } from '../../../support/plugins/aws-environment.ts'
+import { people } from '../../../support/plugins/guard-samples.ts'
+import { Client } from './client.ts'
+import { writeCustomGuards } from './custom-guards.ts'
+import { allPairs, describePair, drawPairs, fileOf, globalsOf, type Pair } from './pairs.ts'
+import { samplesFor } from './samples.ts'
+import { Servers } from './servers.ts'
+import { routeNameOf, Trial } from './trial.ts'
+
+const { TEST_SEED = '1', TEST_FULL_SIZE, TEST_RELEASE } = process.env
+
+/** The share of the pairs that a usual run draws. */
+const share = 0.1
+
+/** Larger configurations take longer for each route. */
+const routesMax = 500
+
+describe('combinations of plugins', () => {
+  const resources = new AsyncDisposableStack()
+  const servers = new Servers()
+  let node: NodeProcess
+  let authority: Issued
+  let client: Client
+
+  before(async function () {
+    await servers.start()
+    resources.defer(() => servers.stop())
+    resources.defer(isolateAws(servers.http.url))
+    const dir = resources.adopt(await mkdtemp(join(tmpdir(), 'troop-guards-')), (made) =>
+      rm(made, { recursive: true }),
+    )
+    const release =
+      TEST_RELEASE && resources.adopt(await checkOutRelease(this, TEST_RELEASE), (made) => made.remove())
+    const database = resources.adopt(await testDatabase(), (made) => made.drop())
+    const settings = { custom_plugins: await writeCustomGuards(dir) }
+    node = await NodeProcess.start(database, settings, release ? { checkout: release.dir } : {})
+    resources.defer(() => node.remove())
+    const issuing = resources.adopt(new Issuing(), (made) => made.stop())
+    authority = issuing.authority('callers')
+    const issue = (name: string) => issuing.issue(`/CN=${name}`, { by: authority })
+    client = resources.adopt(new Client(node, { ann: issue('ann'), bob: issue('bob') }), (made) =>
+      made.close(),
+    )
+    await apply(new Map())
+    for (const name of people) {
+      const token = { access_token: name, expires_in: 0 }
+      expect(await node.askGateway('POST', `/oauth2/${name}/oauth2_tokens`, token)).to.include({
+        status: 201,
+      })
+    }
+  })
+  after(() => resources.disposeAsync())
+
+  async function apply(pairs: ReadonlyMap<string, Pair>): Promise<void> {
+    const config = JSON.stringify(fileOf(pairs, `${servers.http.url}/service`, authority.cert))
+    const { status, text } = await node.askGateway('POST', '/config', { config })
+    expect(status, text).to.be.below(300)
+  }
+
+  it('has a sample of each shipped plugin', () => {
+    const sampled = samplesFor(servers).flatMap(({ plugins }) => plugins.map(({ name }) => name))
+    expect(gatewayPlugins.map(({ name }) => name).filter((name) => !sampled.includes(name))).to.deep.equal([])
+  })
+
+  it(`keeps all properties in ${TEST_FULL_SIZE ? 'all pairs' : `the pairs of seed ${TEST_SEED}`}`, async function () {
+    if (TEST_FULL_SIZE) this.timeout(0)
+    const all = allPairs(samplesFor(servers))
+    const pairs = TEST_FULL_SIZE ? all.flat() : drawPairs(all, seededRandom(Number(TEST_SEED)), share)
+    const violations: [fault: string, pair: string][] = []
+    for (const sharing of Map.groupBy(pairs.entries(), ([, pair]) => globalsOf(pair)).values())
+      while (sharing.length > 0) {
+        const batch = sharing.splice(0, routesMax)
+        await apply(new Map(batch.map(([number, pair]) => [routeNameOf(number), pair])))
+        for (const [number, pair] of batch)
+          for (const fault of await new Trial(pair, number, client, servers).run())
+            violations.push([fault, describePair(pair)])
+      }
+    console.log(`      ${pairs.length} pairs, ${violations.length} violations`)
+    if (violations.length > 0) expect.fail(summaryOf(violations))
+  })
+})
+
+/** Lists each kind of violation with its number and its first pairs. */
+function summaryOf(violations: readonly (readonly [fault: string, pair: string])[]): string {
+  const kinds = [...Map.groupBy(violations, ([fault]) => fault)]
+  return kinds
+    .flatMap(([fault, found]) => [
+      `${found.length} times: ${fault}`,
+      ...found.slice(0, 8).map(([, pair]) => `    ${pair}`),
+    ])
+    .join('\n')
+}

@@ -1,0 +1,94 @@
+// The servers that the plugins call, all on loopback. One of them plays every part that speaks HTTP, by path.
+import { once } from 'node:events'
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
+import { type AddressInfo, createServer, type Server } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import { Upstream } from '../../../../src/testing/upstream.ts'
+import { UdpSink } from '../../../support/network/udp-sink.ts'
+import { answerBinds } from '../../../support/plugins/guard-samples.ts'
+import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
+
+export interface Arrival {
+  /** `model` is that of an AI transformer, and `authorizer` that of forward-auth. */
+  readonly at: 'service' | 'azure' | 'lambda' | 'provider' | 'model' | 'authorizer'
+  readonly url: string
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+/** A double would change its last digits. */
+export const longNumber = '1234567890123456789'
+
+export const allBytes = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte))
+
+/** Its usage exceeds the sample's token budget. */
+export const jsonResult = Buffer.from(
+  `{"result":${longNumber},"usage":{"prompt_tokens":1,"completion_tokens":9999}}`,
+)
+
+export class Servers {
+  readonly issuer = new ScriptedIssuer()
+  readonly udp = new UdpSink()
+  readonly http = new Upstream()
+  readonly #directory = createServer(answerBinds)
+  readonly #tcp = createServer((socket) => socket.on('error', () => socket.destroy()).resume())
+  /** The body with which services, functions and providers respond. */
+  result: Buffer = jsonResult
+  /** They call this before they respond. */
+  onServe: ((response: ServerResponse) => unknown) | undefined
+  #arrivals: Arrival[] = []
+
+  async start(): Promise<void> {
+    this.http.answer = async (request, response) => this.#answer(request, await buffer(request), response)
+    const listening = [this.#directory, this.#tcp].map((server) =>
+      once(server.listen(0, '127.0.0.1'), 'listening'),
+    )
+    await Promise.all([...listening, this.issuer.start(), this.udp.start(), this.http.start()])
+  }
+
+  async stop(): Promise<void> {
+    this.#directory.close()
+    this.#tcp.close()
+    await Promise.all([this.issuer.stop(), this.udp.stop(), this.http.stop()])
+  }
+
+  get ldapPort(): number {
+    return portOf(this.#directory)
+  }
+
+  get tcpPort(): number {
+    return portOf(this.#tcp)
+  }
+
+  /** Returns the requests since the last call. */
+  takeArrivals(): Arrival[] {
+    return this.#arrivals.splice(0)
+  }
+
+  async #answer(
+    { url = '', headers }: IncomingMessage,
+    body: Buffer,
+    response: ServerResponse,
+  ): Promise<void> {
+    const at = url.startsWith('/2015-03-31/') ? 'lambda' : url.split(/[/?]/)[1]
+    if (at === 'logs') return void response.end()
+    this.#arrivals.push({ at: at as Arrival['at'], url, headers, body })
+    if (at === 'authorizer') return void response.writeHead(headers['x-pass'] ? 200 : 403).end()
+    if (at === 'model') {
+      // The model returns its input.
+      const { content } = JSON.parse(body.toString()).messages.at(-1)
+      return void response.end(JSON.stringify({ choices: [{ message: { content } }] }))
+    }
+    const { result } = this
+    await this.onServe?.(response)
+    response.setHeader(
+      'Content-Type',
+      result === jsonResult ? 'application/json' : 'application/octet-stream',
+    )
+    response.end(result)
+  }
+}
+
+function portOf(server: Server): number {
+  return (server.address() as AddressInfo).port
+}
