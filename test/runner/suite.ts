@@ -13,6 +13,7 @@ import type { TestResult } from './job-reporter.ts'
 import { saveJobTimes } from './job-times.ts'
 import { isEveryday, type Job, jobsOf, releasesOf, shardOf, slowTag } from './jobs.ts'
 import { LastRun, type Run } from './last-run.ts'
+import { quickenImports } from './quick-imports.ts'
 import { type FinishedJob, RunReport } from './run-report.ts'
 import { type Outcome, runTimed, signalAll } from './timed-process.ts'
 
@@ -67,8 +68,10 @@ const progress = setInterval(() => {
   budget?.sample()
 }, progressEveryMs)
 
+const bundleDir = temporaryDir('troop-bundle-')
 /** The server saves each process an initialisation and the migrations. */
-const [server, bundle] = await Promise.all([prepareServer(), bundleProgram(temporaryDir('troop-bundle-'))])
+const [server, bundle] = await Promise.all([prepareServer(), bundleProgram(bundleDir)])
+await quickenImports(join(bundleDir, 'dist'))
 
 const env = {
   ...chosen.env,

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
+import { missingHeapFlags } from '../../../src/node/host/heap-flags.ts'
 import { freeAddress } from '../network/free-port.ts'
 import { root } from '../sources.ts'
 import { inTime, lastLines, runningNodes, until } from '../wait.ts'
@@ -177,7 +178,9 @@ export class NodeProcess {
   async launch(openFilesMax?: number): Promise<void> {
     const { checkout } = this.how
     const program = checkout === undefined ? troopProgram : programOf(checkout)
-    const args = [this.how.program ?? program, 'start', '--foreground', '-c', this.configPath]
+    // With these flags the node need not start a second time. Options of the launch could change them.
+    const flags = Object.keys(this.how).length === 0 ? missingHeapFlags(process.env) : []
+    const args = [...flags, this.how.program ?? program, 'start', '--foreground', '-c', this.configPath]
     const limit = openFilesMax === undefined ? '' : `ulimit -n ${openFilesMax}; `
     // One pipe keeps log lines and messages in order.
     const words = [

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
 import { memoryLimit } from '../../../src/settings/memory-plan.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
-import { kongProgram } from '../../support/node/bundle.ts'
+import { kongProgram, troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { NodeProcess } from '../../support/node/node-process.ts'
 
@@ -28,7 +28,8 @@ describe('the main thread of a node', () => {
       through: ['sh', '-c', 'exec "$0" "$1" docker-start'],
       env: { TROOP_CONFIG: node.configPath },
     }
-    for (const how of [{}, asKong]) {
+    // A launch without options would pass the flag itself.
+    for (const how of [{ program: troopProgram }, asKong]) {
       node.how = how
       await node.launch()
       expect(await flagsOf(node.pid)).to.deep.equal([flag])
