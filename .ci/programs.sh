@@ -19,9 +19,13 @@ install_with_apt() {
 # Builds modules of test/clients/programs, so that no test shares the cores with the compiler or the linker.
 build_with_go() {
   local module
-  for module in "$@"; do
-    CGO_ENABLED=0 go build -C "test/clients/programs/$module" -buildvcs=false -o "$programs/go/$module"
-  done
+  for module in "$@"; do go_build "$module" "$programs/go/$module"; done
+}
+
+# Usage: go_build MODULE OUTPUT
+# The flags must equal those in test/support/programs/go-program.ts, or the tests compile everything again.
+go_build() {
+  CGO_ENABLED=0 go build -C "test/clients/programs/$1" -buildvcs=false '-gcflags=all=-l -dwarf=false' -ldflags=-w -o "$2"
 }
 
 # Runs commands at the same time, since each alone would leave a core idle. Fails if one of them fails.

@@ -6,6 +6,9 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { root } from '../sources.ts'
 
+/** As in .ci/programs.sh. Without inlining and debug information, a first build takes a third less time. */
+const flags = ['-buildvcs=false', '-gcflags=all=-l -dwarf=false', '-ldflags=-w']
+
 /**
  * Resolves with the path of the program. The first build on a machine downloads the modules and takes
  * minutes. Later ones use Go's cache.
@@ -18,7 +21,7 @@ export async function buildGoProgram(go: string, name: string, folder: string): 
   // A script of .ci has built it there. Go does not link again if it finds a copy that is up to date.
   const built = join(root, 'node_modules', '.cache', 'programs', 'go', name)
   if (existsSync(built) && !existsSync(program)) await copyFile(built, program)
-  await promisify(execFile)(go, ['build', '-buildvcs=false', '-o', program], {
+  await promisify(execFile)(go, ['build', ...flags, '-o', program], {
     cwd: join(root, 'test', 'clients', 'programs', name),
     env: { ...process.env, CGO_ENABLED: '0' },
   })
