@@ -5,7 +5,7 @@ import { type RawBuilder, sql } from 'kysely'
 import { findSealed, whyUnopened } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
-import { DatastoreError } from '../../datastore/postgres/errors.ts'
+import { DatastoreError, queryCanceled } from '../../datastore/postgres/errors.ts'
 import { lacksLogIndex } from '../../datastore/postgres/log-indexes.ts'
 import { type LogEvent, transactionsOf } from '../../event-log/event.ts'
 import { type LoggedChange, toLoggedChange } from '../../event-log/event-pages.ts'
@@ -37,8 +37,6 @@ export interface LogEnds {
 
 /** Events per statement. They have about a megabyte, and take some 10 ms to parse. */
 const eventsAtOnce = 2000
-
-const queryCanceled = '57014'
 
 /** The columns of a `LogEvent`. */
 export const eventColumns = sql`position, first, encode(digest, 'hex') as digest, body`

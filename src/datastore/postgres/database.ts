@@ -10,7 +10,7 @@ import { ConnectionPool, type PoolUse } from './connection-pool.ts'
 import { clientConfig } from './connection-target.ts'
 import type { DatabaseOptions, LoginOptions } from './database-options.ts'
 import { listCandidates, type PostgresDestination, primaryOf, replicaOf } from './destination.ts'
-import { DatastoreUnusable, OutcomeUnknown } from './errors.ts'
+import { DatastoreError, DatastoreUnusable, OutcomeUnknown, queryCanceled } from './errors.ts'
 import { asRefusalOfWrites, Gate } from './gate.ts'
 import { GatedPool } from './gated-pool.ts'
 import type { NeededMigrations } from './inspection.ts'
@@ -318,6 +318,9 @@ export class Database {
     await this.transaction((trx) => trial.execute(trx), { actor: null }).catch((error) => {
       if (error instanceof OutcomeUnknown)
         throw new DatastoreUnusable('locked', 'Postgres takes no changes, since a commit does not end')
+      // Behind another waiting session, the trial waits for two locks, and the statement timeout comes first.
+      if (error instanceof DatastoreError && error.sqlState === queryCanceled)
+        throw new DatastoreUnusable('locked', 'Postgres takes no changes, since a trial write has timed out')
       throw asRefusalOfWrites(error) ?? error
     })
   }

@@ -68,6 +68,9 @@ export class SealedInput extends TroopError {
   }
 }
 
+/** The SQLSTATE of a statement that has timed out or was cancelled. */
+export const queryCanceled = '57014'
+
 /** The server reported an error, or this node's queue is full. */
 export class DatastoreError extends TroopError {
   /** Postgres' SQLSTATE, e.g. `23505`; undefined for errors of this node. */

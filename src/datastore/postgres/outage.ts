@@ -1,9 +1,7 @@
 // Finds the errors that end by themselves, so that a node that starts waits instead of giving up.
 import { codeOf } from '../../base/errors.ts'
-import { DatastoreAway, DatastoreError, isBusy, MigrationFailed } from './errors.ts'
+import { DatastoreAway, DatastoreError, isBusy, MigrationFailed, queryCanceled } from './errors.ts'
 import { asRefusalOfWrites } from './gate.ts'
-
-const queryCanceled = '57014'
 
 /** Returns the error as an outage if the datastore is away, busy or takes no writes; else undefined. */
 export function asOutage(error: unknown): unknown {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { sql } from 'kysely'
+import pg from 'pg'
 import { codeOf, describeError, type TroopError } from '../../../src/base/errors.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { LoginRefused, UserRevoked } from '../../../src/datastore/postgres/errors.ts'
@@ -65,6 +66,28 @@ describe('Postgres database', () => {
   }
 
   const ping = (database: Database) => sql<{ one: number }>`select 1::bigint as one`.execute(database.primary)
+
+  it('reports a lock if its trial write waits behind another waiting session @slow', async () => {
+    const database = open({ queryTimeoutMs: 2000 })
+    await test.query(`insert into datastore_identity (server, database) values ('one', 'one')`)
+    await database.requireWritable()
+    const touch = 'update datastore_identity set server = server'
+    const holder = new pg.Client(test)
+    await holder.connect()
+    try {
+      await holder.query(`begin; ${touch}`)
+      const waiter = failure(test.query(`set local lock_timeout = 1200; ${touch}`))
+      const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
+      await Promise.race([waiter, until(async () => (await test.query(waiting)).length > 0)])
+      const error = await failure(database.requireWritable())
+      expect(error).to.include({ condition: 'locked' })
+      expect(error.message).to.include('Postgres takes no changes')
+      await waiter
+    } finally {
+      await holder.end()
+      await test.query('delete from datastore_identity')
+    }
+  })
 
   it('commits the write of a user only if the user still has its roles', async () => {
     const database = open()
