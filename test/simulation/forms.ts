@@ -359,7 +359,10 @@ function rowsUnder(
   keys: readonly (readonly (string | null)[])[],
 ): Row[] {
   const wanted = lookup.everywhere && keys.length > 0 ? [...keys, []] : keys
-  return rowsOf(tables, entity.name).filter((row) =>
+  // Most lookups have one key, which the index of its first column finds.
+  const [first] = lookup.by
+  const where = first !== undefined && wanted.length === 1 ? { [first]: wanted[0]?.[0] ?? null } : {}
+  return rowsOf(tables, entity.name, where).filter((row) =>
     wanted.some((values) => lookup.by.every((column, i) => (row[column] ?? null) === (values[i] ?? null))),
   )
 }

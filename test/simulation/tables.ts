@@ -59,11 +59,25 @@ function inOrder(table: ReadonlyMap<string, Row>): readonly Row[] {
   return rows
 }
 
+type Index = ReadonlyMap<Json | undefined, readonly Row[]>
+
+const indexes = new WeakMap<ReadonlyMap<string, Row>, Map<string, Index>>()
+
+/** Returns the rows by their value in `column`, the oldest first. */
+function indexOf(table: ReadonlyMap<string, Row>, column: string): Index {
+  const byColumn = indexes.get(table) ?? new Map<string, Index>()
+  const index = byColumn.get(column) ?? Map.groupBy(inOrder(table), (row) => row[column] ?? null)
+  indexes.set(table, byColumn.set(column, index))
+  return index
+}
+
 export function rowsOf(tables: Tables, entity: string, where: Filter = {}): Row[] {
   const table = tables.get(entity)
   if (!table) return []
   const columns = Object.keys(where)
-  return inOrder(table).filter((row) => columns.every((column) => (row[column] ?? null) === where[column]))
+  const [first] = columns
+  const candidates = first === undefined ? inOrder(table) : (indexOf(table, first).get(where[first]) ?? [])
+  return candidates.filter((row) => columns.every((column) => (row[column] ?? null) === where[column]))
 }
 
 /** Changes of one transaction, on top of a state. */

@@ -235,13 +235,15 @@ export function rowsOf(
   const ids = new Set<unknown>()
   for (const kind of configuredKinds(entities)) {
     const entity = entities.get(kind) as Entity
+    const references = referencesOf(entity)
+    const blank = blankRow(entity)
     const hasOwners = (row: Row) =>
-      [...referencesOf(entity)].every(([field]) => idsIn(row[field]).every((id) => ids.has(id)))
+      references.every(([field]) => idsIn(row[field]).every((id) => ids.has(id)))
     const keyOf = ({ id, name, route, service, consumer, consumer_group }: Row) =>
       kind === 'plugins' ? [name, route, service, consumer, consumer_group].join() : id
     const rows = slots
       .flatMap((slot, at): Row[] =>
-        slot.kind === kind && drawn[at] ? [{ ...blankRow(entity), ...drawn[at], id: slot.id }] : [],
+        slot.kind === kind && drawn[at] ? [{ ...blank, ...drawn[at], id: slot.id }] : [],
       )
       .filter(hasOwners)
     const kept = [...new Map(rows.map((row) => [keyOf(row), row])).values()]
