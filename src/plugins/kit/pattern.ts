@@ -26,8 +26,8 @@ export function compilePattern(source: string, translate?: Translate): Pattern {
 }
 
 /** @throws {Error} for invalid syntax, back-references, look-around and patterns above the limits */
-export function compileProgram(source: string, translate?: Translate): RE2JS {
-  if (source.length > patternCharsMax) throw new SyntaxError(`longer than ${patternCharsMax} characters`)
+export function compileProgram(source: string, translate?: Translate, charsMax = patternCharsMax): RE2JS {
+  if (source.length > charsMax) throw new SyntaxError(`longer than ${charsMax} characters`)
   const text = translate?.(source) ?? source
   const { RE2JS } = loadRe2()
   // RE2 refuses a backslash before a character outside ASCII; PCRE ignores it.

@@ -99,7 +99,9 @@ export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack
   const lines = new Map<string, number>()
   for (const use of uses) {
     const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, around) : undefined)
-    const fault = use.regex ? validateRegex(use.regex.pattern, use.regex.options) : validateWrite(use)
+    const fault = use.regex
+      ? validateRegex(use.regex.pattern, use.regex.options, !!around.hasModule)
+      : validateWrite(use)
     // Only plugins have modules of their own.
     const refusal = around.hasModule ? undefined : findRefusal(use)
     const message = refusal ?? (name === undefined || defined.has(name) ? fault : describeLack(name))

@@ -13,6 +13,8 @@ import type { PdkContext } from './context.ts'
 
 /** As nginx's `lua_regex_cache_max_entries`. */
 const programsMax = 1024
+/** Copies of Kong's bot-detection have a pattern of 2,400 characters. Snippets keep the usual limit. */
+const pluginPatternCharsMax = 4000
 const instructionsPerMatch = 50
 const programsOf = memoize((_thread: object) => new Map<string, RE2JS>())
 
@@ -195,26 +197,26 @@ function capturesOf(program: RE2JS, bytes: string, groups: Match['groups']): Mat
   return new Map<HostValue, HostValue>([...values.entries(), ...named])
 }
 
-function programOf({ thread }: PdkContext, pattern: string, options: string): RE2JS {
+function programOf({ thread, modules }: PdkContext, pattern: string, options: string): RE2JS {
   const programs = programsOf(thread)
   const key = `${options}/${pattern}`
-  const program = programs.get(key) ?? compile(pattern, options)
+  const program = programs.get(key) ?? compile(pattern, options, modules !== undefined)
   if (programs.size >= programsMax) programs.clear()
   programs.set(key, program)
   return program
 }
 
 /** Returns the error that a call with this pattern would raise. */
-export function validateRegex(pattern: string, options: string): string | undefined {
+export function validateRegex(pattern: string, options: string, isInstalled: boolean): string | undefined {
   try {
-    compile(toBytes(pattern), options)
+    compile(toBytes(pattern), options, isInstalled)
     return undefined
   } catch (error) {
     return toText((error as LuaFault).message)
   }
 }
 
-function compile(pattern: string, options: string): RE2JS {
+function compile(pattern: string, options: string, isInstalled: boolean): RE2JS {
   const [unknown] = options.match(/[^aijmosu]/) ?? []
   if (unknown) throw new LuaFault(`ngx.re has no option "${unknown}" in Troop`)
   const inline = options.replace(/[^ims]/g, '')
@@ -222,6 +224,7 @@ function compile(pattern: string, options: string): RE2JS {
     return compileProgram(
       options.includes('u') ? toText(pattern) : pattern,
       (source) => (inline && `(?${inline})`) + withClassesOfPcre(source),
+      isInstalled ? pluginPatternCharsMax : undefined,
     )
   } catch (error) {
     throw new LuaFault(`ngx.re cannot run "${pattern}": ${toBytes(describeError(error))}`)

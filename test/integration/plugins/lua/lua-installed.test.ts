@@ -129,6 +129,12 @@ describe('an installed Lua plugin', () => {
     })
   })
 
+  it('runs a longer pattern than a snippet may', async () => {
+    const code = `return ngx.re.find("bot 150", "${Array.from({ length: 300 }, (_, n) => `bot ${n}$`).join('|')}")`
+    expect(await run(code)).to.match(/^1\|7/)
+    expect(warnOfLua(code)).to.include('longer than 500 characters')
+  })
+
   it('has resty.hmac, inspect, kong.deprecation and _KONG', async () => {
     const code = `local hmac = require "resty.hmac"
       local mac = hmac:new("key", hmac.ALGOS.SHA256)

@@ -1,0 +1,62 @@
+// The short form of lua-gates.test.ts, on one node.
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
+import { troopProgram } from '../../support/node/bundle.ts'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import { NodeProcess } from '../../support/node/node-process.ts'
+import { banList, keyList, writeLuaPlugin } from '../../support/plugins/lua-folder.ts'
+
+describe('a node with Lua guards @slow', () => {
+  let group: NodeGroup
+  let list: Upstream
+  let node: NodeProcess
+  let folder: string
+
+  before(async () => {
+    group = await NodeGroup.make()
+    list = await new Upstream().start()
+    list.answer = (_, response) => systemClock.after(100, () => response.end('eve'))
+    const custom_plugins = ['replace:./kong/plugins/bot-detection', './kong/plugins/keys']
+    node = await NodeProcess.prepare(group.database, { custom_plugins })
+    group.nodes.push(node)
+    folder = await writeLuaPlugin(node.dir, 'bot-detection', banList(list.url))
+    await writeLuaPlugin(node.dir, 'keys', keyList)
+    await node.launch()
+    for (const name of ['bot-detection', 'keys']) {
+      await node.askGateway('POST', '/routes', { name, paths: [`/${name}`] })
+      await node.askGateway('POST', `/routes/${name}/plugins`, { name, config: { key: 'a' } })
+    }
+  })
+  after(() => Promise.all([group?.remove(), list?.stop()]))
+
+  it('refuses a banned user at the first request after the start and after a reload', async () => {
+    const statusOfEve = async () => (await node.call('/bot-detection', { headers: { user: 'eve' } })).status
+    expect(await statusOfEve()).to.equal(403)
+    node.signal('SIGHUP')
+    await node.logged(/reloaded/)
+    expect(await statusOfEve()).to.equal(403)
+  })
+
+  it("gives configure a consumer's configuration, also after a reset, until the consumer is deleted", async () => {
+    const keys = async () => (await node.call('/keys')).text
+    await node.askGateway('POST', '/consumers', { username: 'ann' })
+    await node.askGateway('POST', '/consumers/ann/plugins', { name: 'keys', config: { key: 'b' } })
+    expect(await keys()).to.equal('a b')
+    await group.database.query("select append_event('log', 'reset', null, null, 1)")
+    await node.logged(/"reason":"reset".*full reload finished/)
+    expect(await keys()).to.equal('a b')
+    await node.askGateway('DELETE', '/consumers/ann')
+    expect(await keys()).to.equal('a')
+  })
+
+  it('has troop plugin check report a shipped name without replace:', async () => {
+    const check = (entry: string) =>
+      promisify(execFile)(process.execPath, [troopProgram, 'plugin', 'check', entry]).catch((error) => error)
+    const [plain, replacing] = await Promise.all([check(folder), check(`replace:${folder}`)])
+    expect([plain.code, replacing.code]).to.deep.equal([1, undefined])
+    expect(plain.stdout).to.include(`write replace:${folder}`)
+  })
+})
