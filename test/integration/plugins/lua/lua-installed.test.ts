@@ -155,7 +155,9 @@ describe('an installed Lua plugin', () => {
       shared.leaked_open, shared.leaked_db = io.open, kong.db.keyauth_credentials
       setmetatable({}, cjson.array_mt)[1] = text
       cjson.encode { text, row.key, text:upper():lower(), tostring(text), string.len(text) }
-      pcall(function() return text:absent(), shared.user:lower(), shared.absent end)
+      pcall(function() return text:absent() end)
+      pcall(function() return shared.user:lower() end)
+      pcall(function() return shared.absent end)
       return "ran"`
     const grab = `local function note(...)
         for _, value in ipairs { ... } do
@@ -183,7 +185,6 @@ describe('an installed Lua plugin', () => {
         function kong.cache.get(_, _, _, load) note(load()) return {} end`,
       'that leaves a function in kong.ctx.shared': 'kong.ctx.shared.user = { lower = grab }',
       'that changes metatables': `setmetatable(kong.ctx.shared, { __index = grab })
-        kong.ctx.shared.user = ""
         rawset(require("cjson").array_mt, "__newindex", note)
         rawset(getmetatable(require("cjson").empty_array), "__newindex", note)`,
     }

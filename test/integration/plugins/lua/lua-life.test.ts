@@ -300,7 +300,7 @@ describe('the life of a Lua plugin', () => {
           function Plugin:log() ngx.timer.at(1, send) end`,
       ],
       'a queue without a limit on its calls': [
-        24,
+        40,
         () => `local function send(_, entries) ngx.sleep(50) return #entries > 0 end
           function Plugin:log()
             local conf = { name = "q", concurrency_limit = -1, max_bytes = 1e8 }
