@@ -220,10 +220,13 @@ export function renewBackgrounds(thread: ThreadServices): void {
   }
 }
 
-/** Drops the largest backlog. A single timer may be the loop of a guard, so it stays. */
-export function shedBackground(thread: ThreadServices): boolean {
+/**
+ * Drops the largest backlog.
+ * @param countMin  fewer timers stay, since they may be the loops of a guard
+ */
+export function shedBackground(thread: ThreadServices, countMin = backlogMax): boolean {
   const [largest] = [...backgroundsOf(thread).values()].sort((a, b) => b.backlogCount - a.backlogCount)
-  if (!largest || largest.backlogCount < 2) return false
+  if (!largest || largest.backlogCount < countMin) return false
   largest.shed()
   return true
 }

@@ -46,7 +46,7 @@ export class LuaThread implements ThreadServices {
       refusalOfModule: (name) => this.#refusalOf(name),
       findModule: (name, { modules }) => modules?.(name),
       isolatesSnippets: this.isolatesSnippets,
-      shed: () => shedBackground(this),
+      shed: () => shedBackground(this, 2),
       runsPlugin: ({ modules }) => modules !== undefined,
     })
     return this.#runtime

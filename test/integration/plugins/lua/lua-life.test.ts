@@ -299,11 +299,11 @@ describe('the life of a Lua plugin', () => {
         () => `local function send() local body = ("x"):rep(3e6) .. math.random() ngx.sleep(50) return #body end
           function Plugin:log() ngx.timer.at(1, send) end`,
       ],
-      'a queue without a limit on its calls': [
-        40,
+      'many queues': [
+        24,
         () => `local function send(_, entries) ngx.sleep(50) return #entries > 0 end
           function Plugin:log()
-            local conf = { name = "q", concurrency_limit = -1, max_bytes = 1e8 }
+            local conf = { name = "q" .. math.random() }
             require("kong.tools.queue").enqueue(conf, send, nil, ("x"):rep(1e6) .. math.random())
           end`,
       ],
