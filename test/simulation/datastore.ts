@@ -213,6 +213,11 @@ export class Datastore {
     return this.#states.get(digest)
   }
 
+  /** Includes the states of lost histories. */
+  allStates(): IteratorObject<State> {
+    return this.#states.values()
+  }
+
   /** The state of this history whose transaction ends at the position. */
   stateAt(position: Position): State | undefined {
     return this.#history.findLast((state) => state.position === position)

@@ -48,7 +48,8 @@ export class ImpatientClient {
     await this.#sleep(0)
     const { faultSteps, datastore, marks } = world
     const { fingerprint } = datastore
-    const isUndisturbed = this.#sleep(stallMsMin).then(() => world.faultSteps === faultSteps)
+    const staysUndisturbed = () => this.#sleep(stallMsMin).then(() => world.faultSteps === faultSteps)
+    let isUndisturbed = staysUndisturbed()
     const [node, first] = [
       pick(random, this.#healthy),
       pick(random, ['POST', 'PUT', 'PATCH', 'DELETE'] as const),
@@ -56,7 +57,10 @@ export class ImpatientClient {
     await this.#giveCompany(node)
     await this.#abandon(node, first)
     const retried = pick(random, this.#healthy)
-    if (!retried.dataPlane && random.fraction() < 0.3) await this.#abandon(retried, first)
+    if (!retried.dataPlane && random.fraction() < 0.3) {
+      isUndisturbed = staysUndisturbed()
+      await this.#abandon(retried, first)
+    }
     const last = pick(random, ['PUT', 'PATCH', 'DELETE'] as const)
     // A node keeps its own writes in order, so most mistakes show only through another one.
     const others = this.#healthy.filter((one) => one !== node)

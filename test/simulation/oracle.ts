@@ -70,8 +70,6 @@ interface Record {
   startLife?: Position
   /** What was true when its last read of a key, or of the table of APIs, was carried out. */
   readonly reads: Map<string, State>
-  /** The same, of the history that was lost last, where the key was read again since. */
-  readonly lostReads: Map<string, State>
   /** The cached value of a key when it was last read. */
   readonly heldAtRead: Map<string, unknown>
   /**
@@ -171,7 +169,6 @@ export class Oracle {
       lives: [],
       joined: undefined,
       reads: new Map(),
-      lostReads: new Map(),
       heldAtRead: new Map(),
       loads: 0,
       isOutlived: false,
@@ -242,10 +239,9 @@ export class Oracle {
 
   /** A read of its was carried out. */
   readBy(node: SimulatedNode, key: string, state: State): void {
-    const { reads, lostReads, heldAtRead } = this.#recordOf(node)
+    const { reads, heldAtRead } = this.#recordOf(node)
     heldAtRead.set(key, node.agent.catalog.read(key))
     const before = reads.get(key)
-    if (before && !isAtOrAfter(before, state) && !isAtOrAfter(state, before)) lostReads.set(key, before)
     // A replica that is behind takes nothing back.
     if (!before || state.position > before.position || !isAtOrAfter(before, state)) reads.set(key, state)
   }
@@ -800,16 +796,10 @@ export class Oracle {
     const held = node.agent.catalog.read(key)
     if (held === undefined) return
     const text = JSON.stringify(held)
-    let later: State | undefined = this.#world.datastore.head
-    while (later && later.position >= state.position) {
-      if (JSON.stringify(valueAt(later, key)) === text) return
-      later = later.before
-    }
-    // It may have been read of a history, or may be of one, that is lost by now.
-    const { reads, lostReads } = this.#recordOf(node)
-    const candidates = [state, reads.get(key), lostReads.get(key)].filter((one) => one !== undefined)
-    const fits = (one: State) => isAtOrAfter(one, state) && JSON.stringify(valueAt(one, key)) === text
-    if (candidates.some(fits)) return
+    // A read can be ahead, and so can the catalog within a page of events. Their history may be lost by now.
+    const fits = (one: State) =>
+      one.position >= state.position && isAtOrAfter(one, state) && JSON.stringify(valueAt(one, key)) === text
+    if (fits(state) || this.#world.datastore.allStates().some(fits)) return
     this.fail(claim, `${node.label} holds ${text} under ${key} at ${state.position}`)
   }
 

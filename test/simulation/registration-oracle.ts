@@ -117,6 +117,8 @@ export class RegistrationOracle {
       if (hasEnded || row.life === null) this.#decided.set(name, { state, losses: this.#losses })
       else if (old && old.life !== row.life) {
         marks.note('row: written back over an earlier one')
+        // See `#owed`.
+        if (marks.counts.has('fault: clock of the datastore set')) continue
         const decided = this.#decided.get(name)
         if (decided?.losses === this.#losses && isAtOrAfter(state, decided.state))
           oracle.fail('remembered', `a lost row of ${name} has undone change ${decided.state.position}`)

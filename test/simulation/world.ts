@@ -51,6 +51,8 @@ const calmLimitMs = 15_000
  */
 const settleMs = 45_000
 
+/** A copy on a healthy disk has committed a change by then. */
+const copyLagMs = 200
 /** A start from a complete copy on a healthy disk takes no longer. */
 const resumeLimitMs = 2000
 
@@ -403,6 +405,8 @@ export class World {
     // A restart undoes the setting of a clock, which may then be before the time of the receipt.
     if (nodes.length === 0 || plan.settings.onStale === 'refuse' || this.marks.counts.has('fault: set clock'))
       return
+    // A copy lacks the last few ms of changes. A write can end that late if it has waited for a row lock.
+    scheduler.runUntil(() => scheduler.now - this.datastore.head.at > copyLagMs, settleMs, 50)
     this.strike({ id: plan.faults.length, kind: 'datastore down', forMs: settleMs, draws: [0, 0, 0] })
     for (const { process, directory, host } of nodes) {
       process.kill()
