@@ -10,6 +10,7 @@ import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
 import { andThen, Refusal } from '../../plugins/api/plugin.ts'
 import type { ClientAddress } from '../http/client-address.ts'
 import {
+  BodyRefused,
   changedTooOften,
   failureTexts,
   NotFresh,
@@ -181,7 +182,7 @@ export class RequestResolver {
       match,
       request,
       steps: phase.steps,
-      response: response ?? admitVariant(),
+      response: response ?? refuseReadBody(match, request) ?? admitVariant(),
       position: attempt.view.position,
       plugin: response && phase.currentPlugin,
       error,
@@ -260,6 +261,12 @@ interface ResolverInput extends RoutedRequest {
   readonly minPosition: Position
   readonly client: Client
   readonly admission: Admission | undefined
+}
+
+/** Returns the refusal for a body that a plugin had read before another one set its limit. */
+function refuseReadBody({ dialect }: Match, request: ProxyRequest): GatewayResponse | undefined {
+  const { bodyLimit, isOverLimit } = request
+  return bodyLimit && isOverLimit ? dialect.refusal(new BodyRefused(bodyLimit.answer), request) : undefined
 }
 
 /** Takes a slot in the share of the request's destination, or returns the refusal. */

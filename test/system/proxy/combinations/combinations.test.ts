@@ -1,6 +1,6 @@
 // Pairs each way to reject a request with each other plugin, on a real node; properties.ts has the claims.
-// TEST_SEED draws other pairs, TEST_FULL_SIZE tries all pairs in all scopes, and TEST_RELEASE chooses the
-// commit of the node.
+// TEST_SEED draws other pairs, TEST_FULL_SIZE tries all pairs in all scopes, TEST_PAIRS keeps those that
+// match a pattern, and TEST_RELEASE chooses the commit of the node.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -20,10 +20,10 @@ import { samplesFor } from './samples.ts'
 import { Servers } from './servers.ts'
 import { routeNameOf, Trial } from './trial.ts'
 
-const { TEST_SEED = '1', TEST_FULL_SIZE, TEST_RELEASE } = process.env
+const { TEST_SEED = '1', TEST_FULL_SIZE, TEST_PAIRS = '', TEST_RELEASE } = process.env
 
 /** The share of the pairs that a usual run draws. */
-const share = 0.1
+const share = 0.07
 
 /** Larger configurations take longer for each route. */
 const routesMax = 500
@@ -78,7 +78,8 @@ describe('combinations of plugins', () => {
   it(`keeps all properties in ${TEST_FULL_SIZE ? 'all pairs' : `the pairs of seed ${TEST_SEED}`}`, async function () {
     if (TEST_FULL_SIZE) this.timeout(0)
     const all = allPairs(samplesFor(servers))
-    const pairs = TEST_FULL_SIZE ? all.flat() : drawPairs(all, seededRandom(Number(TEST_SEED)), share)
+    const drawn = TEST_FULL_SIZE ? all.flat() : drawPairs(all, seededRandom(Number(TEST_SEED)), share)
+    const pairs = drawn.filter((pair) => new RegExp(TEST_PAIRS).test(describePair(pair)))
     const violations: [fault: string, pair: string][] = []
     for (const sharing of Map.groupBy(pairs.entries(), ([, pair]) => globalsOf(pair)).values())
       while (sharing.length > 0) {

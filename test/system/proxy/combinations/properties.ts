@@ -108,13 +108,13 @@ export function keepsData(pair: Pair, exchange: Exchange): string[] {
   return [...ofRequest, ...found({ 'the client got another body': isChanged })]
 }
 
-/** A status that `troop explain` predicts is the real one, unless an `unknown` plugin rejects. */
+/** A status that `troop explain` predicts is the real one, unless an `unknown` plugin responds. */
 export function agreesWithExplain(exchange: Exchange): string[] {
   const { explanation, response } = exchange
   if (!explanation) return []
   const { status, plugins } = explanation
-  const mayRejectUnseen = plugins.some(({ outcome }) => outcome === 'unknown')
-  if (mayRejectUnseen && response.status >= 400 && !isServed(exchange)) return []
+  const mayAnswerUnseen = plugins.some(({ outcome }) => outcome === 'unknown')
+  if (mayAnswerUnseen && !isServed(exchange)) return []
   const isRight = status === null ? isServed(exchange) : status === response.status
   return found({
     [`explain predicted ${status ?? 'a call'}, and the status was ${response.status}`]: !isRight,

@@ -101,7 +101,7 @@ function authentication({ issuer, ldapPort }: Servers): Sample[] {
     ),
     sample(
       'jwt',
-      {},
+      { header_names: ['x-jwt'] },
       by((iss) => ({ query: { jwt: signedToken({ iss }, iss) } })),
     ),
     sample(

@@ -51,8 +51,11 @@ export class Trial {
     const has = (fact: keyof Sample) => this.#samples.some((sample) => sample[fact])
     // No request can have two `Authorization` headers, or a body that is both gRPC and JSON.
     const isImpossible = logins.length > 1 || (has('transcodes') && has('needsJson'))
-    if (isServed(exchange) || isImpossible || has('responds')) return
-    this.#faults.push(`the valid request "${turn}" got ${exchange.response.status} ${exchange.response.body}`)
+    // The caller that was identified last counts, and acl finds no groups for one without a consumer.
+    const losesConsumer =
+      has('needsConsumer') && this.#samples.some(({ identifies }) => identifies === 'stranger')
+    if (isServed(exchange) || isImpossible || losesConsumer || has('responds')) return
+    this.#faults.push(`the valid request "${turn}" got ${exchange.response.status}`)
   }
 
   async #reject(request: Request): Promise<void> {
