@@ -69,8 +69,13 @@ export class MatchAttempt implements Attempt {
 
   resume(): void {
     this.#check()
+    if (this.#isOutdated) this.restart()
+  }
+
+  restart(): never {
+    this.#isOutdated = true
     // No client sees this refusal. It keeps the later plugins from running twice.
-    if (this.#isOutdated) throw new Refusal(503, 'The configuration has changed')
+    throw new Refusal(503, 'The configuration has changed')
   }
 
   onAccepted(listener: (accepted: Attempt) => void): void {

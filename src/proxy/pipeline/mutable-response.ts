@@ -22,6 +22,7 @@ export class MutableResponse implements NodeResponse {
   readonly source: PluginResponse['source']
   readonly originalStatus: number
   compression: CompressionRule | undefined = undefined
+  exchange: NodeResponse['exchange'] = undefined
   #replacement: Uint8Array | undefined = undefined
   #isHeadHeld = false
   #dropsTrailers = false

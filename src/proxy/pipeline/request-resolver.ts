@@ -128,7 +128,7 @@ export class RequestResolver {
       if (attempt.accept(resolution.response === undefined, resolution.request)) return resolution
       // The result can't be used, not even a refusal: its plugin may be gone.
       if (count === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
-      return this.#attempt(input, count + 1, attempt)
+      return this.#attempt({ ...input, id: resolution.request?.id }, count + 1, attempt)
     })
   }
 
@@ -149,7 +149,7 @@ export class RequestResolver {
     return andThen(this.#runAccessPhase(input, provisional, request, attempt), (early) => {
       if (early.response !== provisional.answer) return early
       const { id, method, query } = request
-      const routed = { ...input, rewritten: { id, method, query, headers: headers.appliedTo(input.headers) } }
+      const routed = { ...input, id, rewritten: { method, query, headers: headers.appliedTo(input.headers) } }
       const match = attempt.match(routed)
       if (!match) return early
       // An API takes the request if its route no longer matches. It gets the request as the client sent it.

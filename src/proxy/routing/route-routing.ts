@@ -129,8 +129,7 @@ export class RouteRouting implements Routing {
     return new RefusedMatch(this.#plans.planOf(undefined), null, path, id, page, this.#plans, this.#dialect)
   }
 
-  #provisional({ incoming }: RoutedRequest, path = '/'): ProvisionalMatch {
-    const id = this.#ids.next()
+  #provisional({ incoming, id = this.#ids.next() }: RoutedRequest, path = '/'): ProvisionalMatch {
     return new ProvisionalMatch(path, id, noRouteMatched(incoming, id), this.#plans, this.#dialect)
   }
 
@@ -199,8 +198,7 @@ export class RouteRouting implements Routing {
     return meant !== found?.route && meant !== undefined && comparesServerName(meant)
   }
 
-  #misdirected({ incoming, rewritten }: RoutedRequest, path: string): MatchedRoute {
-    const id = rewritten?.id ?? this.#ids.next()
+  #misdirected({ incoming, id = this.#ids.next() }: RoutedRequest, path: string): MatchedRoute {
     const plan = this.#plans.planOf(undefined)
     return new MatchedRoute(plan, null, path, id, misdirected(incoming, id), this.#plans, this.#dialect)
   }
@@ -229,7 +227,7 @@ export class RouteRouting implements Routing {
   }
 
   #matchOf(request: RoutedRequest, path: string | undefined, found: RouteMatch | null): MatchedRoute {
-    const id = request.rewritten?.id ?? this.#ids.next()
+    const id = request.id ?? this.#ids.next()
     const plan = this.#plans.planOf(found?.candidate)
     const answer = this.#answerTo(request, path, plan, id)
     return new MatchedRoute(plan, found, path ?? '/', id, answer, this.#plans, this.#dialect)

@@ -33,6 +33,9 @@ export interface TracerOptions {
   readonly joinsB3Spans: boolean
 }
 
+/** A trace uses these ids unless its caller has sent one. */
+type GeneratedIds = Readonly<Record<'trace' | 'requestSpan' | 'upstreamSpan', string>>
+
 export class Trace implements PassedTrace, RequestTrace {
   readonly id: string
   readonly requestSpanId: string
@@ -41,12 +44,12 @@ export class Trace implements PassedTrace, RequestTrace {
   readonly caller: Caller | undefined
   readonly #propagation: Propagation
 
-  constructor(id: string, caller: Caller | undefined, options: TracerOptions, ids: RandomIds) {
+  constructor(id: string, caller: Caller | undefined, options: TracerOptions, ids: GeneratedIds) {
     const isJoined = options.joinsB3Spans && caller?.format.startsWith('b3')
     this.id = id
     this.caller = caller
-    this.requestSpanId = (isJoined && caller?.spanId) || ids.next()
-    this.upstreamSpanId = ids.next()
+    this.requestSpanId = (isJoined && caller?.spanId) || ids.requestSpan
+    this.upstreamSpanId = ids.upstreamSpan
     this.isSampled = isSampled(id, caller, options)
     this.#propagation = options.propagation
   }
@@ -88,6 +91,8 @@ export class Tracer<Config extends object> {
   readonly ids: RandomIds
   readonly #optionsOf: (config: Config) => TracerOptions
   readonly #traces = new PerRequest<Trace>()
+  /** A request that restarts after a configuration change keeps its ids. */
+  readonly #generated = new PerRequest<GeneratedIds>()
 
   constructor(random: Random, optionsOf: (config: Config) => TracerOptions) {
     this.ids = new RandomIds(random)
@@ -122,17 +127,23 @@ export class Tracer<Config extends object> {
   /** A connection has no headers, so its trace is always new. */
   traceOfConnection(config: Config): Trace {
     const options = this.#optionsOf(config)
-    return new Trace(this.ids.next(options.traceIdBytes), undefined, options, this.ids)
+    const ids = this.#generate(options)
+    return new Trace(ids.trace, undefined, options, ids)
   }
 
   #begin(request: PluginRequest, options: TracerOptions): Trace {
     // The headers that another tracing plugin has written are not the caller's.
     const caller = findCaller(request.trace ? request.incoming : request, options.propagation)
-    const id = caller?.traceId ?? request.trace?.id ?? this.ids.next(options.traceIdBytes)
-    const trace = new Trace(id, caller, options, this.ids)
+    const ids = this.#generated.get(request.incoming) ?? this.#generate(options)
+    this.#generated.set(request.incoming, ids)
+    const trace = new Trace(caller?.traceId ?? request.trace?.id ?? ids.trace, caller, options, ids)
     this.#traces.set(request, trace)
     request.trace = trace
     return trace
+  }
+
+  #generate({ traceIdBytes }: TracerOptions): GeneratedIds {
+    return { trace: this.ids.next(traceIdBytes), requestSpan: this.ids.next(), upstreamSpan: this.ids.next() }
   }
 }
 

@@ -82,6 +82,8 @@ function adoptId({ headers }: PluginRequest, name: string): void {
 
 /** IDs that `access` has seen; a client can send several. */
 const requestIds = new PerRequest<readonly string[]>()
+/** A request that restarts after a configuration change keeps its ID. */
+const generatedIds = new PerRequest<string>()
 
 interface IdPhases {
   /** Gives the request an ID unless it has one. */
@@ -101,7 +103,11 @@ export function passIds(host: PluginHost): IdPhases {
       // A forecast must not use up a number of the real requests.
       const generate = generators[tools?.explain ? 'uuid' : generator]
       const name = header_name ?? usualName
-      if (request.headers.all(name).every((id) => id === '')) request.headers.set(name, generate(request))
+      if (request.headers.all(name).every((id) => id === '')) {
+        const id = generatedIds.get(request.incoming) ?? generate(request)
+        generatedIds.set(request.incoming, id)
+        request.headers.set(name, id)
+      }
       requestIds.set(request, request.headers.all(name))
       return undefined
     },
