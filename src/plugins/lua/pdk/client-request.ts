@@ -56,6 +56,12 @@ export function socketOf({
   return incoming.connection ?? {}
 }
 
+/** Node.js can crash if it is asked about a connection whose TLS state it has freed. */
+export function openTlsOf({ incoming }: PluginRequest): Partial<TLSSocket> | undefined {
+  const socket: Partial<TLSSocket> | undefined = incoming.connection
+  return socket?.destroyed ? undefined : socket
+}
+
 /** The gateway has removed these fields, unless a trusted proxy sent them. */
 export function forwarded({ headers }: PluginRequest, name: string): string | undefined {
   return headers.get(`x-forwarded-${name}`)

@@ -1,14 +1,25 @@
 // `ngx.var`. A variable that Troop lacks raises an error, since a guard could take nil for permission.
+import type { X509Certificate } from 'node:crypto'
 import { hostname } from 'node:os'
 import { posix } from 'node:path'
 import { memberAt } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
+import { formatAddress } from '../../../base/net/address.ts'
+import type { NodeResponse } from '../../api/shipped.ts'
 import { presentedOn } from '../../kit/client-certificates.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
-import { unescapeComponent } from '../strings.ts'
-import { hostOf, peerAddressOf, peerPortOf, rawPathOf, schemeOf, socketOf } from './client-request.ts'
+import { toBytes, unescapeComponent } from '../strings.ts'
+import {
+  hostOf,
+  openTlsOf,
+  peerAddressOf,
+  peerPortOf,
+  rawPathOf,
+  schemeOf,
+  socketOf,
+} from './client-request.ts'
 import { type PdkContext, withRequest } from './context.ts'
 import { type Fields, inAllSpellings } from './fields.ts'
 import { responseFieldsOf, statusOf } from './kong-response.ts'
@@ -17,6 +28,8 @@ import { knownBodyOf } from './ngx-differences.ts'
 import { isoTime, logTime } from './ngx-time.ts'
 import { workerOf } from './ngx-worker.ts'
 import type { RequestState } from './request-state.ts'
+import { triesOf } from './request-tables.ts'
+import { percentEncode } from './uri-coding.ts'
 
 type Variable = (state: RequestState, context: PdkContext) => string | number | undefined
 
@@ -29,6 +42,13 @@ const requestIdOf: Variable = ({ request }) => request.id
 /** Only the log record has the size of a message. */
 function sizeOf(message: 'request' | 'response'): Variable {
   return (_, context) => Number(memberAt(context.stateIn(['log']).record ?? {}, [message, 'size']) ?? 0)
+}
+
+function ofCertificate(read: (certificate: X509Certificate) => string): Variable {
+  return ({ request: { incoming } }) => {
+    const [certificate] = incoming.encrypted ? presentedOn(incoming.connection ?? incoming) : []
+    return certificate && read(certificate)
+  }
 }
 
 const variables: Readonly<Record<string, Variable>> = {
@@ -47,6 +67,8 @@ const variables: Readonly<Record<string, Variable>> = {
   kong_request_id: requestIdOf,
   msec: (_, { clock }) => (clock.now() / 1000).toFixed(3),
   pid: () => process.pid,
+  proxy_add_x_forwarded_for: ({ fields, request }) =>
+    [...fields.all('x-forwarded-for'), request.clientAddress].join(', '),
   query_string: queryOf,
   realip_remote_addr: ({ request }) => peerAddressOf(request),
   realip_remote_port: ({ request }) => peerPortOf(request),
@@ -64,14 +86,20 @@ const variables: Readonly<Record<string, Variable>> = {
   request_uri: ({ request }) => pathAndQuery(request.incoming.target),
   scheme: ({ request }) => schemeOf(request),
   server_addr: ({ request }) => socketOf(request).localAddress?.replace(/^::ffff:(?=\d+\.)/, ''),
+  // This is the name of the server block in kong/templates/nginx_kong.lua.
+  server_name: () => 'kong',
   server_port: ({ request }) => request.incoming.localPort,
   server_protocol: ({ request }) => `HTTP/${request.incoming.httpVersion}`,
-  ssl_client_v_end: ({ request: { incoming } }) =>
-    incoming.encrypted ? presentedOn(incoming.connection ?? incoming)[0]?.validTo : undefined,
+  ssl_cipher: ({ request }) => openTlsOf(request)?.getCipher?.()?.name,
+  ssl_client_i_dn: ofCertificate(({ issuer }) => distinguishedName(issuer)),
+  ssl_client_s_dn: ofCertificate(({ subject }) => distinguishedName(subject)),
+  ssl_client_v_end: ofCertificate(({ validTo }) => validTo),
+  ssl_protocol: ({ request }) => openTlsOf(request)?.getProtocol?.() ?? undefined,
   ssl_server_name: ({ request }) => socketOf(request).servername || undefined,
   status: (state) => statusOf(state) ?? '000',
   time_iso8601: (_, { clock }) => isoTime(clock.now()),
   time_local: (_, { clock }) => logTime(clock.now()),
+  upstream_addr: (state) => joined(triedAddressesOf(state), ', '),
   upstream_host: ({ request }) => request.host,
   upstream_scheme: ({ service }) => String(service.protocol ?? ''),
   upstream_status: serviceStatusOf,
@@ -178,6 +206,21 @@ function decodedPath(path: string): string {
 function basicUserOf(authorization: string | undefined): string | undefined {
   const [, login = ''] = /^basic +(\S+)/i.exec(authorization ?? '') ?? []
   return /^([^:]+):/.exec(Buffer.from(login, 'base64').toString('latin1'))?.[1]
+}
+
+/** Converts Node's lines to the form of RFC 2253, in which nginx escapes all bytes beyond ASCII. */
+function distinguishedName(lines = ''): string {
+  const parts = lines.split('\n').map((part) => part.split(' + ').reverse().join('+'))
+  return toBytes(parts.reverse().join(',')).replace(/[\x80-\xff]/g, (byte) =>
+    percentEncode(byte).replace('%', '\\'),
+  )
+}
+
+function triedAddressesOf({ record, response }: RequestState): string[] {
+  if (record)
+    return triesOf(record).map(({ ip, port }) => formatAddress({ host: String(ip), port: Number(port) }))
+  const attempts = (response.head as NodeResponse | undefined)?.exchange?.attempts ?? []
+  return attempts.map(({ address, port }) => formatAddress({ host: address, port }))
 }
 
 /** Returns 4 or 16 bytes. */

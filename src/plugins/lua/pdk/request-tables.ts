@@ -24,7 +24,7 @@ const members: Readonly<Record<string, (request: NotedRequest) => HostValue>> = 
 }
 
 const latencyOf = (record: JsonObject, name: string) => memberAt(record, ['latencies', name])
-const triesOf = ({ tries }: JsonObject) => (Array.isArray(tries) ? (tries as JsonObject[]) : [])
+export const triesOf = ({ tries }: JsonObject) => (Array.isArray(tries) ? (tries as JsonObject[]) : [])
 const isProxied = (record: JsonObject) => triesOf(record).length > 0
 
 /** Kong makes its log record from these members (kong/pdk/log.lua), and Troop makes them from its record. */

@@ -292,6 +292,12 @@ describe('Lua in the background', () => {
       .and.have.keys('own', 'start', 'target', 'tries')
   })
 
+  for (const phase of ['header_filter', 'log'])
+    it(`has the address of the upstream in ${phase}`, async () => {
+      await run('print(ngx.var.upstream_addr)', phase)
+      await expectMessages([`127.0.0.1:${lua.upstream.port}`])
+    })
+
   it('has the sizes of both messages in log', async () => {
     await run(
       `local record, var = kong.log.serialize(), ngx.var

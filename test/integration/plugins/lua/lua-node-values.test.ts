@@ -212,6 +212,16 @@ describe('the values of the node in Lua @slow', () => {
     await lua.add('mtls-auth', { ca_certificates: [String(authority.id)] })
     await lua.add('pre-function', { access: [evaluation] })
     expect((await sendTls(code, pair)).body).to.contain(chain.trim())
+    const variables =
+      'return ngx.var.ssl_client_s_dn, ngx.var.ssl_client_i_dn, ngx.var.ssl_protocol, ngx.var.ssl_cipher'
+    expect((await sendTls(variables, pair)).body).to.match(/^CN=localhost \| CN=mid \| TLSv1.3 \| TLS_\w+$/)
+  })
+
+  it("appends the client's address to X-Forwarded-For, and has no upstream address before the call", async () => {
+    lua.use('eval')
+    const body = 'return ngx.var.proxy_add_x_forwarded_for, ngx.var.upstream_addr, ngx.var.server_name'
+    const response = await lua.send('/', ['X-Forwarded-For', '192.0.2.1'], { method: 'POST', body })
+    expect(response.body).to.equal('192.0.2.1, 127.0.0.1 | nil | kong')
   })
 
   it('lets a plugin sign with a key from a vault, for a client without a certificate', async () => {
