@@ -79,8 +79,11 @@ async function checkFiles(loaded: LoadedConfig): Promise<LoadedConfig> {
 async function checkPlugins(config: Config, path: string | undefined) {
   const issues: Record<'faults' | 'warnings', ConfigIssue[]> = { faults: [], warnings: [] }
   if (config.custom_plugins.length === 0 && !config.plugin_servers) return issues
-  const { isOptional, loadUsablePlugins } = await import('../src/node/host/plugins.ts')
-  for (const [entry, error] of (await loadUsablePlugins(config, path)).failures) {
+  const { isOptional, loadUsablePlugins, serverWarnings } = await import('../src/node/host/plugins.ts')
+  const { plugins, failures } = await loadUsablePlugins(config, path)
+  for (const reason of serverWarnings(plugins, config))
+    issues.warnings.push({ property: 'plugin_servers', reason })
+  for (const [entry, error] of failures) {
     issues[isOptional(entry, config) ? 'warnings' : 'faults'].push({
       property: config.custom_plugins.includes(entry) ? 'custom_plugins' : 'plugin_servers',
       reason: describeError(error),

@@ -30,7 +30,9 @@ export class ConfigValidate extends TroopCommand {
     this.printsJsonErrors = this.argv.includes('--json')
     const { args, flags } = await this.parse(ConfigValidate)
     const files = await readFiles(args.files, this.callerDir)
-    const read = await readGateway(files, await loadConfig({ path: flags.config }), flags.env)
+    const loaded = await loadConfig({ path: flags.config })
+    this.warnOfUnreadFile(loaded.path)
+    const read = await readGateway(files, loaded, flags.env)
     const { errors, warnings } = read
     const counts = countKinds(read)
     if (errors.length > 0) process.exitCode = 1

@@ -61,8 +61,12 @@ export class PluginCheck extends TroopCommand {
   async #checkServer(server: string, configPath: string | undefined, json: boolean): Promise<void> {
     const { checkServer } = await import('../../src/node/host/plugins.ts')
     const { config, path } = await loadConfig({ path: configPath })
-    const plugins = await checkServer(server, config, path)
-    if (json) return this.printJson({ plugins })
+    if (json) this.printToStderr()
+    this.warnOfUnreadFile(path)
+    const { plugins, loadErrors: errors } = await checkServer(server, config, path)
+    if (errors.length > 0) process.exitCode = 1
+    if (json) return this.printJson({ plugins, errors })
+    for (const error of errors) this.printer.line('error', error)
     for (const { name, priority, phases } of plugins)
       this.printer.line('ok', `${name} loads (priority ${priority}, phases: ${phases.join(', ') || 'none'}).`)
   }

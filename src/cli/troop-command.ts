@@ -183,10 +183,15 @@ export abstract class TroopCommand extends Command {
     this.printer.line('ok', 'Stopped')
   }
 
-  /** Prints settings without effect and probable mistakes. */
-  protected printNotices({ path, notices, warnings }: LoadedConfig): void {
+  /** @param path  of the configuration file that was read */
+  protected warnOfUnreadFile(path: string | undefined): void {
     if (path === undefined && existsSync(join(this.callerDir, 'troop.yml')))
       this.printer.line('warn', 'troop.yml in this folder is not read', ['name it with --config troop.yml'])
+  }
+
+  /** Prints settings without effect and probable mistakes. */
+  protected printNotices({ path, notices, warnings }: LoadedConfig): void {
+    this.warnOfUnreadFile(path)
     for (const { cause, remedies } of describeFaults(warnings)) this.printer.line('warn', cause, remedies)
     for (const { property, place, reason } of notices) {
       this.printer.line('warn', `${property}: has no effect: ${reason} (${place})`)

@@ -64,6 +64,8 @@ export type Config = Values &
     readonly derived: readonly SettingName[]
     /** Settings that have their value from a variable or a default of Kong. */
     readonly fromKong: readonly SettingName[]
+    /** The names in `KONG_PLUGINS` that have no Lua folder, and so must come from a plugin server. */
+    readonly expectedPlugins?: readonly string[]
     /**
      * Set if only an empty value has chosen the embedded Postgres. It stops the start if that has no routes.
      */
@@ -315,6 +317,7 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined, limit
     ...Object.fromEntries(missing),
     derived,
     fromKong: loaded.fromKong,
+    ...(loaded.expectedPlugins && { expectedPlugins: loaded.expectedPlugins }),
   } as unknown as Config)
 }
 

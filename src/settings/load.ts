@@ -44,6 +44,7 @@ export interface Loaded {
   readonly warnings: readonly ConfigIssue[]
   /** Settings that have their value from a variable or a default of Kong. */
   readonly fromKong: readonly SettingName[]
+  readonly expectedPlugins: readonly string[] | undefined
   readonly kongConfPath: string | undefined
   readonly blanks: readonly BlankSetting[]
   /** True also if `database` is `off`, which leaves it without a value. */
@@ -104,6 +105,7 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
       around.own.some(({ name }) => name === 'database') ||
       (readsKong && variables.some(({ variable, text }) => variable === 'KONG_DATABASE' && text !== '')),
     fromKong,
+    expectedPlugins: ofKong.expectedPlugins,
     kongConfPath: confPath,
   }
 }

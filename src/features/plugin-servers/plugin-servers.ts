@@ -1,7 +1,7 @@
 // Runs the plugin servers of a node that takes traffic. Other nodes only need their schemas.
 import { defineFeature, type FeatureNode } from '../../node/steps/feature.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
-import { type PluginServer, serverOf } from '../../plugins/api/plugin-server.ts'
+import { serversOf } from '../../plugins/api/plugin-server.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import { takesTraffic } from '../../settings/roles.ts'
 import { downPluginsQuestion } from '../abilities/cluster-abilities.ts'
@@ -57,10 +57,6 @@ function createPluginServers({ setup, services, life }: FeatureNode) {
     onReloadFailed: () => set?.revert(),
     reload: () => set?.commit(),
   }
-}
-
-function serversOf(plugins: readonly Plugin[]): PluginServer[] {
-  return [...new Set(plugins.flatMap((plugin) => serverOf(plugin) ?? []))]
 }
 
 function problemOf({ server, failure }: Supervisor): RowProblem {

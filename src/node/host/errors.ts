@@ -2,6 +2,8 @@
 
 import { describeFault, FileFault } from '../../admin/declarative/errors.ts'
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
+import type { Plugin } from '../../plugins/api/plugin.ts'
+import { serversOf } from '../../plugins/api/plugin-server.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
 
 /** The working directory is invalid, full, or not accessible. */
@@ -117,12 +119,14 @@ export class CertificateUnusable extends TroopError {
  * After a reload or a strict start, the node would lack a plugin that the datastore has configurations of.
  */
 export class PluginMissing extends TroopError {
-  constructor(name: string) {
+  constructor(name: string, plugins: readonly Plugin[]) {
+    const loadErrors = serversOf(plugins).flatMap((server) => server.loadErrors)
+    const loadError = loadErrors.find((line) => line.includes(`plugin "${name}"`))
     super(
       'plugin-missing',
       `You are using a plugin that has not been enabled in the configuration: ${name}`,
       {
-        hint: `add ${name} to custom_plugins, or delete its configurations`,
+        hint: loadError ?? `add ${name} to custom_plugins, or delete its configurations`,
       },
     )
   }

@@ -2,6 +2,7 @@
 import { stat } from 'node:fs/promises'
 import { basename, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
+import { stripVTControlCharacters } from 'node:util'
 import { z } from 'zod'
 import { systemClock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
@@ -40,7 +41,7 @@ export async function queryServer(setting: ServerSetting, cwd: string): Promise<
 
 async function describeServer(setting: ServerSetting, cwd: string): Promise<PluginServer> {
   const { name, start, timeoutMs } = setting
-  const { Protocol: protocol, Plugins: plugins, SocketPath } = await runQuery(setting.query, cwd)
+  const { Protocol: protocol, Plugins: plugins, SocketPath, loadErrors } = await runQuery(setting.query, cwd)
   const path = setting.socket ?? SocketPath
   if (path === undefined) throw new Error('its query names no socket, so the setting needs one')
   const socket = resolve(cwd, path)
@@ -49,10 +50,10 @@ async function describeServer(setting: ServerSetting, cwd: string): Promise<Plug
   // A plugin in Go has the name of its program, and that file has all of its code.
   const program = protocol === 'ProtoBuf:1' && start?.find((word) => basename(word) === plugins[0]?.name)
   const codeStamp = program ? await stampOf(resolve(cwd, program)) : undefined
-  return { name, start, socket, timeoutMs, protocol, plugins, codeStamp }
+  return { name, start, socket, timeoutMs, protocol, plugins, loadErrors, codeStamp }
 }
 
-async function runQuery(words: readonly string[], cwd: string): Promise<z.infer<typeof printedServer>> {
+async function runQuery(words: readonly string[], cwd: string) {
   const { stdout, stderr, ended, kill } = startCommand(words, cwd)
   const timer = systemClock.after(queryLimitMs, () => {
     const error = new Error(`its query did not end within ${queryLimitMs / 1000} s`)
@@ -62,9 +63,11 @@ async function runQuery(words: readonly string[], cwd: string): Promise<z.infer<
   try {
     const [output, errors, end] = await Promise.all([readOutput(stdout), readOutput(stderr), ended])
     const server = end === 0 && findServer(output)
-    if (server) return server
+    const loadErrors = findLoadErrors(`${output}\n${errors}`)
+    if (server) return { ...server, loadErrors }
     const fault = end === 0 ? 'printed no valid list of plugins' : `ended with ${end}`
-    const quote = `${output} ${errors}`.replace(/\s+/g, ' ').trim().slice(-quotedLengthMax)
+    const quote =
+      loadErrors.join('; ') || `${output} ${errors}`.replace(/\s+/g, ' ').trim().slice(-quotedLengthMax)
     throw new Error(`its query ${fault}${quote && `: ${quote}`}`)
   } finally {
     timer.cancel()
@@ -89,6 +92,14 @@ function findServer(output: string): z.infer<typeof printedServer> | undefined {
     .map(tryParseJson)
     .map((printed) => printedServer.safeParse(Array.isArray(printed) ? { Plugins: printed } : printed))
     .findLast(({ success }) => success)?.data
+}
+
+/** Python and JavaScript servers skip a plugin that fails to load. They also try files that define none. */
+function findLoadErrors(output: string): string[] {
+  const lines = stripVTControlCharacters(output).match(/error loading plugin ".*/g) ?? []
+  return lines
+    .filter((line) => !/has no attribute 'Plugin'|undefined \(reading 'prototype'\)/.test(line))
+    .map((line) => line.slice(0, quotedLengthMax))
 }
 
 async function stampOf(path: string): Promise<string | undefined> {

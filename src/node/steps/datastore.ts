@@ -4,7 +4,7 @@ import { describeError } from '../../base/errors.ts'
 import type { Config } from '../../settings/config.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import type { LinkCertificates } from '../host/link-certificates.ts'
-import { isOptional, loadUsablePlugins, logSharedNames } from '../host/plugins.ts'
+import { isOptional, loadUsablePlugins, logServerWarnings, logSharedNames } from '../host/plugins.ts'
 import { SecretWatcher } from '../host/secret-watcher.ts'
 import { openDatabase } from './database.ts'
 import type { NodeDatastore, WithPlugins } from './node-datastore.ts'
@@ -48,6 +48,7 @@ async function loadPlugins({ options, setup, services }: WithStatus): Promise<No
         .warn('the plugins of a server are missing', { reason: describeError(error) })
     else if (config.strict_start) throw error
   }
+  logServerWarnings(services.logger.scope('node'), loaded.plugins, config)
   logSharedNames(services.logger.scope('node'), loaded.plugins, [])
   return withPlugins(setup, loaded)
 }

@@ -17,6 +17,7 @@ import {
   entitiesOf,
   findMissingPlugins,
   loadUsablePlugins,
+  logServerWarnings,
   logSharedNames,
   namesWithAllConfigs,
 } from '../host/plugins.ts'
@@ -52,6 +53,7 @@ export class Reloader implements Reloading {
       env: options.env ?? process.env,
     })
     const next = await this.#read(reloadedConfig(setup.config, written))
+    logServerWarnings(services.logger.scope('node'), next.plugins, written)
     if (!isDeepStrictEqual(next.plugins, setup.plugins)) await this.#prepareFor(next.plugins)
     await this.#reloadWorkers(next)
     // A secret that was removed from its file during the reload must not come back.
@@ -90,7 +92,7 @@ export class Reloader implements Reloading {
     else await datastore.requireSchema(plugins)
     const missing = await findMissingPlugins(plugins, agent.store)
     const dropped = setup.plugins.find(({ name }) => missing.includes(name))
-    if (dropped) throw new PluginMissing(dropped.name)
+    if (dropped) throw new PluginMissing(dropped.name, plugins)
     agent.catalog.addEntities(entitiesOf(plugins))
     await agent.catalog.addNames(namesWithAllConfigs(plugins))
   }

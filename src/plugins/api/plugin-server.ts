@@ -12,6 +12,8 @@ export interface PluginServer {
   readonly timeoutMs: number
   readonly protocol: 'ProtoBuf:1' | 'MsgPack:1'
   readonly plugins: readonly ServedPlugin[]
+  /** The messages of the query about plugins that the server could not load. */
+  readonly loadErrors: readonly string[]
   /** Changes with the server's code. Undefined if the files of that code are not known. */
   readonly codeStamp: string | undefined
 }
@@ -36,6 +38,10 @@ export const serverKey = Symbol('plugin server')
 
 export function serverOf(plugin: Plugin & { readonly [serverKey]?: PluginServer }): PluginServer | undefined {
   return plugin[serverKey]
+}
+
+export function serversOf(plugins: readonly Plugin[]): PluginServer[] {
+  return [...new Set(plugins.flatMap((plugin) => serverOf(plugin) ?? []))]
 }
 
 export class ServerUnusable extends TroopError {

@@ -37,6 +37,7 @@ export interface Surroundings {
 
 export interface Translation extends ParsedSource {
   readonly warnings: readonly ConfigIssue[]
+  readonly expectedPlugins?: readonly string[] | undefined
 }
 
 /** The origin of a value that no variable gives. */
@@ -74,8 +75,10 @@ export function translateVariables(variables: readonly KongVariable[], around: S
   const context = contextOf(known, around)
   const given = rawSettings(kongDefaults(context), { origin: kongDefaultOrigin })
   const [faults, notices, warnings]: [ConfigIssue[], ConfigIssue[], ConfigIssue[]] = [[], [], []]
+  let expectedPlugins: Outcome['expectedPlugins']
   for (const one of known) {
-    const { texts = {}, unused, warning, refusal } = outcomeOf(one, context)
+    const { texts = {}, unused, warning, refusal, ...rest } = outcomeOf(one, context)
+    expectedPlugins ??= rest.expectedPlugins
     const about = subjectOf(one)
     given.push(...rawSettings(texts, { origin: one.origin, isSecret: one.isSecret }))
     if (refusal) faults.push({ ...about, ...refusal })
@@ -92,6 +95,7 @@ export function translateVariables(variables: readonly KongVariable[], around: S
     faults,
     notices,
     warnings,
+    expectedPlugins,
   }
 }
 

@@ -17,6 +17,8 @@ export interface Outcome {
   /** How the effect differs from the one that its author expects. */
   readonly warning?: string
   readonly refusal?: Refusal
+  /** See `Config`. */
+  readonly expectedPlugins?: readonly string[]
 }
 
 /** The other variables and settings, as far as the meaning of a variable depends on them. */

@@ -1,4 +1,4 @@
-// A plugin server in this process, with the protocol of Python and JavaScript. A test scripts its plugin.
+// A plugin server in this process, which behaves like the JavaScript server. A test scripts its plugin.
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { decodeMultiStream, encode } from '@msgpack/msgpack'
@@ -38,6 +38,7 @@ export class ScriptedServer {
       timeoutMs: 30_000,
       protocol: 'MsgPack:1',
       plugins,
+      loadErrors: [],
       codeStamp: undefined,
     }
   }
@@ -62,6 +63,7 @@ export class ScriptedServer {
         this.instances.set(this.#nextId, JSON.parse(given.Config as string))
         respond({ Id: this.#nextId++ })
       } else if (method === 'plugin.CloseInstance') respond(this.instances.delete(given))
+      else if (method === 'plugin.step_error') respond(undefined, 'method step_error not implemented')
       else {
         const config = this.instances.get(given.InstanceId)
         if (method === 'plugin.HandleEvent')

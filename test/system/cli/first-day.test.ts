@@ -31,6 +31,8 @@ describe('common mistakes @slow', () => {
 
   const remedies = {
     check: 'troop.yml in this folder is not read',
+    'plugin check --server door': 'troop.yml in this folder is not read',
+    'config validate kong.yml': 'troop.yml in this folder is not read',
     'check troop.yml': '--config troop.yml',
     'start kong.yml': '--apply kong.yml',
     'config apply -f kong.yml': 'without a flag',
