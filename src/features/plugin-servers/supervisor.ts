@@ -21,6 +21,10 @@ interface ServerProcess extends ServerCommand {
   /** The stamp of the socket before this process began. That socket must not answer for it. */
   readonly formerStamp: string | undefined
   hasAnswered: boolean
+  /** The time at which a Python plugin last raised an exception, until a later probe is answered. */
+  raisedAt?: number | undefined
+  /** Why the supervisor has killed the process. */
+  killedFor?: string
   /** The time since which all probes have failed. */
   failingSince?: number | undefined
 }
@@ -30,6 +34,11 @@ const startsApartMs = 250
 const probesApartMs = { up: 2000, down: 50 }
 /** A server with plugins in TypeScript compiles them first. */
 const startLimitMs = 20_000
+/** A probe can wait for a slow phase until the timeout, but the status reports it after this time. */
+const slowProbeMs = 3000
+const slowProbeReason = `it did not answer a probe within ${slowProbeMs} ms`
+/** This function is in the traceback of each exception that ends a phase in Python. */
+const pythonPhaseRunner = 'in _handler_event_func'
 
 export class Supervisor {
   readonly server: PluginServer
@@ -44,6 +53,8 @@ export class Supervisor {
   #process: ServerProcess | undefined
   #launchedAt: number | undefined
   #isSuspended = false
+  /** The processes in a row that were killed before they listened. */
+  #hungStarts = 0
 
   constructor(server: PluginServer, options: SupervisorOptions) {
     this.server = server
@@ -97,7 +108,7 @@ export class Supervisor {
       else await this.#probe()
     } catch (error) {
       if (this.#isSuspended) return
-      this.#fail(describeError(error))
+      this.#fail(this.#process?.killedFor ?? describeError(error))
       if (this.#process) this.#killIfBroken(this.#process, error)
       if (!start) this.#started.resolve()
     }
@@ -109,7 +120,13 @@ export class Supervisor {
     probed.failingSince ??= now
     const hasLostSocket = probed.hasAnswered && ['ENOENT', 'ECONNREFUSED'].includes(codeOf(error) ?? '')
     const keepsFailing = now - probed.failingSince > this.server.timeoutMs
-    if (error instanceof ServerSilent || hasLostSocket || keepsFailing) probed.kill()
+    if (error instanceof ServerSilent || hasLostSocket || keepsFailing)
+      this.#kill(probed, describeError(error))
+  }
+
+  #kill(broken: ServerProcess, reason: string): void {
+    broken.killedFor ??= reason
+    broken.kill()
   }
 
   #launch(words: readonly string[]): void {
@@ -124,10 +141,10 @@ export class Supervisor {
     const command = startCommand(words, this.#options.cwd)
     this.#process = { ...command, formerStamp, hasAnswered: false }
     for (const stream of [command.stdout, command.stderr])
-      readServerLines(stream, (line) => this.#logLine(line))
+      readServerLines(stream, (line) => this.#onLine(line))
     void command.ended.then((end) => {
+      if (!this.#isSuspended) this.#fail(this.#process?.killedFor ?? `it ended with ${end}`)
       this.#process = undefined
-      if (!this.#isSuspended) this.#fail(`it ended with ${end}`)
       this.#started.resolve()
       this.#loop.wake()
     })
@@ -135,20 +152,46 @@ export class Supervisor {
 
   async #probe(): Promise<void> {
     const probed = this.#process
-    if (probed?.hasAnswered === false && [undefined, probed.formerStamp].includes(socketStamp(this.server))) {
-      if (this.restarts === 0) this.failure = `it has not made the socket ${this.server.socket}`
-      return
-    }
-    const link = await ServerLink.open(this.server, this.#options.clock)
-    await link.useOnce((wire) => wire.probe())
+    const { clock } = this.#options
+    if (probed?.hasAnswered === false && [undefined, probed.formerStamp].includes(socketStamp(this.server)))
+      return this.#awaitSocket(probed)
+    const begunAt = clock.monotonic()
+    const link = await ServerLink.open(this.server, clock)
+    const slow = clock.after(slowProbeMs, () => {
+      if (!this.#isSuspended) this.#fail(slowProbeReason)
+      this.#killIfBlocked()
+    })
+    await link.useOnce((wire) => wire.probe()).finally(() => slow.cancel())
     if (probed !== this.#process) return
     if (probed) {
       probed.hasAnswered = true
       probed.failingSince = undefined
+      if (probed.raisedAt !== undefined && probed.raisedAt < begunAt) probed.raisedAt = undefined
     }
+    this.#hungStarts = 0
     if (this.failure) this.#options.logger.info('a plugin server answers', { server: this.server.name })
     this.failure = undefined
     this.#started.resolve()
+  }
+
+  /** The limit doubles with each killed process, so that a server with a slow start comes up in the end. */
+  #awaitSocket(starting: ServerProcess): void {
+    const reason = `it has not made the socket ${this.server.socket}`
+    // After a crash, its cause is the more useful reason.
+    if (this.restarts === 0) this.failure = reason
+    const limitMs = Math.max(startLimitMs, this.server.timeoutMs) * 2 ** this.#hungStarts
+    if (starting.killedFor || this.#options.clock.monotonic() - Number(this.#launchedAt) < limitMs) return
+    this.#hungStarts++
+    this.#kill(starting, `${reason} within ${limitMs / 1000} s`)
+  }
+
+  /**
+   * The Python server holds one lock from the start of a phase until its first call, and keeps it for good if
+   * the plugin raises an exception before that.
+   */
+  #killIfBlocked(): void {
+    if (this.#process?.raisedAt !== undefined && this.failure === slowProbeReason)
+      this.#kill(this.#process, 'an exception in a plugin has blocked all phases')
   }
 
   #fail(reason: string): void {
@@ -158,8 +201,13 @@ export class Supervisor {
     )
   }
 
-  #logLine(line: string): void {
-    this.#options.logger.info('a plugin server wrote a line', { server: this.server.name, line })
+  #onLine(line: string): void {
+    const { clock, logger } = this.#options
+    logger.info('a plugin server wrote a line', { server: this.server.name, line })
+    if (!this.#process || !line.includes(pythonPhaseRunner)) return
+    this.#process.raisedAt = clock.monotonic()
+    // The delay lets the server finish the traceback.
+    clock.after(probesApartMs.down, () => this.#killIfBlocked())
   }
 
   /** A failure needs no handling here: the next probe finds a socket that is missing. */
