@@ -1,5 +1,6 @@
 // Guards on Kong's real PDKs for Go, Python and JavaScript. They run on a data plane with two workers.
-import { readdir, utimes, writeFile } from 'node:fs/promises'
+import { cp, readdir, utimes, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -18,7 +19,7 @@ import { runProgram } from '../support/programs/run-program.ts'
 import { GrpcClient, GrpcServer } from '../support/proxy/grpc-server.ts'
 import { root } from '../support/sources.ts'
 import { childrenOf } from '../support/usage.ts'
-import { askUntil, nextEvent, until } from '../support/wait.ts'
+import { askUntil, inTime, nextEvent, until } from '../support/wait.ts'
 
 const guards = ['go-guard', 'python-guard', 'js-guard'] as const
 const key = { 'x-key': 'open' }
@@ -225,6 +226,126 @@ describe('plugin servers', () => {
   it('gives Go statistics of the memory that it can read', async () => {
     expect(await statusOf('go-guard', { ...key, 'x-task': 'memory' })).to.equal(200)
   })
+
+  it('gives JavaScript an empty list of roles as a list', async () => {
+    await addRoute('roles', 'js-guard')
+    const access = ['kong.ctx.shared.roles = { kong.request.get_header("x-role") or nil }']
+    await write('POST', '/routes/roles/plugins', { name: 'pre-function', config: { access } })
+    const roles = [{ 'x-role': 'admin' }, { 'x-role': 'user' }, {}]
+    const sent = roles.map((role) => statusOf('roles', { ...key, ...role, 'x-task': 'roles' }))
+    expect(await Promise.all(sent)).to.deep.equal([200, 403, 403])
+  })
+
+  it('reports an unparsable body to Python as an error, and to JavaScript, which would hide that, as undefined', async () => {
+    const headers = { ...key, 'x-task': 'body' }
+    const { status, text } = await node.call('/python-guard', { headers })
+    expect([status, text]).to.deep.equal([400, 'exception from kong.request.get_body: missing content type'])
+    expect(await statusOf('js-guard', headers)).to.equal(400)
+  })
+
+  for (const [guard, captures] of Object.entries({ 'go-guard': '[1]', 'python-guard': "['/y', []]" }))
+    it(`gives ${guard} no capture at a wrong index after an unused group`, async () => {
+      await addRoute(`captures-${guard}`, guard, undefined, { paths: [`~/${guard}-(\\d+)(/x)?(/y)`] })
+      const { text } = await node.call(`/${guard}-1/y`, { headers: { 'x-task': 'captures' } })
+      expect(text).to.equal(captures)
+    })
+
+  it("gives Go nginx's variables", async () => {
+    const variables = {
+      server_name: 'kong',
+      proxy_add_x_forwarded_for: '127.0.0.1',
+      ssl_protocol: '',
+      ssl_client_s_dn: '',
+      upstream_addr: '',
+    }
+    for (const [name, text] of Object.entries(variables)) {
+      const headers = { 'x-task': 'variable', 'x-name': name }
+      expect(await node.call('/go-guard', { headers }), name).to.include({ status: 201, text })
+    }
+  })
+
+  it('serves a request that waits in Go during a write, and runs the phase again only if it must', async () => {
+    await addRoute('waiting', 'go-guard')
+    await write('POST', '/consumers', { username: 'waiting' })
+    await write('POST', '/consumers/waiting/key-auth', { key: 'waiting' })
+    await write('POST', '/routes/waiting/plugins', { name: 'key-auth' })
+    // Only a lookup after the guard notices a change.
+    await write('POST', '/routes/waiting/plugins', { name: 'acl', config: { deny: ['none'] } })
+    await write('POST', '/routes/waiting/plugins', { name: 'correlation-id' })
+    async function sendDuring(method: string, change: () => Promise<unknown>) {
+      let runs = 0
+      await using gate = createServer(async (_, response) => {
+        if (++runs === 1) await change()
+        response.setHeader('connection', 'close').end()
+      })
+      await nextEvent(gate.listen(0, '127.0.0.1'), 'listening')
+      const url = `http://127.0.0.1:${(gate.address() as AddressInfo).port}`
+      const headers = { ...key, apikey: 'waiting', 'x-task': 'wait', 'x-gate': url }
+      return [(await node.call('/waiting', { method, headers })).status, runs]
+    }
+    const addPlugin = () => write('POST', '/routes/waiting/plugins', { name: 'prometheus' })
+    const setRetries = (retries: number) => () => write('PATCH', '/services/waiting', { retries })
+    expect(await sendDuring('POST', addPlugin)).to.deep.equal([200, 1])
+    expect(await sendDuring('GET', setRetries(1))).to.deep.equal([200, 2])
+    expect(await sendDuring('POST', setRetries(2))).to.deep.equal([503, 1])
+    expect(await sendDuring('GET', () => setKey('waiting', 'other'))).to.deep.equal([401, 2])
+  })
+
+  it('keeps the server for JavaScript alive when phases end just at their timeout', async () => {
+    const pid = await pidOf('js-guard')
+    for (let round = 0; round < 3; round++) {
+      const sent = Array.from({ length: 200 }, (_, n) =>
+        statusOf('js-guard', { ...key, 'x-task': 'sleep', 'x-ms': String(2800 + n) }),
+      )
+      expect([200, 503]).to.include.members(await Promise.all(sent))
+    }
+    expect(await pidOf('js-guard')).to.equal(pid)
+  })
+
+  it('replaces a server in Python whose lock an exception has kept, long before the timeout', async () => {
+    await node.configure({
+      plugin_servers: { ...servers, 'python-guard': { ...servers['python-guard'], timeout: '1h' } },
+    })
+    await troop(node, 'reload')
+    await addRoute('broken', 'python-guard')
+    await setKey('broken', 'broken')
+    const pid = await pidOf('python-guard')
+    expect(await inTime(statusOf('broken'), 'a response')).to.equal(503)
+    expect(await pidOf('python-guard')).to.not.equal(pid)
+    await node.configure({})
+    await troop(node, 'reload')
+  })
+
+  for (const [guard, file, source, reason] of [
+    ['python-guard', 'two.py', 'import not_installed', "No module named 'not_installed'"],
+    ['js-guard', 'two.cjs', "require('not-installed')", "Cannot find module 'not-installed'"],
+  ] as const)
+    it(`reports why the server has skipped ${file}, and ignores a file that is no plugin`, async () => {
+      await using releases = new AsyncDisposableStack()
+      const { group, dir } = releases.adopt(await Planes.make(), (one) => one.remove())
+      const folder = join(dir, 'plugins')
+      await cp(join(root, 'test/clients/programs', guard), folder, { recursive: true })
+      const [original = ''] = await readdir(folder)
+      const two = join(folder, file)
+      await cp(join(folder, original), two)
+      await writeFile(two.replace(/two(?=\.\w+$)/, 'helper'), '')
+      const start = [...(servers[guard].start as string[]).slice(0, -4), '-p', dir, '-d', folder]
+      const socket = String(servers[guard].socket).replace(planes.dir, dir)
+      const query = [...start, '--dump-all-plugins']
+      const own = await group.start({ plugin_servers: { own: { start, query, socket } } })
+      expect((await own.askGateway('POST', '/plugins', { name: 'two' })).status).to.equal(201)
+      expect(await troop(own, 'plugin', 'check', '--server', 'own')).to.not.match(/^failed|helper/)
+
+      await writeFile(two, source)
+      expect(await troop(own, 'plugin', 'check', '--server', 'own'))
+        .to.match(/^failed/)
+        .and.include(reason)
+      expect(await troop(own, 'check')).to.include(reason)
+      expect(await troop(own, 'reload'))
+        .to.include(reason)
+        .and.not.include('delete')
+      expect(own.output).to.match(/error loading plugin/)
+    })
 
   it('replaces a server in Python that has run out of threads', async () => {
     const pid = await pidOf('python-guard')

@@ -9,6 +9,8 @@ const routineLines = [
   /^\s*$/,
   // Servers report each probe.
   /no plugin instance #-1/,
+  // The JavaScript server rejects the errors of PDK calls, as msgpack-wire.ts intends.
+  /method step_error not implemented/,
   // A server in Go reports each connection that ends.
   /^[\d/]+ [\d:]+ (EOF|\w+ unix .* closed network connection)$/,
   // The server for JavaScript draws the time and the level of a message first, and then overwrites them.

@@ -1,10 +1,10 @@
 // The protocol of servers in Python and JavaScript: MessagePack-RPC, in which each response brings the
 // plugin's next call.
-import { decode, encode } from '@msgpack/msgpack'
+import { decode } from '@msgpack/msgpack'
 import { isObject, type JsonObject } from '../../base/json.ts'
-import { Refusal } from '../api/plugin.ts'
 import { msgpackLength } from './msgpack-length.ts'
-import type { Channel, PdkCall, Protocol, Wire } from './wire.ts'
+import { encodeData, resultData } from './msgpack-values.ts'
+import type { Channel, PdkCall, PdkResult, Protocol, Wire } from './wire.ts'
 
 export const msgpackProtocol: Protocol = {
   measure: msgpackLength,
@@ -12,9 +12,6 @@ export const msgpackProtocol: Protocol = {
 }
 
 const kinds = { request: 0, response: 1, notification: 2 }
-
-/** The encoder stops at 100 levels, which include those of the message around a result. */
-const resultDepthMax = 90
 
 class Refused extends Error {}
 
@@ -41,11 +38,14 @@ class MsgpackWire implements Wire {
     return this.#step('HandleEvent', { InstanceId, EventName })
   }
 
-  answer({ name }: PdkCall, result: unknown): Promise<PdkCall | undefined> {
-    const Data = /\.get_(headers|query)$/.test(name) ? withLists(result ?? {}) : result
-    if (!isSendable(Data)) throw new Refusal(400, 'The request has data that a plugin cannot read')
-    // Guards in JavaScript compare a missing header with undefined, and nil would arrive as null.
-    return this.#step('Step', { EventId: this.#eventId, ...(Data !== undefined && { Data }) })
+  answer({ name }: PdkCall, { value, error }: PdkResult): Promise<PdkCall | undefined> {
+    if (error === undefined) return this.#resume('Step', resultData(name, value))
+    // Kong sends `StepError`, which throws in the plugin. The JavaScript server would hide that exception and
+    // let the request pass. Only the Python server accepts this spelling, so JavaScript gets undefined.
+    return this.#resume('step_error', error).catch((refusal) => {
+      if (refusal instanceof Refused && /not implemented$/.test(refusal.message)) return this.#resume('Step')
+      throw refusal
+    })
   }
 
   /** These servers expect no answer to `exit`. */
@@ -58,6 +58,13 @@ class MsgpackWire implements Wire {
     })
   }
 
+  #resume(method: string, data?: unknown): Promise<PdkCall | undefined> {
+    const argument = new Map([['EventId', this.#eventId]])
+    // Guards in JavaScript compare a missing header with undefined, and nil would arrive as null.
+    if (data !== undefined) argument.set('Data', data)
+    return this.#step(method, argument)
+  }
+
   async #step(method: string, argument: object): Promise<PdkCall | undefined> {
     const { EventId, Data } = await this.#ask(method, argument)
     this.#eventId = EventId
@@ -68,7 +75,7 @@ class MsgpackWire implements Wire {
   }
 
   async #ask(method: string, argument: unknown): Promise<JsonObject> {
-    this.#channel.write(encode([kinds.request, ++this.#requestId, `plugin.${method}`, [argument]]))
+    this.#channel.write(encodeData([kinds.request, ++this.#requestId, `plugin.${method}`, [argument]]))
     for (;;) {
       const message = decode(await this.#channel.read())
       const [kind, id, error, result] = Array.isArray(message) ? message : []
@@ -79,17 +86,4 @@ class MsgpackWire implements Wire {
       return isObject(result) ? result : {}
     }
   }
-}
-
-/** The key `__proto__` crashes the server for JavaScript. To leave it out would hide it from a guard. */
-function isSendable(value: unknown, depth = 1): boolean {
-  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return true
-  if (depth > resultDepthMax || Object.hasOwn(value, '__proto__')) return false
-  return Object.values(value).every((member) => isSendable(member, depth + 1))
-}
-
-/** Each header and query argument is a list here, which is empty for an argument without a value. */
-function withLists(values: object): object {
-  const lists = Object.entries(values).map(([key, value]) => [key, value === true ? [] : [value].flat()])
-  return Object.fromEntries(lists)
 }

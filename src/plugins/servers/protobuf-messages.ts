@@ -36,8 +36,7 @@ const captures = pb.converted(
   message({ unnamed: texts, named: pb.entriesOf(text) }),
   Object,
   ({ unnamed = [], named = {} }: Record<string, object>) => ({
-    // A table with the whole match at 0 is no list.
-    unnamed: Object.values(unnamed).slice(Array.isArray(unnamed) ? 0 : 1),
+    unnamed: Array.isArray(unnamed) ? unnamed : groupsOf(unnamed),
     named: Object.entries(named),
   }),
 )
@@ -105,4 +104,11 @@ export function formsOf(name: string): CallForms {
   }
   if (formsByName.size < namesKept) formsByName.set(name, forms)
   return forms
+}
+
+/** As in Kong, the list omits the whole match and ends at an unused group, so that no index shifts. */
+function groupsOf(captures: object): unknown[] {
+  const groups: unknown[] = []
+  while (groups.length + 1 in captures) groups.push(Reflect.get(captures, groups.length + 1))
+  return groups
 }

@@ -1,6 +1,7 @@
 // The protocol of servers in Go. A frame is a length of four bytes, least significant first, and its content.
 // During a phase the server sends two frames for each call, its name and its arguments, and gets one back.
 import protobuf from 'protobufjs/minimal.js'
+import { toData } from '../lua/runtime/values.ts'
 import type { Codec } from './protobuf-codecs.ts'
 import { command, formsOf, started } from './protobuf-messages.ts'
 import type { Channel, PdkCall, Protocol, Wire } from './wire.ts'
@@ -38,7 +39,10 @@ function open(channel: Channel): Wire {
     },
     close: (instance) => ask({ close: instance }),
     begin: (instance, phase) => step(command, { begin: { instance, phase } }),
-    answer: ({ name }, result) => step(formsOf(name).result, result),
+    answer({ name }, { value }) {
+      const isBody = name.endsWith('.get_raw_body') && typeof value === 'string'
+      return step(formsOf(name).result, isBody ? Buffer.from(value, 'latin1') : toData(value))
+    },
     // The plugin waits for the answer, and then hangs up.
     leave() {
       channel.write(emptyFrame)

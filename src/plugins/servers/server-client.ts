@@ -3,11 +3,12 @@ import type { Clock } from '../../base/clock.ts'
 import type { PluginServer } from '../api/plugin-server.ts'
 import { type Instance, ServerLife } from './server-life.ts'
 import { type ServerLink, ServerSilent, socketStamp } from './server-link.ts'
-import type { PdkCall } from './wire.ts'
+import type { PdkCall, PdkResult } from './wire.ts'
 
-/** Returns the result of a call, or `exited` if the call has ended the phase. */
-export type Answerer = (call: PdkCall) => unknown
+/** The call has ended the phase. */
 export const exited = Symbol('exited')
+export type Answer = PdkResult | typeof exited
+export type Answerer = (call: PdkCall) => Answer | Promise<Answer>
 
 /** The server has not run the phase to its end. */
 export class ServerFailed extends Error {}

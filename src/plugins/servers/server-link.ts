@@ -34,6 +34,7 @@ export class ServerLink {
   readonly #timeoutMs: number
   readonly #clock: Clock
   #timer: Timer | undefined
+  #isAbandoned = false
 
   static async open(server: PluginServer, clock: Clock): Promise<ServerLink> {
     const link = new ServerLink(server, clock)
@@ -62,13 +63,13 @@ export class ServerLink {
 
   /** A call that a plugin has sent after the end of its phase must not meet the next request. */
   get isReusable(): boolean {
-    return this.#socket.writable && this.#frames.isEmpty
+    return !this.#isAbandoned && this.#socket.writable && this.#frames.isEmpty
   }
 
-  /** Ends the connection with `ServerSilent` after the server's timeout. */
+  /** Fails the conversation with `ServerSilent` after the server's timeout. */
   startTimer(): void {
     this.#timer = this.#clock.after(this.#timeoutMs, () =>
-      this.#socket.destroy(new ServerSilent(`it did not answer within ${this.#timeoutMs} ms`)),
+      this.#abandon(new ServerSilent(`it did not answer within ${this.#timeoutMs} ms`)),
     )
   }
 
@@ -83,14 +84,26 @@ export class ServerLink {
 
   close(): void {
     this.stopTimer()
-    this.#socket.destroy()
+    if (!this.#isAbandoned) this.#socket.destroy()
+  }
+
+  /**
+   * Fails the conversation, and discards input until the server closes its side. The JavaScript server does
+   * not handle socket errors, so it crashes if a connection is destroyed just before or after its answer.
+   */
+  #abandon(error: Error): void {
+    this.#isAbandoned = true
+    this.#frames.end(error)
+    this.#socket.end()
+    const limit = this.#clock.after(this.#timeoutMs, () => this.#socket.destroy())
+    this.#socket.once('close', () => limit.cancel())
   }
 
   #receive(length: number): true {
     try {
-      this.#frames.receive(readBuffer.subarray(0, length))
+      if (!this.#isAbandoned) this.#frames.receive(readBuffer.subarray(0, length))
     } catch (error) {
-      this.#socket.destroy(error as Error)
+      this.#abandon(error as Error)
     }
     return true
   }

@@ -6,11 +6,13 @@ import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import { memoize } from '../../base/memoize.ts'
 import { andThen, type Phases, Refusal } from '../api/plugin.ts'
 import type { PluginServer, ServedPlugin } from '../api/plugin-server.ts'
-import type { NodeHost } from '../api/shipped.ts'
+import { attemptOf, type NodeHost } from '../api/shipped.ts'
+import { repeatableMethods } from '../kit/http/http-transport.ts'
+import { PerRequest } from '../kit/per-request.ts'
 import { beforeUpstream, type PdkContext, type RequestPhase } from '../lua/pdk/context.ts'
 import { luaPhases } from '../lua/pdk/phases.ts'
 import { answerCall } from './pdk-calls.ts'
-import { ServerClient, ServerFailed } from './server-client.ts'
+import { type Answer, ServerClient, ServerFailed } from './server-client.ts'
 import type { Instance } from './server-life.ts'
 import type { PdkCall } from './wire.ts'
 
@@ -18,6 +20,8 @@ export const servedPhases: readonly RequestPhase[] = ['rewrite', 'access', 'resp
 
 /** The phase `log` outlasts its request, and gets this time at a stop. */
 const stopWaitMs = 1000
+
+const changed = new Refusal(503, 'The configuration changed while the request was resolved')
 
 export function serverPhases(host: NodeHost, server: PluginServer, { name, phases }: ServedPlugin): Phases {
   const { clock, logger } = host
@@ -70,19 +74,33 @@ function instanceOf(plugin: string, config: JsonObject): Instance {
 
 interface Transcript {
   readonly config: string
-  readonly calls: { readonly call: PdkCall; readonly result: unknown }[]
+  readonly calls: { readonly call: PdkCall; readonly result: Answer }[]
   isWhole: boolean
 }
 
+/** After a failed replay, all of a request's phases run again, so replays waste one attempt at most. */
+const skipsReplays = new PerRequest<true>()
+
 /**
- * A change of the configuration can make a request start over. The plugin may have counted or spent something
- * by then, so it does not run again: its calls are repeated, and must have the same results.
+ * A configuration change can restart a request. The plugin may have counted or spent something by then, so
+ * its calls are replayed. If a result differs, only a request with a safe method reaches the server again.
  */
 async function runOnce(client: ServerClient, instance: Instance, context: PdkContext): Promise<void> {
-  const { phase, state } = context
+  const { phase } = context
+  const { request, tools } = context.stateIn(servedPhases)
+  const runs = beforeUpstream.includes(phase) ? tools?.once(phase, (): Transcript[] => []) : undefined
+  const last = runs?.at(-1)
+  // Half of a guard's calls would let the request pass, and a request that crashed a server must not return.
+  if (last && !last.isWhole) throw changed
+  if (last && tools && !skipsReplays.get(request.incoming)) {
+    if (last.config === instance.config && (await replay(last, context))) return
+    if (!repeatableMethods.has(request.incoming.method)) throw changed
+    skipsReplays.set(request.incoming, true)
+    // The replay has already changed this attempt's request.
+    return attemptOf(tools).restart()
+  }
   const own: Transcript = { config: instance.config, calls: [], isWhole: false }
-  const first = beforeUpstream.includes(phase) ? (state?.tools?.once(phase, () => own) ?? own) : own
-  if (first !== own) return replay(first, instance, context)
+  runs?.push(own)
   await client.run(instance, phase, (call) =>
     andThen(answerCall(context, call), (result) => {
       own.calls.push({ call, result })
@@ -92,14 +110,9 @@ async function runOnce(client: ServerClient, instance: Instance, context: PdkCon
   own.isWhole = true
 }
 
-async function replay(
-  { config, calls, isWhole }: Transcript,
-  instance: Instance,
-  context: PdkContext,
-): Promise<void> {
-  const changed = new Refusal(503, 'The configuration changed while the request was resolved')
-  // Half of a guard's calls would let the request pass.
-  if (!isWhole || config !== instance.config) throw changed
+/** Repeats the calls, and returns false at the first result that differs. */
+async function replay({ calls }: Transcript, context: PdkContext): Promise<boolean> {
   for (const { call, result } of calls)
-    if (!isDeepStrictEqual(await answerCall(context, call), result)) throw changed
+    if (!isDeepStrictEqual(await answerCall(context, call), result)) return false
+  return true
 }

@@ -1,10 +1,17 @@
 // The common form of the two protocols of plugin servers. A connection carries one conversation at a time.
+import type { LuaValue } from '../lua/runtime/values.ts'
 
 /** Texts are decoded, and bodies are bytes. */
 export interface PdkCall {
   /** For example `kong.request.get_header`. */
   readonly name: string
   readonly args: readonly unknown[]
+}
+
+export interface PdkResult {
+  readonly value: LuaValue
+  /** Set if the function has returned nil and a message. */
+  readonly error?: string
 }
 
 /** Each method rejects if the server refuses or breaks the protocol, or if the connection ends. */
@@ -18,7 +25,7 @@ export interface Wire {
    * Answers a call, and returns the next one.
    * @throws {Refusal} at once, if the server could not read the result
    */
-  answer(call: PdkCall, result: unknown): Promise<PdkCall | undefined>
+  answer(call: PdkCall, result: PdkResult): Promise<PdkCall | undefined>
   /** Ends a phase whose plugin has answered the client. */
   leave(): void
   /** Resolves if the server could begin a phase. */

@@ -3,6 +3,7 @@ package main
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"time"
 
@@ -23,6 +24,21 @@ func (config Config) Access(kong *pdk.PDK) {
 		time.Sleep(time.Hour)
 	case "memory":
 		kong.Node.GetMemoryStats()
+	case "captures":
+		unnamed, _, _ := kong.Request.GetUriCaptures()
+		kong.Response.Exit(201, fmt.Appendf(nil, "%s", unnamed), nil)
+		return
+	case "variable":
+		name, _ := kong.Request.GetHeader("x-name")
+		value, _ := kong.Nginx.GetVar(name)
+		kong.Response.Exit(201, []byte(value), nil)
+		return
+	case "wait":
+		kong.Request.GetHeaders(100)
+		kong.Router.GetService()
+		// The test answers this call when its write has returned.
+		gate, _ := kong.Request.GetHeader("x-gate")
+		http.Get(gate)
 	case "raise":
 		panic("as asked")
 	case "echo":

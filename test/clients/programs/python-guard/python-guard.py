@@ -3,6 +3,8 @@ import os
 import threading
 import time
 
+from kong_pdk.exception import PDKException
+
 Schema = ({"key": {"type": "string"}},)
 version = "1.0"
 priority = 1000
@@ -13,6 +15,8 @@ class Plugin:
         self.config = config
 
     def access(self, kong):
+        if self.config["key"] == "broken":
+            raise KeyError("before the first call")
         key = kong.request.get_header("x-key")
         task = kong.request.get_header("x-task")
         if task == "hang":
@@ -23,6 +27,14 @@ class Plugin:
             threading.stack_size(2**60)
         if task == "raise":
             raise ValueError("as asked")
+        if task == "captures":
+            captures = kong.request.get_uri_captures()
+            return kong.response.exit(201, repr([captures["unnamed"].get(3), captures["named"]]))
+        if task == "body":
+            try:
+                kong.request.get_body()
+            except PDKException as error:
+                return kong.response.exit(400, str(error))
         if task == "echo":
             seen = f"{kong.router.get_route()['name']} {kong.nginx.get_tls1_version_str()}"
             return kong.response.exit(201, kong.request.get_raw_body(), {"x-seen": seen})

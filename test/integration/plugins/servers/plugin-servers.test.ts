@@ -3,10 +3,16 @@ import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { loadConfiguredPlugins, loadUsablePlugins } from '../../../../src/node/host/plugins.ts'
+import {
+  loadConfiguredPlugins,
+  loadUsablePlugins,
+  requireRoutePlugins,
+  serverWarnings,
+} from '../../../../src/node/host/plugins.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
 import { serverOf } from '../../../../src/plugins/api/plugin-server.ts'
-import { ServerClient } from '../../../../src/plugins/servers/server-client.ts'
+import { exited, ServerClient } from '../../../../src/plugins/servers/server-client.ts'
+import { ServerSilent } from '../../../../src/plugins/servers/server-link.ts'
 import { loadServerPlugins } from '../../../../src/plugins/servers/servers.ts'
 import { loadConfig } from '../../../../src/settings/config.ts'
 import { parsePluginServers } from '../../../../src/settings/plugin-servers.ts'
@@ -131,6 +137,24 @@ describe('a plugin server', () => {
       expect((await lua.send()).status).to.equal(401)
     })
 
+    it('gets an empty table as a list, except for headers and the query', async () => {
+      const results: unknown[] = []
+      await lua.add('pre-function', { access: ['kong.ctx.shared.snippet = {}'] })
+      server.script = function* (phase) {
+        if (phase !== 'access') return
+        const many = Array.from({ length: 300 }, (_, n) => `é${n}`)
+        yield ['kong.ctx.shared.set', 'user', { roles: [], many }]
+        expect(yield ['kong.ctx.shared.get', 'user']).to.deep.equal({ roles: [], many })
+        results.push(yield ['kong.ctx.shared.get', 'snippet'], yield ['kong.request.get_query'])
+        results.push(yield ['kong.request.get_body', 'application/json'])
+        results.push(yield ['kong.request.get_body', 'text/plain'])
+      }
+      expect(
+        (await lua.send('/', [], { method: 'POST', body: '{"a":[[]],"b":{},"c":null}' })).status,
+      ).to.equal(200)
+      expect(results).to.deep.equal([[], {}, { a: [[]], b: [], c: null }, undefined])
+    })
+
     it('gives 400 for a parsed body that the server could not read', async () => {
       server.script = function* (phase) {
         if (phase === 'access') yield ['kong.request.get_body', 'application/json']
@@ -150,25 +174,55 @@ describe('a plugin server', () => {
       expect(lua.errors.join()).to.include('larger than proxy.held_body_max')
     })
 
-    for (const [call, status] of [
-      ['kong.request.get_path', 200],
-      ['kong.router.get_route', 503],
+    for (const [method, call, outcome] of [
+      ['GET', 'kong.request.get_path', { status: 200, runs: 1, passes: 2 }],
+      ['GET', 'kong.router.get_route', { status: 200, runs: 2, passes: 2 }],
+      ['POST', 'kong.router.get_route', { status: 503, runs: 1, passes: 1 }],
     ] as const)
-      it(`replays ${call} for a request that starts over on another route, which gives ${status}`, async () => {
+      it(`gives ${outcome.status} for a ${method} that restarts on another route after ${call}`, async () => {
         let runs = 0
         lua.gateway.add('plugins', { name: 'late', config: {} })
         server.script = function* (phase) {
           if (phase !== 'access') return
-          runs++
+          yield ['kong.service.request.add_header', 'x-run', ++runs]
           yield [call]
-          addRoute()
+          if (runs === 1) addRoute()
         }
-        expect([(await lua.send('/new')).status, runs, passes]).to.deep.equal([
-          status,
-          1,
-          status === 200 ? 2 : 1,
-        ])
+        const { status, body } = await lua.send('/new', [], { method })
+        expect({ status, runs, passes }).to.deep.equal(outcome)
+        if (status === 200) expect(JSON.parse(body).headers['x-run']).to.equal(String(runs))
       })
+
+    it('lets a guard decide again with a nonce that differs after a restart', async () => {
+      const nonces: unknown[] = []
+      lua.gateway.add('plugins', { name: 'late', config: {} })
+      const access = ['kong.service.request.set_header("x-nonce", tostring(math.random()))']
+      await lua.add('pre-function', { access }, {})
+      server.script = function* (phase) {
+        if (phase !== 'access') return
+        if (nonces.push(yield ['kong.request.get_header', 'x-nonce']) === 1) addRoute()
+        else yield ['kong.response.exit', 403]
+      }
+      const { status } = await lua.send('/new')
+      expect([status, lua.upstream.requests, new Set(nonces).size]).to.deep.equal([403, 0, 2])
+    })
+
+    it('keeps the request id, the correlation id and the trace of a request that restarts', async () => {
+      const seen: Record<string, string[]> = {}
+      lua.gateway.add('plugins', { name: 'late', config: {} })
+      await lua.add('correlation-id', {}, {})
+      await lua.add('zipkin', { default_header_type: 'w3c' }, {})
+      server.script = function* (phase) {
+        if (phase !== 'access') return
+        Object.assign(seen, yield ['kong.request.get_headers'])
+        seen['x-kong-request-id'] = [String(yield ['kong.nginx.get_var', 'request_id'])]
+        addRoute()
+      }
+      const { headers } = await lua.forwarded('/new', [], { method: 'POST' })
+      expect(passes).to.equal(2)
+      for (const name of ['x-kong-request-id', 'kong-request-id', 'traceparent'])
+        expect(seen[name], name).to.deep.equal([headers[name]])
+    })
 
     it('gives 503 for a request that starts over after the server has failed in the middle of a phase', async () => {
       let runs = 0
@@ -193,7 +247,7 @@ describe('a plugin server', () => {
     let clock: ManualClock
     let client: ServerClient
     const run = (row: string, key: string) =>
-      client.run({ plugin: 'scripted', row, config: JSON.stringify({ key }) }, 'access', () => {})
+      client.run({ plugin: 'scripted', row, config: JSON.stringify({ key }) }, 'access', () => exited)
     const keysOf = ({ instances }: ScriptedServer) => [...instances.values()].map(({ key }) => key)
 
     beforeEach(() => {
@@ -218,6 +272,17 @@ describe('a plugin server', () => {
       await run('b', 'lax')
       await run('a', 'strict')
       expect(keysOf(next)).to.deep.equal(['lax', 'strict'])
+    })
+
+    it('causes no socket error in a server that answers just after the timeout', async () => {
+      const closed = Promise.withResolvers<Error | null>()
+      server.script = function* (_phase, _config, socket) {
+        socket.on('close', () => closed.resolve(socket.errored))
+        clock.advance(server.description.timeoutMs)
+        yield ['kong.request.get_path']
+      }
+      expect(await run('a', 'slow').catch(({ cause }) => cause)).to.be.instanceOf(ServerSilent)
+      expect(String(await closed.promise)).to.not.match(/EPIPE|ECONNRESET/)
     })
 
     it('closes a replaced instance soon, and that of a deleted row after an hour', async () => {
@@ -296,6 +361,26 @@ describe('a plugin server', () => {
           .and.include(reason)
         await loadConfiguredPlugins({ ...withQuery(query), fromKong: ['plugin_servers'] }, undefined)
       }
+    })
+
+    it("reports a plugin that the server has skipped, and a name of Kong's list that no server has", async () => {
+      const reason = 'error loading plugin "two": No module named x'
+      const helper = `error loading plugin "helper": module 'helper' has no attribute 'Plugin'`
+      const query = ['printf', '%s\n', `WARN - [10:00:00] ${reason}`, helper, JSON.stringify([printed()])]
+      const plugins = await loadConfiguredPlugins(withQuery(query), undefined)
+      const env = {
+        HOME: dir,
+        TROOP_KONG_ENV: 'true',
+        KONG_PLUGINSERVER_NAMES: 'a',
+        KONG_PLUGINS: 'door,dor',
+      }
+      expect(serverWarnings(plugins, (await loadConfig({ env })).config)).to.deep.equal([
+        `the server mock reports: ${reason}`,
+        'KONG_PLUGINS has dor, which is in no plugin server and not in KONG_LUA_PACKAGE_PATH',
+      ])
+      expect(() => requireRoutePlugins(plugins, [{ name: 'two' }]))
+        .to.throw()
+        .with.property('hint', reason)
     })
 
     it('loads all of its plugins but one whose name a custom plugin has', async () => {
