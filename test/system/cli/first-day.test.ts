@@ -17,6 +17,7 @@ describe('common mistakes @slow', () => {
     node = await group.start()
     await node.askGateway('POST', '/routes', { paths: ['/shop'] })
     await node.askGateway('POST', '/consumers', { username: 'eve' })
+    await writeFile(join(node.dir, 'kong.yml'), '_format_version: "3.0"\n')
   })
   after(() => group?.remove())
 
