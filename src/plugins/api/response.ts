@@ -6,8 +6,8 @@ export interface PluginResponse {
   status: number
   readonly headers: PluginHeaders
   /**
-   * `service`: the upstream or a cloud function has sent it. `error`: that has failed. `exit`: the request
-   * did not go upstream.
+   * `service`: the upstream or a cloud function has sent it, or it is a cache hit. `error`: the call has
+   * failed. `exit`: the gateway or a plugin has made it without a call.
    */
   readonly source: 'service' | 'error' | 'exit'
   /** The status before plugins changed it. */

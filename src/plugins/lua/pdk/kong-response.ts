@@ -55,7 +55,9 @@ export function statusOf({ record, response }: RequestState): number | undefined
   return record ? Number((record.response as JsonObject).status) : response.status
 }
 
-export function sourceOf({ record, response }: RequestState): string {
+export function sourceOf({ record, request, response }: RequestState): string {
+  // As in Kong, loggers do not count a cache hit as a call of the service.
+  if (record && request.standIn?.kind === 'cache') return 'exit'
   return response.head?.source ?? (record?.source === 'upstream' ? 'service' : 'exit')
 }
 

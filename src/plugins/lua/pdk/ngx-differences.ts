@@ -26,6 +26,7 @@ export function knownBodyOf(context: PdkContext, name: string): Buffer | undefin
   if (
     !body &&
     request?.incoming.body &&
+    request.standIn?.kind !== 'cache' &&
     (response?.head?.source === 'service' || record?.source === 'upstream')
   )
     warnOfDifference(context, `${name} has no body, since it went to the service without a whole copy`)

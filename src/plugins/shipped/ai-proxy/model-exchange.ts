@@ -55,8 +55,7 @@ export class ModelExchange {
   }
 
   onResponse(response: PluginResponse): void {
-    // proxy-cache stores a response as the provider has sent it.
-    if (response.source !== 'service' && !this.#request.standIn) return
+    if (response.source !== 'service') return
     response.pipeBody((body) => this.#keys.cleanBody(body), { dropsTrailers: true })
     this.#meter.hideUsageEvent(response)
     if (this.#config.logging.log_payloads) response.pipeBody((body) => this.#keepForLog(body))

@@ -27,8 +27,7 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
     },
     headers(response, config, request) {
       const tools = accessTools.get(request)
-      // proxy-cache stores a response as the service has sent it.
-      if (!tools || (response.source !== 'service' && !request.standIn)) return
+      if (!tools || response.source !== 'service') return
       response.changeBody(async (body) => {
         if (body.length === 0) return body
         try {

@@ -129,6 +129,20 @@ describe('an installed Lua plugin', () => {
     })
   })
 
+  it('masks a cache hit in the phase response', async () => {
+    const code = `function Plugin:response()
+      kong.response.exit(200, (kong.service.response.get_raw_body():gsub("%d", "*")))
+    end`
+    const mask = await loadLuaPlugin(await writeLuaPlugin(dir, 'mask', code), '1')
+    await using resources = new AsyncDisposableStack()
+    const own = resources.adopt(await LuaGateway.start({ plugins: [mask] }), (made) => made.stop())
+    own.upstream.answer = (_, response) => response.setHeader('Content-Type', 'text/plain').end('card 4111')
+    own.use('mask')
+    await own.add('proxy-cache', { strategy: 'memory' })
+    const bodies = [(await own.send()).body, (await own.send()).body]
+    expect([bodies, own.upstream.requests]).to.deep.equal([['card ****', 'card ****'], 1])
+  })
+
   it('runs a longer pattern than a snippet may', async () => {
     const code = `return ngx.re.find("bot 150", "${Array.from({ length: 300 }, (_, n) => `bot ${n}$`).join('|')}")`
     expect(await run(code)).to.match(/^1\|7/)

@@ -98,6 +98,32 @@ describe('a plugin server', () => {
       ])
     })
 
+    for (const [kind, body, method, status] of [
+      ['a body', 'card 4111', 'GET', 200],
+      ['an empty body', '', 'GET', 200],
+      ['a response to HEAD', 'card 4111', 'HEAD', 200],
+      ['a 204', '', 'GET', 204],
+    ] as const)
+      it(`judges ${kind} from the cache in the phase response, and logs it as an exit`, async () => {
+        const sources: unknown[] = []
+        await lua.add('proxy-cache', { strategy: 'memory', response_code: [status] })
+        lua.upstream.answer = (_, response) =>
+          response.writeHead(status, { 'Content-Type': 'text/plain', Owner: 'ann' }).end(body)
+        server.script = function* (phase) {
+          if (phase === 'log') sources.push(yield ['kong.response.get_source'])
+          if (phase !== 'response') return
+          const owner = yield ['kong.service.response.get_header', 'owner']
+          const text = String(yield ['kong.service.response.get_raw_body'])
+          yield ['kong.response.exit', owner === 'ann' ? 403 : 500, text.replace(/\d/g, '*')]
+        }
+        const expected = { status: 403, body: method === 'GET' ? body.replace('4111', '****') : '' }
+        for (const count of [1, 2]) {
+          expect(await lua.send('/', [], { method })).to.include(expected)
+          await until(() => sources.length === count)
+        }
+        expect([lua.upstream.requests, sources[1]]).to.deep.equal([1, 'exit'])
+      })
+
     for (const name of ['kong.request.get_nothing', 'kong..request.get_path', 'os.exit'])
       it(`gives 500 for the call ${name}`, async () => {
         server.script = function* () {

@@ -54,6 +54,17 @@ describe('stand-ins for the service', () => {
         .and.not.have.any.keys('age', 'via')
     })
 
+    it("is masked by a plugin that edits only the service's responses", async () => {
+      route.upstream.answer = (_, response) =>
+        response.setHeader('Content-Type', 'application/json').end('{}')
+      late.headers = (response) => {
+        if (response.source === 'service') response.changeBody(() => Buffer.from('masked'))
+      }
+      await route.configure(cached)
+      const [miss, hit] = [await route.send('/'), await route.send('/')]
+      expect([miss.body, hit.body, hit.headers['x-cache-status']]).deep.equal(['masked', 'masked', 'Hit'])
+    })
+
     it('is withheld from a consumer as soon as request-termination shuts it out', async () => {
       const consumer = route.setup.addConsumer('bob')
       route.setup.addKey(consumer, 'key')
