@@ -32,6 +32,7 @@ describe('rate-limiting', () => {
   /** Of the counters of this node. */
   let clock: ManualClock
   let away: boolean
+  let cluster: ClusterCounters
 
   before(async () => {
     test = await testDatabase()
@@ -55,15 +56,19 @@ describe('rate-limiting', () => {
       isAway: () => away,
       clock: parts.clock,
     })
-    const counting = {
-      local: new LocalCounters({ buffer, owner: 1, clock, logger: silentLogger }),
-      cluster: new ClusterCounters({ ...parts, count: batchesOf(agent, parts.clock) }),
-    }
+    cluster = new ClusterCounters({ ...parts, count: batchesOf(agent, parts.clock) })
+    const counting = { local: new LocalCounters({ buffer, owner: 1, clock, logger: silentLogger }), cluster }
     gateway = await new TestGateway({ counting, pluginClock: clock, ...options }).start()
     setup = new ModelSetup(model, gateway, upstream)
   }
 
-  afterEach(() => gateway.stop())
+  async function stop(): Promise<void> {
+    await gateway.stop()
+    // Counts that are still owed would otherwise reach the table during a later test.
+    await cluster.stop()
+  }
+
+  afterEach(stop)
 
   /** Counts for all nodes, and refuses requests that cannot be counted, unless `config` says otherwise. */
   const limit = ({ continue_on_error = false, ...config }: JsonObject, consumer?: Row) => {
@@ -212,7 +217,7 @@ describe('rate-limiting', () => {
     it('counts over all nodes, or per node with policy local', async () => {
       await limit({ day: 1 })
       expect((await get()).status).equal(200)
-      await gateway.stop()
+      await stop()
       await start()
       const other = await limit({ day: 1 })
       expect((await get()).status).equal(429)
@@ -222,7 +227,7 @@ describe('rate-limiting', () => {
 
     describe('limit_by', () => {
       beforeEach(async () => {
-        await gateway.stop()
+        await stop()
         await start({ trustedIps: ['127.0.0.1'] })
         const [bob] = await withKeys('bob', 'eve')
         setup.addKey(bob as Row, 'other')
@@ -377,7 +382,7 @@ describe('rate-limiting', () => {
 
       beforeEach(async () => {
         hold()
-        await gateway.stop()
+        await stop()
         await start({ plugins: [pause('pause-before', 950), pause('pause-after', 850)] })
       })
 
