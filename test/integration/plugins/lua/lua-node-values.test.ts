@@ -160,10 +160,16 @@ describe('the values of the node in Lua @slow', () => {
 
   it('gives a snippet no secret, even by a function that a plugin has left to it', async () => {
     lua.use('eval')
-    await run('kong.left = kong.vault.get')
+    const attempt = `local _, result = pcall(kong.ctx.shared.left, "{vault://mine/word}")
+      kong.response.set_header("X-Result", result)`
+    await lua.add('post-function', { header_filter: [attempt] })
+    const { headers } = await lua.send('/', [], {
+      method: 'POST',
+      body: 'kong.ctx.shared.left = kong.vault.get',
+    })
+    expect(headers['x-result']).to.contain('only installed plugins')
     await lua.add('pre-function', { access: [evaluation] })
     expect(await run('return kong.vault')).to.equal('nil')
-    expect(await run('return kong.left("{vault://mine/word}")')).to.contain('only installed plugins')
   })
 
   it('tells snippets with equal configurations apart by the ids of their rows', async () => {
