@@ -120,10 +120,13 @@ export class Background {
     const context = new PdkContext(thread, owner, 'timer', undefined, runtime)
     context.pluginId = pluginId
     context.warmup = warmup
-    context.timer = { isOver, tables: new Map(), leaveWarmup: () => warmup?.remove(callback) }
+    context.timer = { isOver, tables: new Map(), leaveWarmup: (how) => warmup?.remove(callback, how) }
     if (isOfRequest) this.#backlog.add(context)
     try {
       return await context.call(fn, [argument])
+    } catch (error) {
+      if (!this.isExiting) context.timer.leaveWarmup('failure')
+      throw error
     } finally {
       this.#backlog.delete(context)
       context.timer.leaveWarmup()

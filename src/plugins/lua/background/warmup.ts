@@ -5,14 +5,19 @@ import { type Clock, waitAtMost } from '../../../base/clock.ts'
 /** Requests and reloads wait this long. After that, requests get 503 until the timers have ended. */
 export const warmupMs = 5000
 
+/** The timer has failed, or has begun a long sleep. Its data may then be missing. */
+export type EarlyEnd = 'failure' | 'sleep'
+
 export class Warmup {
   readonly #clock: Clock
   readonly #lateAtMs: number
+  readonly #onEarlyEnd: (how: EarlyEnd) => void
   readonly #timers = new Set<object>()
   readonly #over = Promise.withResolvers<void>()
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, onEarlyEnd: (how: EarlyEnd) => void) {
     this.#clock = clock
+    this.#onEarlyEnd = onEarlyEnd
     this.#lateAtMs = clock.monotonic() + warmupMs
   }
 
@@ -34,8 +39,10 @@ export class Warmup {
     this.#timers.add(timer)
   }
 
-  remove(timer: object): void {
-    if (this.#timers.delete(timer) && this.isOver) this.#over.resolve()
+  remove(timer: object, how?: EarlyEnd): void {
+    if (!this.#timers.delete(timer)) return
+    if (how) this.#onEarlyEnd(how)
+    if (this.isOver) this.#over.resolve()
   }
 
   /** Returns undefined if there is nothing to wait for, or no time left. */

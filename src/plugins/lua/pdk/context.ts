@@ -5,7 +5,7 @@ import type { Logger } from '../../../base/logs/logger.ts'
 import type { SharedDictionary } from '../../../base/threads/shared-dictionary.ts'
 import type { LuaOptions } from '../../api/host.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import type { Warmup } from '../background/warmup.ts'
+import type { EarlyEnd, Warmup } from '../background/warmup.ts'
 import type { CallIdentity, ModuleContext, ModuleHost } from '../modules/module-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { HostFunction } from '../runtime/library.ts'
@@ -62,7 +62,9 @@ export class PdkContext implements ModuleContext {
   /** The id of the row whose configuration runs. */
   pluginId: string | undefined
   /** A call in the phase `timer` has its own `ngx.ctx`, and can wait until its plugin stops. */
-  timer: { readonly tables: Map<string, LuaRef>; isOver(): boolean; leaveWarmup(): void } | undefined
+  timer:
+    | { readonly tables: Map<string, LuaRef>; isOver(): boolean; leaveWarmup(how?: EarlyEnd): void }
+    | undefined
 
   constructor(
     thread: ThreadServices,

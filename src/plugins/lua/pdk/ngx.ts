@@ -183,7 +183,7 @@ export const printing: LuaLibrary<PdkContext> = {
 /** A timer may loop until its worker exits, so each sleep renews its bounds. */
 async function sleepInTimer({ runtime, clock, timer, warmup }: PdkContext, ms: number): Promise<void> {
   runtime.renewBounds()
-  if (warmup && ms >= warmup.remainingMs) timer?.leaveWarmup()
+  if (warmup && ms >= warmup.remainingMs) timer?.leaveWarmup('sleep')
   // A long sleep must not keep the runtime of a stopped plugin alive.
   for (let leftMs = Math.max(ms, 1); leftMs > 0 && !timer?.isOver(); leftMs -= sleepMsMax)
     await clock.sleep(Math.min(leftMs, sleepMsMax))

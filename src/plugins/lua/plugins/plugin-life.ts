@@ -9,7 +9,7 @@ import { Throttle } from '../../../base/throttle.ts'
 import type { Field } from '../../../model/schema.ts'
 import { type AccessTools, Refusal } from '../../api/plugin.ts'
 import { attemptOf, type ConfigList, type ConfigSource, type NodeHost } from '../../api/shipped.ts'
-import { Warmup, warmupMs } from '../background/warmup.ts'
+import { type EarlyEnd, Warmup, warmupMs } from '../background/warmup.ts'
 import { type LuaOwner, type LuaPhase, PdkContext } from '../pdk/context.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { LuaError } from '../runtime/errors.ts'
@@ -124,7 +124,7 @@ export class PluginLife {
     // A plugin that takes its addresses from a configuration cannot load anything before it has one.
     const isCold = !instance.plugin?.hasConfigs
     if (isCold && instance.warmup?.isOver !== false) {
-      instance.warmup = new Warmup(this.#host.clock)
+      instance.warmup = new Warmup(this.#host.clock, (how) => this.#logEarlyEnd(how))
       void this.#watch(instance.warmup)
     }
     const contextOf = (phase: LuaPhase) => {
@@ -147,6 +147,15 @@ export class PluginLife {
     this.#report()
     await warmup.over
     this.#report()
+  }
+
+  /** As in Kong, requests go on: only the plugin knows whether the timer has loaded what they need. */
+  #logEarlyEnd(how: EarlyEnd): void {
+    if (!this.#mayGuard) return
+    const { logger } = this.#host
+    if (how === 'failure')
+      logger.error('a startup timer failed, so the plugin may check requests without its data')
+    else logger.info('a startup timer began a long sleep, so requests no longer wait for it')
   }
 
   #report(): void {

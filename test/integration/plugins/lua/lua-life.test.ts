@@ -1,5 +1,5 @@
 // The life of a Lua plugin between requests: its start, `configure`, and the memory of its timers.
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -104,6 +104,34 @@ describe('the life of a Lua plugin', () => {
       await serveList()
       await until(async () => (await statusOf('ann')) === 200)
       expect(await statusOf('eve')).to.equal(403)
+    })
+
+    it("logs a failed timer, after which the manual's guard fails closed until it has its list", async () => {
+      const page = await readFile(
+        new URL('../../../../docs/reference/lua-plugins.md', import.meta.url),
+        'utf8',
+      )
+      const [, guard = ''] = /must fail closed.*?```lua\n(.*?)```/s.exec(page) ?? []
+      await start({ ban: guard.replace('http://bans.internal', server.url) })
+      lua.use('ban')
+      const login = 'kong.client.authenticate({ id = "1", username = kong.request.get_header("user") })'
+      await lua.add('pre-function', { access: [login] })
+      const first = await waiting('eve')
+      await untilLoading()
+      held.shift()?.writeHead(500).end()
+      expect(await first.status).to.equal(503)
+      expect(sentences()).to.include('a startup timer failed')
+      await pass(1000)
+      await untilLoading()
+      held.shift()?.end('{"eve":true}')
+      await until(async () => (await statusOf('ann')) === 200)
+      expect(await statusOf('eve')).to.equal(403)
+    })
+
+    it('logs that requests no longer wait for a timer that sleeps', async () => {
+      await start({ ban: banList(server.url).replace('function() banned', 'function() ngx.sleep(6) banned') })
+      await pass(0)
+      expect(sentences()).to.include('a startup timer began a long sleep')
     })
 
     it('holds no request for a plugin that only logs', async () => {
