@@ -168,7 +168,10 @@ export class AccessPhase {
       if (chain.steps !== this.#steps) {
         const run = this.#steps.slice(0, this.#next)
         const last = run.at(-1)?.order ?? -1
-        this.#steps = [...run, ...chain.steps.filter(({ order }) => order > last)]
+        // A guard that has moved before a model is still due if the consumer is identified after that.
+        const isDue = ({ order, movedFrom = order, row }: PluginStep) =>
+          order > last || (movedFrom > last && !run.some((step) => step.row.id === row.id))
+        this.#steps = [...run, ...chain.steps.filter(isDue)]
       }
       return undefined
     })

@@ -8,7 +8,13 @@ import type { PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import type { VaultValues } from '../../plugins/api/host.ts'
 import type { Phases } from '../../plugins/api/plugin.ts'
 import { openInScope } from '../../plugins/api/plugin-scope.ts'
-import type { ConfigSource, NodeHost, ShippedPhases, ShippedPlugin } from '../../plugins/api/shipped.ts'
+import {
+  type ConfigSource,
+  type NodeHost,
+  type ShippedPhases,
+  type ShippedPlugin,
+  traitsKey,
+} from '../../plugins/api/shipped.ts'
 import { findDamaged } from '../http/damaged-rows.ts'
 import { PluginFailed, RowUnusable } from '../http/errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
@@ -33,6 +39,8 @@ export interface PluginStep extends OpenedPlugin {
   readonly config: JsonObject
   /** Resolves vault references. It is undefined for APIs, which have no vaults. */
   readonly vaults: VaultValues | undefined
+  /** The plugin's own `order`, if this step has moved before the call of a model. */
+  readonly movedFrom?: number
 }
 
 /** The fields that the rows of plugins have for routes and for APIs alike. */
@@ -182,10 +190,12 @@ function inOrder(steps: readonly PluginStep[]): PluginStep[] {
   const caller = steps.find(({ plugin }) => plugin.callsModel)
   const moved = (step: PluginStep) => {
     if (canary && step.plugin.followsVariant?.(step.config)) return { ...step, order: canary.order + 0.5 }
+    if (!caller || !step.plugin.precedesModel) return step
+    const between = steps.filter(({ order }) => order > caller.order && order < step.order)
+    const followsCustom = between.some(({ plugin }) => !plugin[traitsKey])
+    if (!step.plugin.precedesModel(step.config, followsCustom)) return step
     // The fraction keeps the order among these guards.
-    if (caller && step.plugin.precedesModel?.(step.config))
-      return { ...step, order: caller.order - 1 / step.order }
-    return step
+    return { ...step, order: caller.order - 1 / step.order, movedFrom: step.order }
   }
   return steps.map(moved).sort((a, b) => a.order - b.order)
 }

@@ -26,7 +26,7 @@ export const requestTermination = defineShippedPlugin({
   priority: 2,
   traits: { role: 'refuses', plainFields: ['message', 'content_type', 'body', 'trigger'] },
   foresees: true,
-  precedesModel: ({ trigger, echo }) => !trigger && !echo,
+  precedesModel: ({ trigger, echo }, followsCustom) => !echo && !(trigger && followsCustom),
   schema: {
     fields: {
       ...forHttp,

@@ -16,6 +16,7 @@ describe('stand-ins for the service', () => {
   let route: RoutePlugin
   let cloud: MockProvider
   let late: Phases
+  let middle: Phases['access']
 
   beforeEach(async () => {
     resources = new AsyncDisposableStack()
@@ -28,7 +29,11 @@ describe('stand-ins for the service', () => {
       headers: (...args) => late.headers?.(...args),
       log: (...args) => late.log?.(...args),
     }
-    const options = { plugins: [definePlugin({ name: 'late', priority: 1, phases })], lua: luaOptions() }
+    const plugins = [
+      definePlugin({ name: 'middle', priority: 500, phases: { access: (...args) => middle?.(...args) } }),
+      definePlugin({ name: 'late', priority: 1, phases }),
+    ]
+    const options = { plugins, lua: luaOptions() }
     route = resources.adopt(await RoutePlugin.start('proxy-cache', options), (made) => made.stop())
     route.setup.configure('late', {})
   })
@@ -74,6 +79,38 @@ describe('stand-ins for the service', () => {
       expect((await route.send('/?apikey=key')).headers).include({ 'x-cache-status': 'Hit' })
       await route.setup.add('request-termination', { status_code: 403 }, consumer)
       expect((await route.send('/?apikey=key')).status).equal(403)
+    })
+  })
+
+  describe('the model of ai-request-transformer', () => {
+    beforeEach(() => {
+      cloud.reply = says('rewritten')
+      return route.setup.add(
+        'ai-request-transformer',
+        aiAndFunctionConfigs(cloud.port)['ai-request-transformer'],
+      )
+    })
+    const post = async (target: string) =>
+      (await route.send(target, [], { method: 'POST', body: 'text' })).status
+
+    it('is not called for a request with the trigger of request-termination', async () => {
+      await route.setup.add('request-termination', { status_code: 403, trigger: 'stop' })
+      expect([await post('/?stop=1'), cloud.requests]).deep.equal([403, 0])
+    })
+
+    it('does not hide the trigger that a later plugin sets', async () => {
+      route.setup.configure('middle', {})
+      middle = (request) => void request.headers.set('stop', '1')
+      await route.setup.add('request-termination', { status_code: 403, trigger: 'stop' })
+      expect(await post('/')).equal(403)
+    })
+
+    it('does not hide the ban of a consumer that a later plugin identifies', async () => {
+      const consumer = route.setup.addConsumer('bob')
+      route.setup.configure('middle', {})
+      middle = (request) => void Object.assign(request, { consumer })
+      await route.setup.add('request-termination', { status_code: 403 }, consumer)
+      expect([await post('/'), route.upstream.requests]).deep.equal([403, 0])
     })
   })
 

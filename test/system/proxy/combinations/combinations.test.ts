@@ -14,7 +14,7 @@ import { checkOutRelease } from '../../../support/node/released-checkout.ts'
 import { isolateAws } from '../../../support/plugins/aws-environment.ts'
 import { people } from '../../../support/plugins/guard-samples.ts'
 import { Client } from './client.ts'
-import { writeCustomGuards } from './custom-guards.ts'
+import { startGuardServers, writeCustomGuards } from './custom-guards.ts'
 import { allPairs, describePair, drawPairs, fileOf, globalsOf, type Pair } from './pairs.ts'
 import { samplesFor } from './samples.ts'
 import { Servers } from './servers.ts'
@@ -45,7 +45,10 @@ describe('combinations of plugins', () => {
     const release =
       TEST_RELEASE && resources.adopt(await checkOutRelease(this, TEST_RELEASE), (made) => made.remove())
     const database = resources.adopt(await testDatabase(), (made) => made.drop())
-    const settings = { custom_plugins: await writeCustomGuards(dir) }
+    const settings = {
+      custom_plugins: await writeCustomGuards(dir),
+      plugin_servers: await startGuardServers(dir, resources),
+    }
     node = await NodeProcess.start(database, settings, release ? { checkout: release.dir } : {})
     resources.defer(() => node.remove())
     const issuing = resources.adopt(new Issuing(), (made) => made.stop())

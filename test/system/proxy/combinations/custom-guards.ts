@@ -1,11 +1,15 @@
-// Guards in TypeScript and Lua that run before and after all shipped plugins but pre-function. Each rejects a
-// request that has a header with its name.
+// Guards in TypeScript, in Lua and in a plugin server that run before and after all shipped plugins but
+// pre-function. Each rejects a request that has a header with its name.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { JsonObject } from '../../../../src/base/json.ts'
+import { ScriptedServer, scriptedSchema } from '../../../support/plugins/scripted-server.ts'
 
 const priorities = { early: 200_000, late: -5000 }
 
-export const customGuards = Object.keys(priorities).flatMap((turn) => [`${turn}-typescript`, `${turn}-lua`])
+export const customGuards = Object.keys(priorities).flatMap((turn) =>
+  ['typescript', 'lua', 'server'].map((kind) => `${turn}-${kind}`),
+)
 
 export function luaGuard(name: string): string {
   return `if kong.request.get_header("${name}") then return kong.response.exit(403) end`
@@ -23,6 +27,21 @@ export async function writeCustomGuards(dir: string): Promise<string[]> {
     paths.push(file, folder)
   }
   return paths
+}
+
+/** Returns the value of the setting `plugin_servers`. */
+export async function startGuardServers(dir: string, resources: AsyncDisposableStack): Promise<JsonObject> {
+  const setting: Record<string, JsonObject> = {}
+  for (const [turn, Priority] of Object.entries(priorities)) {
+    const [Name, socket] = [`${turn}-server`, join(dir, `${turn}.sock`)]
+    const server = resources.adopt(await new ScriptedServer(socket).start(), (made) => made.stop())
+    server.script = function* () {
+      if (yield ['kong.request.get_header', Name]) yield ['kong.response.exit', 403]
+    }
+    const plugins = [{ Name, Priority, Phases: ['access'], Schema: scriptedSchema }]
+    setting[turn] = { socket, query: ['echo', JSON.stringify(plugins)] }
+  }
+  return setting
 }
 
 function typescriptPlugin(name: string, priority: number): string {

@@ -42,11 +42,11 @@ const exceptions = {
   /** A redirect or a CORS preflight may be answered before a check. Neither has data of the service. */
   isAnsweredFirst: ({ other }: Pair) => other?.sample.responds === true,
   /**
-   * ai-request-transformer calls its model before the checks that judge the transformed prompt, and before
-   * those that may depend on the edits of any earlier plugin: users' code, and a `trigger`.
+   * These checks judge the body that the service gets, which exists only once ai-request-transformer has
+   * called its model. Users' code with a low priority may do so too.
    */
   judgesTransformed: ({ check }: Pair) =>
-    /^(?:ai-prompt-guard|ai-budget|post-function|late-.*|request-termination)$/.test(check.sample.name),
+    /^(?:ai-prompt-guard|ai-budget|post-function|late-.*)$/.test(check.sample.name),
 }
 
 export function isServed({ arrivals, response }: Pick<Exchange, 'arrivals' | 'response'>): boolean {
