@@ -78,10 +78,7 @@ export const differingDirectives: Record<string, Row> = {
     'PROXY_SOCKET_KEEPALIVE RESET_TIMEDOUT_CONNECTION LINGERING_CLOSE LINGERING_TIME LINGERING_TIMEOUT',
     difference('Troop has fixed rules for probing and closing TCP connections'),
   ),
-  ...each(
-    'RESOLVER RESOLVER_TIMEOUT',
-    difference("names are resolved by dns.servers, and those in Lua by the system's name servers"),
-  ),
+  ...each('RESOLVER RESOLVER_TIMEOUT', difference('names are resolved by dns.servers')),
   ...each(
     'LUA_SOCKET_CONNECT_TIMEOUT LUA_SOCKET_SEND_TIMEOUT LUA_SOCKET_READ_TIMEOUT',
     difference('calls from Lua have the default timeouts unless the code sets others'),

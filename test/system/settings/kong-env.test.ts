@@ -46,6 +46,12 @@ describe("a node with Kong's variables", () => {
       { name: 'azure-functions', config: azure },
       { name: 'forward-auth', config: { uri: `http://by-dns.test:${port}/allow` } },
       { name: 'http-log', config: { http_endpoint: `http://by-file.test:${port}/logs` } },
+      {
+        name: 'pre-function',
+        config: {
+          access: [`assert(require("resty.http").new():request_uri("http://by-file.test:${port}/"))`],
+        },
+      },
       { name: 'udp-log', config: { host: 'by-dns.test', port: udp.port } },
     ]
     const routes = [
@@ -62,6 +68,7 @@ describe("a node with Kong's variables", () => {
       KONG_DATABASE: 'off',
       KONG_DECLARATIVE_CONFIG: join(node.dir, 'kong.json'),
       KONG_DNS_RESOLVER: dns.address,
+      KONG_UNTRUSTED_LUA_SANDBOX_REQUIRES: 'resty.http',
       KONG_DNS_HOSTSFILE: join(node.dir, 'hosts'),
       KONG_PLUGINS: 'cors,own-auth',
       KONG_VAULT_ENV_PREFIX: 'APP_',

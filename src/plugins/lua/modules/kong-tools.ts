@@ -1,10 +1,12 @@
 // The small functions of Kong's `kong.tools.*` that plugins use. `kong.tools.utils` has most of them.
 
+import { hash } from 'node:crypto'
 import { periods, windowStartsAt } from '../../../base/calendar.ts'
 import { headerName } from '../../../model/checks/formats.ts'
 import { faultText } from '../../../model/errors.ts'
 import { type LuaLibrary, namesOf, results } from '../runtime/library.ts'
-import { numberArgument, stringArgument } from '../runtime/values.ts'
+import { type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
+import { bytesOf } from './crypto-calls.ts'
 import { gzip } from './gzip.ts'
 import type { ModuleContext } from './module-context.ts'
 import { randomBytesOf } from './resty-digests.ts'
@@ -158,7 +160,20 @@ const http: LuaLibrary<ModuleContext> = {
   },
 }
 
-const parts = [uuid, rand, string, table, http, gzip]
+const sha256Of = (value: LuaValue) => hash('sha256', bytesOf(value, 'the key'), 'buffer')
+
+const sha256: LuaLibrary<ModuleContext> = {
+  name: 'kong.tools.sha256',
+  kind: 'module',
+  functions: {
+    sha256_bin: (_, value) => sha256Of(value),
+    sha256_hex: (_, value) => sha256Of(value).toString('hex'),
+    sha256_base64: (_, value) => sha256Of(value).toString('base64'),
+    sha256_base64url: (_, value) => sha256Of(value).toString('base64url'),
+  },
+}
+
+const parts = [uuid, rand, string, table, http, gzip, sha256]
 
 const all: LuaLibrary<ModuleContext> = {
   name: 'kong.tools.utils',

@@ -2,7 +2,10 @@ import type { NodeHost } from '../../api/shipped.ts'
 import { LuaFault } from '../runtime/errors.ts'
 
 /** Lua also runs in the main thread and in commands, which have no more than this. */
-export type ModuleHost = Pick<NodeHost, 'logger' | 'clock' | 'random' | 'lua' | 'authorities' | 'calls'>
+export type ModuleHost = Pick<
+  NodeHost,
+  'logger' | 'clock' | 'random' | 'lua' | 'authorities' | 'calls' | 'lookup'
+>
 
 export interface CallIdentity {
   /** Everything that is sent, and its address. */

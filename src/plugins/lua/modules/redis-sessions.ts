@@ -29,7 +29,7 @@ export class RedisSessions {
 
   constructor(host: ModuleHost) {
     this.#host = host
-    this.#silent = new SilentAddresses(host.clock)
+    this.#silent = new SilentAddresses(host.clock, host.lookup)
   }
 
   /**

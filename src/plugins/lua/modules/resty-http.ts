@@ -37,7 +37,7 @@ const methodsWithBody = new Set(['POST', 'PUT', 'PATCH'])
 /** The length always follows from the body, because code often passes on the headers of another message. */
 const framingHeaders = new Set(['content-length', 'transfer-encoding', 'expect'])
 
-const transportOf = memoize(({ clock }: ModuleHost) => new HttpTransport(clock))
+const transportOf = memoize(({ clock, lookup }: ModuleHost) => new HttpTransport(clock, undefined, lookup))
 
 export const restyHttp: LuaLibrary<ModuleContext> = {
   name: 'resty.http',

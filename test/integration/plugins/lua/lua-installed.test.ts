@@ -148,6 +148,18 @@ describe('an installed Lua plugin', () => {
     expect(warnOfLua(code)).to.include('longer than 500 characters')
   })
 
+  it('has kong.tools.sha256', async () => {
+    const code = `local sha = require "kong.tools.sha256"
+      return sha.sha256_hex("abc"), sha.sha256_base64("abc"), sha.sha256_base64url("abc"), #sha.sha256_bin("abc")`
+    // The digest of "abc" is the first example of FIPS 180.
+    expect((await run(code)).split('|')).to.deep.equal([
+      'ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad',
+      'ungWv48Bz+pBQUDeXa4iI7ADYaOWF3qctBD/YfIAFa0=',
+      'ungWv48Bz-pBQUDeXa4iI7ADYaOWF3qctBD_YfIAFa0',
+      '32',
+    ])
+  })
+
   it('has resty.hmac, inspect, kong.deprecation and _KONG', async () => {
     const code = `local hmac = require "resty.hmac"
       local mac = hmac:new("key", hmac.ALGOS.SHA256)
