@@ -85,7 +85,17 @@ export function tryParseExact(text: string): Json | undefined {
 
 function keepDigits(_name: string, value: unknown, { source = '' } = {}): unknown {
   const isChanged = typeof value === 'number' && String(value) !== source && longNumber.test(`[${source}`)
-  return isChanged ? (JSON as JSON & { rawJSON(text: string): unknown }).rawJSON(source) : value
+  return isChanged ? (JSON as RawJson).rawJSON(source) : value
+}
+
+/** Returns the digits of a number that `tryParseExact` has kept, and undefined for any other value. */
+export function exactDigitsOf(value: Json | undefined): string | undefined {
+  return (JSON as RawJson).isRawJSON(value) ? value.rawJSON : undefined
+}
+
+type RawJson = JSON & {
+  rawJSON(text: string): unknown
+  isRawJSON(value: unknown): value is { rawJSON: string }
 }
 
 /** Returns undefined for a text that is no JSON object. */

@@ -1,5 +1,6 @@
 // Encrypts values so that only the holders of a key can read or make them.
 import { createCipheriv, createDecipheriv } from 'node:crypto'
+import { tryParseExact } from '../../../base/json.ts'
 import type { Random } from '../../../base/random.ts'
 
 const cipher = 'aes-256-gcm'
@@ -25,9 +26,9 @@ export function unsealJson<Value>(text: string, key: Buffer, purpose: string): V
     .setAAD(Buffer.from(purpose))
     .setAuthTag(bytes.subarray(-tagBytes))
   try {
-    return JSON.parse(
+    return tryParseExact(
       opening.update(bytes.subarray(nonceBytes, -tagBytes), undefined, 'utf8') + opening.final('utf8'),
-    )
+    ) as Value
   } catch {
     return undefined
   }

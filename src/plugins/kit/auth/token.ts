@@ -2,7 +2,8 @@
 // interpret them differently.
 import { isUtf8 } from 'node:buffer'
 import { decodeBytes } from '../../../base/http/header-text.ts'
-import { isObject, type JsonObject, tryParseJson } from '../../../base/json.ts'
+import { isObject, type JsonObject } from '../../../base/json.ts'
+import { tryParseClaims } from './claims.ts'
 import { type Algorithm, isAlgorithm, type Verify } from './token-algorithms.ts'
 
 export interface Token {
@@ -63,7 +64,7 @@ function parseHeader(
 
 function parseObject(part: string, name: string, allowsLatin1 = false): JsonObject {
   const bytes = decode(part, name)
-  const value = allowsLatin1 || isUtf8(bytes) ? tryParseJson(decodeBytes(bytes)) : undefined
+  const value = allowsLatin1 || isUtf8(bytes) ? tryParseClaims(decodeBytes(bytes)) : undefined
   if (!isObject(value)) throw new BadToken(`${name} is not a JSON object`)
   return value
 }

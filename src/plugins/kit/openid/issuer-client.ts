@@ -1,8 +1,10 @@
 // The gateway as a client of an issuer. The library openid-client speaks the protocol, and is loaded at its
 // first use.
+
 import type * as Library from 'openid-client'
 import type { JsonObject } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
+import { tryParseClaims } from '../auth/claims.ts'
 import type { HttpCall } from '../http/http-client.ts'
 import { GrantRefused, IssuerAway } from './errors.ts'
 import { clientIdOf, endpointsOf, type IssuerSettings } from './issuer-settings.ts'
@@ -265,10 +267,11 @@ export class IssuerClient {
       name,
       values.join(', '),
     ])
-    return new Response(result.body.length > 0 ? result.body.toString() : null, {
-      status: result.status,
-      headers: fields,
-    })
+    const text = result.body.toString()
+    const response = new Response(text || null, { status: result.status, headers: fields })
+    // The library would round long numbers in user info and in the results of introspection.
+    const parse = response.json.bind(response)
+    return Object.assign(response, { json: async () => tryParseClaims(text) ?? parse() })
   }
 }
 

@@ -1,4 +1,5 @@
 // Decides by the claims of a caller whether it may pass, and tells the service and later plugins about it.
+
 import { type JsonObject, memberAt, type Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { View } from '../../../catalog/catalog.ts'
@@ -8,6 +9,7 @@ import { lookupBy } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import { claimText } from '../../kit/auth/claims.ts'
 import { headerValue } from '../../kit/auth/identity.ts'
 import type { FailureLog } from '../../kit/failure-log.ts'
 import type { Caller } from '../../kit/openid/issuer-client.ts'
@@ -147,8 +149,7 @@ function lacksUserInfo({ idToken, userInfo, hasAllClaims }: Caller, settings: Se
 }
 
 function nameAt(claims: JsonObject, path: readonly string[]): string | undefined {
-  const value = memberAt(claims, path)
-  return typeof value === 'string' || typeof value === 'number' ? String(value) : undefined
+  return claimText(memberAt(claims, path))
 }
 
 /** Only scopes are lists with spaces (RFC 6749, 3.3). The group `Former Admins` is one name. */
@@ -156,9 +157,7 @@ function wordsAt(claims: JsonObject, path: readonly string[], areScopes = false)
   const hasSpaces = areScopes || ['scope', 'scp'].includes(path.at(-1) ?? '')
   const value = memberAt(claims, path)
   const parts = typeof value === 'string' && hasSpaces ? value.split(' ') : [value].flat()
-  return parts.flatMap((part) =>
-    part === undefined || part === '' || typeof part === 'object' ? [] : String(part),
-  )
+  return parts.flatMap((part) => (typeof part === 'boolean' ? String(part) : claimText(part) || []))
 }
 
 function textOf(value: unknown): string {

@@ -1,9 +1,11 @@
 // Ends sessions, at the wish of a browser (RP-Initiated Logout 1.0) or of the issuer (Back-Channel Logout
 // 1.0).
+
 import type { Clock } from '../../../base/clock.ts'
 import { isObject, type JsonObject } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import { claimText } from '../../kit/auth/claims.ts'
 import { isTime } from '../../kit/auth/token-times.ts'
 import { GrantRefused, IssuerAway } from '../../kit/openid/errors.ts'
 import { type Grant, IssuerClient } from '../../kit/openid/issuer-client.ts'
@@ -51,7 +53,12 @@ export class Logout {
     if (!isFitting || !(await this.#issuers.hasSigned(settings, token)))
       throw new Refusal(400, { error: 'invalid_request' })
     const claim = token.claims.sid ? 'sid' : 'sub'
-    await this.#store.logOut(settings, claim, String(token.claims[claim]), Number(token.claims.iat))
+    await this.#store.logOut(
+      settings,
+      claim,
+      String(claimText(token.claims[claim])),
+      Number(token.claims.iat),
+    )
     return { answer: done, cookies: [] }
   }
 

@@ -1,5 +1,6 @@
 // Keeps sessions in the rows of the entity `sessions`. The id of a row and the key of its content both follow
 // from the secret in the cookie, so the database alone gives neither a session nor a token.
+
 import { hash } from 'node:crypto'
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
@@ -8,6 +9,7 @@ import { lookupBy } from '../../../model/tables/define.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { andThen } from '../../api/plugin.ts'
 import { hasExpired } from '../../kit/auth/authenticator.ts'
+import { claimText } from '../../kit/auth/claims.ts'
 import { sealJson, unsealJson } from '../../kit/auth/sealed-json.ts'
 import { sessionEntity } from '../../kit/auth/session-entity.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
@@ -101,7 +103,7 @@ export class SessionStore {
     const { clock, random, writer } = this.#host
     const [secret, now] = [random.hex(32), clock.now()]
     const logoutIds = (['sid', 'sub'] as const).flatMap((claim) =>
-      grant.claims[claim] ? logoutIdOf(settings, claim, String(grant.claims[claim])) : [],
+      grant.claims[claim] ? logoutIdOf(settings, claim, String(claimText(grant.claims[claim]))) : [],
     )
     const session = {
       ...origin,

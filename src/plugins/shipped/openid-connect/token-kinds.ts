@@ -2,6 +2,7 @@
 // audience (RFC 8725, 3.12). The lists name the harmless kinds, so a kind that an issuer invents is refused.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
+import { claimText } from '../../kit/auth/claims.ts'
 import type { Token } from '../../kit/auth/token.ts'
 
 /** `application/` is optional (RFC 7515, 4.1.9). These types name a format, and no kind. */
@@ -53,10 +54,7 @@ export function hasAudience({ aud }: JsonObject, allowed: readonly string[] | nu
 
 /** Returns the subject, or else the client. */
 export function callerNameOf(claims: JsonObject): string | undefined {
-  const name = callerClaims
-    .map((claim) => claims[claim])
-    .find((value) => typeof value === 'number' || (typeof value === 'string' && value !== ''))
-  return name?.toString()
+  return callerClaims.map((claim) => claimText(claims[claim])).find(Boolean)
 }
 
 function validateBearer(claims: JsonObject): string | undefined {

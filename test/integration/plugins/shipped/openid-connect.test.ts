@@ -2,7 +2,7 @@ import { type AddressInfo, connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { createServer } from 'node:tls'
 import { expect } from 'chai'
-import type { JsonObject } from '../../../../src/base/json.ts'
+import { type JsonObject, tryParseExact } from '../../../../src/base/json.ts'
 import { tableOf } from '../../../../src/model/stored.ts'
 import { sessionEntity } from '../../../../src/plugins/kit/auth/session-entity.ts'
 import { openidConnect } from '../../../../src/plugins/shipped/openid-connect/openid-connect.ts'
@@ -72,6 +72,31 @@ describe('sign-in by OpenID Connect', () => {
       ...config,
     })
     const configure = (config: JsonObject = {}) => plugin.configure(configOf(config))
+
+    it('keeps all digits of a long number in a token, a session, user info and an introspection', async () => {
+      const digits = '1234567890123456789'
+      const exact = (json: string) => tryParseExact(json) as JsonObject
+      const claims = exact(`{"id":${digits},"teams":[${digits}]}`)
+      const forever = { ...claims, ...exact('{"exp":9223372036854775807}') }
+      plugin.setup.addConsumer(String(Number(digits)))
+      plugin.setup.addConsumer(digits)
+      await configure({
+        consumer_claim: ['id'],
+        groups_claim: ['teams'],
+        groups_required: [digits],
+        search_user_info: true,
+        upstream_headers_claims: ['id'],
+        upstream_headers_names: ['x-id'],
+      })
+      issuer.opaque.opaque = { active: true, sub: 'ann', aud: 'gateway', ...claims }
+      const callers = [bearer(issuer.sign(forever)), bearer('opaque'), await signIn(claims)]
+      issuer.answers.userinfo = [200, { sub: 'ann', ...claims }]
+      for (const headers of [...callers, await signIn()])
+        expect(seenBy(await plugin.send('/', headers))).include({
+          'x-id': digits,
+          'x-consumer-username': digits,
+        })
+    })
 
     it('sends a code once, also if the issuer resets the connection', async () => {
       await configure()
