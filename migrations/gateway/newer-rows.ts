@@ -17,6 +17,8 @@ export interface NewerRows {
   readonly subject: string
   /** Returns the SQL condition for such a row, given the name of the row. */
   readonly condition: (row: string) => string
+  /** The SQL condition for an update that needs the version. Default: the row begins to meet `condition`. */
+  readonly entering?: string
 }
 
 export async function requireVersion(db: Kysely<unknown>, rows: NewerRows): Promise<void> {
@@ -28,7 +30,7 @@ export async function requireVersion(db: Kysely<unknown>, rows: NewerRows): Prom
   const [adding, removing] = [`'${version}', '${subject}'`, `'${version}'`]
   const triggers = [
     ['insert', 'insert', is, adding],
-    ['enter', 'update', `${is} and not ${was}`, adding],
+    ['enter', 'update', rows.entering ?? `${is} and not ${was}`, adding],
     ['leave', 'update', `${was} and not ${is}`, removing],
     ['delete', 'delete', was, removing],
   ]

@@ -32,6 +32,19 @@ export function mapObject(
   return mapped
 }
 
+/** Returns `value` with each of its strings changed, at any depth. */
+export function mapStrings(value: Json, change: (text: string) => string): Json {
+  if (typeof value === 'string') return change(value)
+  if (isObject(value)) return mapObject(value, (member) => mapStrings(member, change))
+  return Array.isArray(value) ? value.map((element) => mapStrings(element, change)) : value
+}
+
+/** Returns the strings of `value`, at any depth. */
+export function stringsIn(value: Json | undefined): string[] {
+  if (typeof value === 'string') return [value]
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(stringsIn) : []
+}
+
 /**
  * Returns an object with these members, all null, as a template for rows. V8 makes a hash table of an object
  * that gets more than 12 members one by one. Copies of a template stay compact, and are several times faster

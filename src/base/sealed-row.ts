@@ -5,9 +5,10 @@
 // Opening never fails. A value that cannot be opened stays as it is, so that nothing is lost, and
 // `findSealed` finds it.
 import { RowUnopened } from './errors.ts'
-import { isObject, type Json, type JsonObject, mapObject, type Row } from './json.ts'
+import { isObject, type Json, type JsonObject, mapObject, type Row, stringsIn } from './json.ts'
 import { type Keyring, keyIdOf, looksSealed, type Place, type SealingKey } from './keyring.ts'
 import { isStorable } from './text.ts'
+import { referencesIn } from './vault-reference.ts'
 
 export const sealedMember = '$sealed'
 const referencesMember = '$references'
@@ -137,17 +138,12 @@ function canBeStored(value: Json): boolean {
 function sealObject(key: SealingKey, place: Place, value: JsonObject): JsonObject {
   const isKept = (member: Json) =>
     member === null || typeof member === 'boolean' || (Array.isArray(member) && member.length === 0)
-  const references = referencesIn(value)
+  const references = stringsIn(value).flatMap(referencesIn)
   return {
     ...mapObject(value, (member) => (member === undefined || isKept(member) ? member : hidden)),
     ...(references.length > 0 && { [referencesMember]: references.sort() }),
     [sealedMember]: key.seal(place, JSON.stringify(inStoredOrder(value))),
   }
-}
-
-function referencesIn(value: Json): string[] {
-  if (typeof value === 'string') return wholeReference.test(value) ? [value] : []
-  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(referencesIn) : []
 }
 
 /**

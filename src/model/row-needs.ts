@@ -1,7 +1,8 @@
 // A node can have a row and yet be unable to run it, for lack of a plugin or of a vault's value. Writes and
 // plans name such nodes.
 import { TroopError } from '../base/errors.ts'
-import type { Json, Row } from '../base/json.ts'
+import { type Row, stringsIn } from '../base/json.ts'
+import { referencesIn } from '../base/vault-reference.ts'
 import { isVaultReference } from './checks/formats.ts'
 import { gatewayTables } from './stored.ts'
 import type { Table } from './tables/define.ts'
@@ -55,13 +56,12 @@ export class PluginUnavailable extends TroopError {
 export function needsOf(written: readonly ChangedRow[], table = gatewayTables.plugins.name): RowNeeds {
   const active = written.filter(({ operation, row }) => operation !== 'delete' && row.enabled !== false)
   const rowsOf = (name: string) => active.filter(({ entity }) => entity === name).map(({ row }) => row)
-  const references = new Set<string>()
   // Kong 0.8's model has no vaults.
-  if (table === gatewayTables.plugins.name) for (const { row } of active) collectReferences(row, references)
+  const texts = table === gatewayTables.plugins.name ? active.flatMap(({ row }) => stringsIn(row)) : []
   return {
     table,
     plugins: [...new Set(rowsOf(table).map(({ name }) => String(name)))],
-    references: [...references],
+    references: [...new Set(texts.flatMap(neededReferences))],
     vaults: rowsOf(gatewayTables.vaults.name),
   }
 }
@@ -70,8 +70,7 @@ export function describeUnmet({ message, hint }: UnmetNeed): string {
   return `${message}; ${hint}`
 }
 
-function collectReferences(value: Json, found: Set<string>): void {
-  if (isVaultReference(value)) found.add(value as string)
-  else if (typeof value === 'object' && value !== null)
-    for (const member of Object.values(value)) collectReferences(member, found)
+/** Skips references that Lua builds, as in `"{vault://fs/"..name.."}"` or with `%s`. */
+function neededReferences(text: string): string[] {
+  return isVaultReference(text) ? [text] : referencesIn(text).filter((one) => !/["']|%s/.test(one))
 }

@@ -77,6 +77,10 @@ export interface Field extends Constraints {
   readonly unique_across_ws?: boolean
   /** Takes `{vault://…}`, which no check looks into. */
   readonly referenceable?: boolean
+  /**
+   * Set if a text can contain references. It stays as written, and `embeddedValuesOf` returns their values.
+   */
+  readonly embeds?: { readonly referencesIn: (text: string) => readonly string[]; readonly value: Field }
   readonly encrypted?: boolean
   /** Not a column: whoever writes the row takes it out. */
   readonly transient?: boolean

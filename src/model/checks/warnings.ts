@@ -2,7 +2,7 @@
 
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import type { Field, Fields } from '../schema.ts'
-import { isMeantAsReference } from '../tables/reference-text.ts'
+import { isMeantAsReference, referenceStart } from '../tables/reference-text.ts'
 import { isVaultReference } from './formats.ts'
 
 export interface Warning {
@@ -21,7 +21,6 @@ export function findWarnings(fields: Fields, row: Row, nowMs: number): Warning[]
     const isReference = isVaultReference(value)
     if (isReference && field.referenceable) return
     path.push(step)
-    // Code can name a reference, as in `kong.vault.get`. The field's own finding then says more.
     const own = isReference ? undefined : field.warn?.(value, nowMs)
     const message = own ?? warnOfReference(field, value)
     if (message !== undefined) warnings.push({ path: [...path], message })
@@ -36,8 +35,14 @@ export function findWarnings(fields: Fields, row: Row, nowMs: number): Warning[]
   return warnings
 }
 
-function warnOfReference({ referenceable }: Field, value: Json): string | undefined {
-  if (typeof value !== 'string' || !isMeantAsReference(value)) return undefined
+function warnOfReference({ referenceable, embeds }: Field, value: Json): string | undefined {
+  // Lua passes its references to `kong.vault`.
+  if (typeof value !== 'string' || !isMeantAsReference(value) || value.includes('kong.vault'))
+    return undefined
+  if (embeds)
+    return embeds.referencesIn(value).length < value.split(referenceStart).length - 1
+      ? 'the vault reference is not replaced: it must be in the value, outside $(…), and have no spaces'
+      : undefined
   return referenceable
     ? 'the vault reference is not replaced, as it is not the whole value'
     : 'the vault reference is not replaced, as this field takes none: write the value itself'

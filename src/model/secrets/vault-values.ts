@@ -1,11 +1,17 @@
 // The values that `{vault://…}` stands for: environment variables of the node, or the texts of its files.
-import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import { isObject, type Json, type JsonObject, type Row, stringsIn } from '../../base/json.ts'
 import { findFileValue, memberOf, type VaultFiles } from '../../base/vault-files.ts'
 import { isVaultReference } from '../checks/formats.ts'
 import type { Field, Fields } from '../schema.ts'
 
 /** Returns null for a reference without a value that the field allows. */
 type ReadReference = (reference: string, field: Field) => string | null
+
+/** A reference inside a text, with its value. That is null if there is no valid one. */
+type EmbeddedValue = readonly [reference: string, value: string | null]
+
+/** Comparisons of records see a member with a symbol as its key, but JSON and masks never do. */
+const embeddedKey = Symbol('embedded values')
 
 const writtenForms = new WeakMap<object, JsonObject>()
 const newestForms = new WeakMap<JsonObject, object>()
@@ -15,14 +21,26 @@ const newestForms = new WeakMap<JsonObject, object>()
  * has none. Maps and lists lose references without a value.
  */
 export function withVaultValues(record: JsonObject, fields: Fields, read: ReadReference): JsonObject {
-  const filled = mapValues(record, (value, name) => {
+  const embedded: EmbeddedValue[] = []
+  const replaced = mapValues(record, (value, name) => {
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined
+    const embeds = field?.elements?.embeds
+    if (embeds)
+      for (const reference of stringsIn(value).flatMap(embeds.referencesIn))
+        embedded.push([reference, read(reference, embeds.value)])
     return field ? fill(field, value, read) : value
   })
+  const filled = embedded.length > 0 ? { ...replaced, [embeddedKey]: embedded } : replaced
   if (filled === record) return record
   writtenForms.set(filled, record)
   newestForms.set(record, filled)
   return filled
+}
+
+/** Returns the values that `withVaultValues` has read for fields with `embeds`, also in inner records. */
+export function embeddedValuesOf(filled: JsonObject): EmbeddedValue[] {
+  const own = (filled as { readonly [embeddedKey]?: EmbeddedValue[] })[embeddedKey] ?? []
+  return [...own, ...Object.values(filled).filter(isObject).flatMap(embeddedValuesOf)]
 }
 
 /** Returns the record from which `withVaultValues` has made `filled`; undefined if it has no reference. */

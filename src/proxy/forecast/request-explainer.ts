@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { http } from '../../base/http/http.ts'
 import { isObject, type Json, type Row, tryParseJson } from '../../base/json.ts'
 import { formatAddress } from '../../base/net/address.ts'
+import { withoutSecrets } from '../../base/secret-text.ts'
 import type { NamedRow, PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import { maskUrl } from '../../model/tables/masks.ts'
 import { referenceTo } from '../../reports/reference.ts'
@@ -145,7 +146,7 @@ function outcomeOf(
       status: null,
       message: null,
       target: formatAddress({ host, port }),
-      url: `${scheme}://${authority}${upstreamTarget(upstream, request.path, request.query)}`,
+      url: `${scheme}://${authority}${withoutSecrets(upstreamTarget(upstream, request.path, request.query), request)}`,
       targets,
     }
   }

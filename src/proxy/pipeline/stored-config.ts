@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { fillRow } from '../../model/row.ts'
 import { findUnusableSetting, findUnusableText } from '../../model/secrets/unusable-secrets.ts'
+import { embeddedValuesOf } from '../../model/secrets/vault-values.ts'
 import { trimTable } from '../../model/tables/trimming.ts'
 import type { VaultValues } from '../../plugins/api/host.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
@@ -60,6 +61,8 @@ export function findConfigFault(
 ): ConfigFault | undefined {
   const text = plugin.needsAllReferences && findUnusableText(complete, filled)
   if (text) return { reason: `${text.field} ${text.reason}`, closes: true }
+  const missing = filled !== complete && embeddedValuesOf(filled).find(([, value]) => value === null)
+  if (missing) return { reason: `${missing[0]} has no valid value`, closes: true }
   const refusal = plugin.checkStored?.(filled)
   // An authentication plugin without its secret might accept an empty one, or the vault reference itself.
   const secret = findUnusableSetting(plugin.schema?.fields.config?.fields ?? plugin.config, complete, filled)

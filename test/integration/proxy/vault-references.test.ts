@@ -243,11 +243,14 @@ describe('a write of a reference to a vault', () => {
 
   it('gets a warning in a field that is no secret and takes none', async () => {
     const cases: [name: string, config: JsonObject, field: string][] = [
-      ['request-transformer', { add: { headers: [`X-Key:${reference}`] } }, 'add.headers[0]'],
+      ['request-transformer', { add: { body: [`key:${reference}`] } }, 'add.body[0]'],
+      ['request-transformer', { add: { headers: [`X-Key:$("${reference}")`] } }, 'add.headers[0]'],
+      ['response-transformer', { add: { headers: [`X-Key:${reference}`] } }, 'add.headers[0]'],
       ['rate-limiting', { minute: 1, redis: { host: reference, password: reference } }, 'redis.host'],
     ]
     for (const [name, config, field] of cases) {
-      const { status, warning } = await post('/plugins', { name, config })
+      const route = (await post('/routes', { paths: ['/warned'] })).body.id
+      const { status, warning } = await post(`/routes/${route}/plugins`, { name, config })
       expect(status, name).equal(201)
       expect(warning)
         .include(`config.${field}: the vault reference is not replaced`)

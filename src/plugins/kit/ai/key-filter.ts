@@ -1,26 +1,21 @@
 // Takes the keys of providers out of their responses. Providers quote a key in their errors, and an error can
 // also be an event of a stream with status 200. The keys of callers are likewise kept from providers.
+import { replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
 import type { PluginHeaders } from '../../api/request.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import type { Provider } from './llm-fields.ts'
-
-/** A shorter key is a stand-in such as `none` for a server without keys, and answers have it as a word. */
-const keyCharsMin = 8
 
 export class KeyFilter {
   /** The longest comes first, since one key can be a part of another. */
   readonly #spellings: readonly string[]
 
   constructor(providers: readonly Provider[]) {
-    const spellings = providers
-      .flatMap(keysOf)
-      .filter((key) => key.length >= keyCharsMin)
-      .flatMap(spellingsOf)
-    this.#spellings = [...new Set(spellings)].sort((a, b) => b.length - a.length)
+    // A short key is a stand-in such as `none` for a server without keys, and answers have it as a word.
+    this.#spellings = spellingsOf(providers.flatMap(keysOf).filter((key) => key.length >= secretCharsMin))
   }
 
   cleanText(text: string): string {
-    return redact(text, this.#spellings)
+    return replaceSecrets(text, this.#spellings, 'REDACTED')
   }
 
   cleanHeaders(headers: PluginHeaders): void {
@@ -53,7 +48,7 @@ export class KeyFilter {
 /** A body can hold the caller's key, and a service can quote it. */
 export function withoutApiKey(text: string, request: TypedRequest): string {
   const key = apiKeyOf(request) ?? ''
-  return key.length < keyCharsMin ? text : redact(text, spellingsOf(key))
+  return key.length < secretCharsMin ? text : replaceSecrets(text, spellingsOf([key]), 'REDACTED')
 }
 
 /** The `key` of a jwt credential is no secret, but the name of its issuer. */
@@ -61,20 +56,9 @@ export function apiKeyOf({ credential, verifiedJwt }: TypedRequest): string | un
   return !verifiedJwt && typeof credential?.key === 'string' ? credential.key : undefined
 }
 
-function redact(text: string, keys: readonly string[]): string {
-  return keys.reduce((cleaned, key) => cleaned.replaceAll(key, 'REDACTED'), text)
-}
-
 function keysOf({ auth, model }: Provider): string[] {
   const query = [...(URL.parse(model.options?.upstream_url ?? '')?.searchParams ?? [])]
   const inUrl = query.filter(([name]) => name !== 'api-version').map(([, value]) => value)
   const withoutScheme = auth?.header_value?.trim().replace(/^\S+ +/, '')
   return [withoutScheme ?? '', auth?.param_value ?? '', ...inUrl]
-}
-
-/** Returns the key as it is, and as JSON and URLs have it. */
-function spellingsOf(key: string): string[] {
-  const inJson = JSON.stringify(key).slice(1, -1)
-  const inQuery = new URLSearchParams({ '': key }).toString().slice('='.length)
-  return [key, inJson, inJson.replaceAll('/', '\\/'), inQuery]
 }

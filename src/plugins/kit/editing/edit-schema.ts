@@ -3,7 +3,7 @@
 import { Fault } from '../../../model/fault.ts'
 import { list, required, text } from '../../../model/fields.ts'
 import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
-import type { Format } from '../../../model/schema.ts'
+import type { Field, Format } from '../../../model/schema.ts'
 import { maskValues } from '../../../model/tables/masks.ts'
 import { isFieldName } from '../header-field.ts'
 import { isIgnored, pairOf, validateHeader } from './edits.ts'
@@ -28,23 +28,30 @@ export const memberRenames = list(text({ match: withColon }), optional)
 interface ValueChecks {
   readonly format?: Format
   readonly warn?: (value: string) => string | undefined
+  readonly embeds?: Field['embeds']
 }
 
 /** `name:value` */
 export function pairs(value: ValueChecks = {}) {
   const format: Format = (pair) =>
     pair.includes(':') ? value.format?.(pairOf(pair)[1]) : new Fault('plugin', `key '${pair}' has no value`)
-  return list(text({ format, warn: warningOf(value) }), withValues)
+  return list(text({ format, ...forPairs(value) }), withValues)
 }
 
 /** `name:value` for headers. */
 export function headerPairs(value: ValueChecks = {}) {
   const format: Format = (pair) => header(pair) ?? value.format?.(pairOf(pair)[1])
-  return list(text({ match: withColon, format, warn: warningOf(value) }), withValues)
+  return list(text({ match: withColon, format, ...forPairs(value) }), withValues)
 }
 
-function warningOf({ warn }: ValueChecks) {
-  return (pair: string) => warn?.(pairOf(pair)[1])
+/** Applies the checks to the part after the colon. */
+function forPairs({ warn, embeds }: ValueChecks) {
+  return {
+    warn: (pair: string) => warn?.(pairOf(pair)[1]),
+    ...(embeds && {
+      embeds: { ...embeds, referencesIn: (pair: string) => embeds.referencesIn(pairOf(pair)[1]) },
+    }),
+  }
 }
 
 /** `old:new` */

@@ -66,7 +66,6 @@ const credentials = /^kong\.db\.(?:acls|jwt_secrets|\w+auth_credentials|oauth2_(
 /** Only installed plugins have these names, with which they read the node's secrets. */
 const forPlugins: readonly (readonly [path: RegExp, what: string])[] = [
   [/^os\.getenv\b/, 'the environment'],
-  [/^kong\.vault\b/, 'vaults'],
   [/^io\b/, 'files'],
   [credentials, 'credentials'],
 ]

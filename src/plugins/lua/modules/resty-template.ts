@@ -24,8 +24,8 @@ local M, host = ...
 local entities = { ['&'] = '&amp;', ['<'] = '&lt;', ['>'] = '&gt;', ['"'] = '&quot;', ["'"] = '&#39;', ['/'] = '&#47;' }
 entities['{'], entities['}'] = '&#123;', '&#125;'
 
--- A template usually stands in a configuration, so it must not get a plugin's rights through require, load, os.getenv
--- or kong.vault, and it gets the tables of snippets.
+-- A template usually stands in a configuration, so it must not get a plugin's rights through require, load or
+-- os.getenv, and it gets the tables of snippets. It lacks kong.vault, since its text can also come from a request.
 local snippets = host.snippet_globals()
 local globals = { os = { clock = os.clock, date = os.date, difftime = os.difftime, time = os.time } }
 for name in ([[assert error ipairs math next ngx pairs pcall select string table tonumber tostring type unpack]]):gmatch('%w+') do

@@ -1,6 +1,7 @@
-// `kong.vault`, with the messages of kong/pdk/vault.lua. Only installed plugins have it, like `os.getenv`.
+// `kong.vault`, with the messages of kong/pdk/vault.lua.
+import { spellingsOf } from '../../../base/secret-text.ts'
 import { isVaultReference } from '../../../model/checks/formats.ts'
-import { LuaFault } from '../runtime/errors.ts'
+import { noteSecrets } from '../../kit/request-secrets.ts'
 import { type HostResult, type LuaLibrary, Results, results } from '../runtime/library.ts'
 import type { LuaValue } from '../runtime/values.ts'
 import { toBytes, toText, unescapeComponent } from '../strings.ts'
@@ -64,13 +65,14 @@ function partsOf(reference: LuaValue) {
   return { name, resource: segments.join('/'), key, config, version: version ? Number(version) : undefined }
 }
 
-function readSecret({ host, modules }: PdkContext, reference: LuaValue): HostResult {
-  if (!modules) throw new LuaFault('only installed plugins can read vaults')
+function readSecret({ host, modules, state }: PdkContext, reference: LuaValue): HostResult {
   const parts = partsOf(reference)
   if (parts instanceof Results) return parts
   // A plugin's files also run without vaults, for the schema. Kong's `get` gives this while Kong starts.
   if (!host.readVault) return ''
   const { value, variable, isFile, cause } = host.readVault(toText(String(reference)))
+  // As in Kong, an installed plugin decides by itself what its records show.
+  if (value && state && !modules) noteSecrets(state.request, spellingsOf([value.trim()]))
   if (value !== undefined) return toBytes(value)
   if (!variable && !isFile) return results(undefined, `could not find vault (${parts.name})`)
   const detail = cause ? ` (${toBytes(cause)})` : ''

@@ -23,13 +23,6 @@ M.ctx = setmetatable({}, {
     local own = request_table(kind)
     for name, value in pairs(own and members or {}) do own[name] = value end
   end,
-})
-local vault = M.vault
-M.vault = nil
-setmetatable(M, {
-  __index = function(_, name)
-    if name == 'vault' and host.is_installed() then return vault end
-  end,
 })`,
   names: ['ctx'],
 }

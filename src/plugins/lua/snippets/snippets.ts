@@ -2,6 +2,7 @@
 import { memoize } from '../../../base/memoize.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { NodeHost } from '../../api/shipped.ts'
+import { noteSecrets } from '../../kit/request-secrets.ts'
 import { openBackground } from '../background/background.ts'
 import type { PdkContext, RequestPhase } from '../pdk/context.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
@@ -49,15 +50,18 @@ export function snippetPhases(host: NodeHost, name: string): SnippetPhases {
 function runFrom(index: number, snippets: LuaRef[], context: PdkContext): unknown {
   const snippet = snippets[index]
   if (!snippet) return undefined
+  const secrets = setUp.get(snippet)
+  if (secrets && context.state) noteSecrets(context.state.request, secrets)
   const exitsBefore = context.state?.response.exits
   return andThen(context.call(snippet), ([result]) => {
     if (context.state?.response.exits !== exitsBefore) return undefined
     if (typeOf(result) !== 'function' || setUp.has(snippet)) return runFrom(index + 1, snippets, context)
     // A snippet that returns a function is set up once, and the function takes its place.
     snippets[index] = result as LuaRef
-    setUp.add(result as LuaRef)
+    setUp.set(result as LuaRef, context.state?.request.secrets)
     return runFrom(index, snippets, context)
   })
 }
 
-const setUp = new WeakSet<LuaRef>()
+/** The functions that snippets have returned, each with the vault values that it may have kept. */
+const setUp = new WeakMap<LuaRef, readonly string[] | undefined>()

@@ -1,6 +1,7 @@
 // The spans of one request, by OpenTelemetry's semantic conventions for HTTP. They have no query, which can
 // hold a key.
 
+import { withoutSecrets } from '../../../base/secret-text.ts'
 import type { RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { LogRecord } from '../../api/request.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
@@ -93,7 +94,7 @@ function attemptSpan(traced: TracedRequest, attempt: TimedAttempt, index: number
       'http.request.resend_count': index || undefined,
       'http.response.status_code': attempt.status,
       'rpc.grpc.status_code': grpcStatus,
-      'url.full': `${scheme}://${/^[^[].*:/.test(name) ? `[${name}]` : name}:${attempt.port}${request.path}`,
+      'url.full': `${scheme}://${/^[^[].*:/.test(name) ? `[${name}]` : name}:${attempt.port}${withoutSecrets(request.path, request)}`,
       'server.address': name,
       'server.port': attempt.port,
       'network.peer.address': attempt.address,

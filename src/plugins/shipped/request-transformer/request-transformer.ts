@@ -1,12 +1,14 @@
 // Changes method, path, headers, query string and body of requests. Values can be templates, such as
-// `$(headers.host)`.
+// `$(headers.host)`. Those of headers and query parameters can contain vault references.
 import { describeError } from '../../../base/errors.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
+import { spellingsOf } from '../../../base/secret-text.ts'
 import { Fault } from '../../../model/fault.ts'
 import { described, record, text } from '../../../model/fields.ts'
 import { LuaPattern } from '../../../model/regex/lua-pattern.ts'
 import type { Format } from '../../../model/schema.ts'
+import { embeddedValuesOf } from '../../../model/secrets/vault-values.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -14,7 +16,9 @@ import { defineShippedPlugin } from '../../api/shipped.ts'
 import { headerValue } from '../../kit/auth/identity.ts'
 import { headerNames, headerPairs, headerRenames, names, pairs } from '../../kit/editing/edit-schema.ts'
 import { type Edits, editsOf, headerEditsOf, mapValues } from '../../kit/editing/edits.ts'
+import { isFieldValue } from '../../kit/header-field.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
+import { noteSecrets } from '../../kit/request-secrets.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
 import { argumentPairs, toBytes } from '../../lua/strings.ts'
 import { copyFormToQuery, editBody, editHeaders, editQuery, replacePath } from './request-edits.ts'
@@ -24,17 +28,20 @@ import {
   parseTemplate,
   type Template,
   type TemplateInput,
+  templateReferences,
   warnOfTemplate,
 } from './template.ts'
 
 const template = { format: validateTemplate, warn: warnOfTemplate }
+const inQuery = { ...template, embeds: { referencesIn: templateReferences, value: text() } }
+const inHeader = { ...template, embeds: { ...inQuery.embeds, value: text({ format: fitsHeader }) } }
 
 /** @param action  ends a sentence that begins with "Headers" */
 function values(action: string) {
   const help = (subject: string) => `${subject} ${action}, each as \`name:value\`.`
   return {
-    headers: described(headerPairs(template), help('Headers')),
-    querystring: described(pairs(template), help('Query parameters')),
+    headers: described(headerPairs(inHeader), help('Headers')),
+    querystring: described(pairs(inQuery), help('Query parameters')),
     body: described(pairs(template), help('Fields of a form or JSON body')),
   }
 }
@@ -82,7 +89,8 @@ export const requestTransformer = defineShippedPlugin({
   },
   open: (host) => ({
     access(request, config) {
-      const { uri, headers, querystring, body } = changesOf(config)(request, host)
+      const { uri, headers, querystring, body, secrets } = changesOf(config)(request, host)
+      if (secrets.length > 0) noteSecrets(request, secrets)
       if (uri !== undefined) replacePath(request, uri)
       if (config.http_method !== null) request.method = config.http_method
       return andThen(config.http_method === null ? undefined : copyFormToQuery(request), () => {
@@ -104,15 +112,19 @@ interface Changes {
   readonly headers: Edits
   readonly querystring: Edits
   readonly body: Edits
+  /** The spellings of the values that come from vaults. */
+  readonly secrets: readonly string[]
 }
 
 /** Templates see the request as it was before the first change. */
 const changesOf = memoize((config: JsonObject): ((request: PluginRequest, host: PluginHost) => Changes) => {
   const { uri } = config.replace as { readonly uri?: string | null }
-  const parse = (edits: Edits) => mapValues(edits, (text) => parseTemplate(text))
-  const headers = parse(headerEditsOf(config))
-  const [querystring, body] = [parse(editsOf(config, 'querystring')), parse(editsOf(config, 'body'))]
-  const path = uri ? parseTemplate(uri, encodeForUri) : undefined
+  const secrets = new Map(embeddedValuesOf(config))
+  const spellings = spellingsOf([...secrets.values()].map((value) => String(value).trim()))
+  const parse = (edits: Edits) => mapValues(edits, (text) => parseTemplate(text, { secrets }))
+  const [headers, querystring] = [parse(headerEditsOf(config)), parse(editsOf(config, 'querystring'))]
+  const body = mapValues(editsOf(config, 'body'), (text) => parseTemplate(text))
+  const path = uri ? parseTemplate(uri, { encode: encodeForUri }) : undefined
   const fill = (input: TemplateInput): Changes => {
     const render = (template: Template) => template(input)
     return {
@@ -121,6 +133,7 @@ const changesOf = memoize((config: JsonObject): ((request: PluginRequest, host: 
       headers: mapValues(headers, (template) => headerValue(template(input).trim())),
       querystring: mapValues(querystring, render),
       body: mapValues(body, render),
+      secrets: spellings,
     }
   }
   if (JSON.stringify(config).includes('$(')) return (request, host) => fill(inputOf(request, host))
@@ -140,6 +153,10 @@ function validateTemplate(value: string): ReturnType<Format> {
   } catch (error) {
     return new Fault('plugin', `template '${value.trim()}': ${describeError(error)}`)
   }
+}
+
+function fitsHeader(secret: string): ReturnType<Format> {
+  return isFieldValue(secret) ? undefined : new Fault('plugin', 'must not contain control characters')
 }
 
 function path(uri: string): ReturnType<Format> {

@@ -1,5 +1,6 @@
 // Values with `$(expression)` in them. An expression beyond the subset of lua-expression.ts runs in Lua.
 
+import { referencesIn, splitAtReferences } from '../../../base/vault-reference.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -34,10 +35,25 @@ interface ExpressionPart {
  */
 type Encode = (value: string, before: string) => string
 
-/** @throws {SyntaxError} */
-export function parseTemplate(text: string, encode: Encode = String): Template {
-  const parts = partsOf(text)
-  if (parts.length === 1) return () => text
+interface TemplateOptions {
+  readonly encode?: Encode
+  /** The values of vault references. Default: references stay as they are written. */
+  readonly secrets?: ReadonlyMap<string, string | null>
+}
+
+/**
+ * Secrets are inserted after parsing, and only into the fixed text. So no secret is taken for a template, and
+ * no text from a request for a reference.
+ * @throws {SyntaxError}
+ */
+export function parseTemplate(text: string, { encode = String, secrets }: TemplateOptions = {}): Template {
+  const withSecrets = (fixed: string) =>
+    splitAtReferences(fixed)
+      .map((piece) => secrets?.get(piece) ?? piece)
+      .join('')
+  const parts = partsOf(text).map((part) => (typeof part === 'string' ? withSecrets(part) : part))
+  const [first] = parts
+  if (parts.length === 1) return () => first as string
   let fixed = ''
   const templates = parts.map((part): Template => {
     const before = fixed
@@ -51,6 +67,17 @@ export function parseTemplate(text: string, encode: Encode = String): Template {
 /** @param text  a valid template */
 export function warnOfTemplate(text: string): string | undefined {
   return partsOf(text).flatMap((part) => (typeof part === 'string' ? [] : (part.warn() ?? [])))[0]
+}
+
+/** Returns the references that `parseTemplate` replaces. */
+export function templateReferences(text: string): string[] {
+  if (referencesIn(text).length === 0) return []
+  try {
+    return partsOf(text).flatMap((part) => (typeof part === 'string' ? referencesIn(part) : []))
+  } catch {
+    // SQL can store an invalid template. Its requests fail, but it must not break the check of other rows.
+    return []
+  }
 }
 
 export function needsLua(text: string): boolean {

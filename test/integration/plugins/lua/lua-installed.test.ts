@@ -200,7 +200,7 @@ describe('an installed Lua plugin', () => {
           function() return load("return io")().open(path):read() end,
           function() return kong.db.keyauth_credentials:select_by_key("hush") end,
           function() return kong.ctx.plugin.text end,
-          function() return kong.vault and os.getenv and "hush" end,
+          function() return os.getenv and "hush" end,
         } do note(select(2, pcall(way))) end
       end`
     const attempts = {

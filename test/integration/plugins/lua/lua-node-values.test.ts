@@ -158,18 +158,15 @@ describe('the values of the node in Lua @slow', () => {
       else expect(await run(code)).to.match(result)
     })
 
-  it('gives a snippet no secret, even by a function that a plugin has left to it', async () => {
+  it('lets a snippet read what a reference can read, and nothing else of the environment', async () => {
     lua.use('eval')
-    const attempt = `local _, result = pcall(kong.ctx.shared.left, "{vault://mine/word}")
-      kong.response.set_header("X-Result", result)`
-    await lua.add('post-function', { header_filter: [attempt] })
-    const { headers } = await lua.send('/', [], {
-      method: 'POST',
-      body: 'kong.ctx.shared.left = kong.vault.get',
-    })
-    expect(headers['x-result']).to.contain('only installed plugins')
     await lua.add('pre-function', { access: [evaluation] })
-    expect(await run('return kong.vault')).to.equal('nil')
+    expect(await run('return kong.vault.get("{vault://mine/json/id}")')).to.equal('7')
+    expect(await run('return kong.vault.get("{vault://env/troop-keyring-keys}")')).to.contain(
+      'no reference may read the keyring',
+    )
+    expect(await run('return os.getenv')).to.equal('nil')
+    expect(await run('return require("resty.template").process("{{type(kong.vault)}}")')).to.equal('nil')
   })
 
   it('tells snippets with equal configurations apart by the ids of their rows', async () => {

@@ -37,7 +37,8 @@ describe('the check of a snippet', () => {
 
   it('is not hidden by a vault reference in the code', () => {
     const fields = { code: text({ warn: (source: string) => warnOfLua(source) }) }
-    const [warning] = findWarnings(fields, { code: 'kong.vault.get("{vault://env/a}")' }, 0)
-    expect(warning?.message).to.equal('Troop lacks kong.vault here: only installed plugins can read vaults')
+    const code = 'kong.vault.get("{vault://env/a}")'
+    expect(findWarnings(fields, { code }, 0)).to.deep.equal([])
+    expect(findWarnings(fields, { code: `${code} os.getenv("A")` }, 0)[0]?.message).to.include('os.getenv')
   })
 })

@@ -65,7 +65,7 @@ describe('templates', () => {
 
   it('keep the value of a parameter in a URI from adding others', () => {
     const fill = (uri: string, value: string) =>
-      parseTemplate(uri, encodeForUri)({ ...tables, headers: () => value })
+      parseTemplate(uri, { encode: encodeForUri })({ ...tables, headers: () => value })
     expect(fill('/$(headers.a)?id=$(headers.a)&b=1', 'a+b&admin=1')).equal(
       '/a+b&admin=1?id=a%2Bb%26admin=1&b=1',
     )

@@ -1,0 +1,34 @@
+// Removes known secrets from texts.
+
+/** A shorter value, such as `eu` or `none`, also occurs by chance inside other words. */
+export const secretCharsMin = 8
+
+/** Returns each secret as it is, and as JSON and URLs encode it. The longest comes first. */
+export function spellingsOf(secrets: readonly string[]): string[] {
+  const spellings = secrets.flatMap((secret) => {
+    const inJson = JSON.stringify(secret).slice(1, -1)
+    const inForm = new URLSearchParams({ '': secret }).toString().slice('='.length)
+    const inUrl = encodeURIComponent(secret.toWellFormed())
+    const inNginx = inUrl.replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
+    return [secret, inJson, inJson.replaceAll('/', '\\/'), inForm, inUrl, inNginx]
+  })
+  return [...new Set(spellings)].filter((spelling) => spelling !== '').sort((a, b) => b.length - a.length)
+}
+
+/** Replaces each of `spellings`. One that is shorter than `secretCharsMin` must be a whole word. */
+export function replaceSecrets(text: string, spellings: readonly string[], mask: string): string {
+  const replace = (found: string, at: number, whole: string) =>
+    found.length >= secretCharsMin || isWholeWord(whole, at, at + found.length) ? mask : found
+  return spellings.reduce((cleaned, spelling) => cleaned.replaceAll(spelling, replace), text)
+}
+
+/** Replaces the vault values that plugins have read for a request. */
+export function withoutSecrets(text: string, { secrets }: { readonly secrets?: readonly string[] }): string {
+  return secrets ? replaceSecrets(text, secrets, 'REDACTED') : text
+}
+
+/** An encoded character, such as `%20`, ends a word too. */
+function isWholeWord(text: string, start: number, end: number): boolean {
+  const before = text.slice(Math.max(0, start - 3), start).replace(/%[\da-f]{2}/i, '')
+  return !/[a-z\d]$/i.test(before) && !/[a-z\d]/i.test(text.charAt(end))
+}

@@ -1,0 +1,25 @@
+// Keeps the vault values that a request carries to its service out of log records, spans and explanations.
+import { type Json, type JsonObject, mapStrings } from '../../base/json.ts'
+import { withoutSecrets } from '../../base/secret-text.ts'
+import type { LogRecord } from '../api/request.ts'
+import type { NotedRequest } from '../api/shipped.ts'
+
+/** @param spellings  from `spellingsOf` */
+export function noteSecrets(request: NotedRequest, spellings: readonly string[]): void {
+  // This edit comes first, since Lua's edits may remove members, or add a vault's value on purpose.
+  if (!request.secrets)
+    request.recordEdits = [(record) => redactRecord(record, request), ...(request.recordEdits ?? [])]
+  request.secrets = request.secrets ? [...new Set([...request.secrets, ...spellings])] : spellings
+}
+
+/** A service can repeat a secret in its response, as in the `Location` of a redirect. */
+function redactRecord(record: LogRecord, request: NotedRequest): void {
+  const redact = (part: Json | undefined, ...names: string[]) => {
+    const members = part as Record<string, Json>
+    for (const name of names.filter((name) => name in members))
+      members[name] = mapStrings(members[name] as JsonObject, (text) => withoutSecrets(text, request))
+  }
+  redact(record, 'upstream_uri')
+  redact(record.request, 'uri', 'url', 'querystring', 'headers')
+  redact(record.response, 'headers')
+}
