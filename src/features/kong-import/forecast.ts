@@ -2,7 +2,7 @@
 // since they depend on the node's variables, on the certificates of services, or on the code that a request
 // reaches.
 import type { Clock } from '../../base/clock.ts'
-import type { Row } from '../../base/json.ts'
+import { memberAt, type Row } from '../../base/json.ts'
 import { describeEnd } from '../../base/net/certificate.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -52,6 +52,7 @@ export class Forecast {
     return [
       ...problems.map(({ field, reason }) => (field === null ? reason : `${field}: ${reason}`)),
       ...placeholders.map((field) => `${field}: this looks like a placeholder, but is itself the secret`),
+      ...(entity.name === 'plugins' ? warnOfLambda(row) : []),
     ]
   }
 
@@ -84,6 +85,16 @@ export class Forecast {
       `services (${this.#verifiedServices.join(', ')}): tls_verify is not set, so Troop verifies their certificates and Kong by default did not; for a private authority, set ca_certificates or proxy.upstream_certificate_authority`,
     ]
   }
+}
+
+/** A host of its own, such as an emulator's, often has a self-signed certificate. */
+function warnOfLambda({ name, config }: Row): string[] {
+  if (name !== 'aws-lambda' || memberAt(config, ['disable_https'])) return []
+  const host = memberAt(config, ['host'])
+  if (typeof host !== 'string' || host.endsWith('.amazonaws.com')) return []
+  return [
+    'config.host: Troop verifies its certificate and Kong did not; for a private authority, set proxy.upstream_certificate_authority',
+  ]
 }
 
 async function warnOfLua({ name, luaFolder }: ShippedPlugin): Promise<string[]> {

@@ -190,6 +190,24 @@ describe("the import of Kong's tables @slow", () => {
     expect(findings.join()).not.to.match(/tls_verify|openidc/)
   })
 
+  it('warns in a dry run of aws-lambda with TLS to a host of its own', async () => {
+    const kong = await filledKong()
+    const { transfer, findings } = await gatewayFor(kong)
+    for (const [fields, warns] of [
+      [{ host: 'lambda.internal' }, true],
+      [{ host: 'lambda.internal', disable_https: true }, false],
+      [{ host: 'lambda.eu-west-1.amazonaws.com' }, false],
+      [{}, false],
+    ] as const) {
+      const stored = JSON.stringify({ function_name: 'orders', aws_region: 'eu-west-1', ...fields })
+      await kong.query(
+        `update plugins set name = 'aws-lambda', config = '${stored}' where name in ('cors', 'aws-lambda')`,
+      )
+      expect(await readKong(transfer)).to.include({ errors: 0 })
+      expect(findings.splice(0).join().includes('config.host: Troop verifies'), stored).to.equal(warns)
+    }
+  })
+
   it('drops the fields that the schema of a Lua plugin no longer has, and names them', async () => {
     const kong = await filledKong()
     const plugins = await withLuaPlugin(`{ rules = { type = "array",
