@@ -91,7 +91,7 @@ export const harmlessDirectives: Record<string, Row> = {
      SSL_REJECT_HANDSHAKE SSL_OCSP`,
     guard(
       'Troop cannot run this directive of nginx, which may guard something',
-      'do the same with a plugin, and remove the variable',
+      'look for a setting or a plugin with the same effect, and remove the variable',
       off,
     ),
   ),

@@ -19,7 +19,7 @@ import {
   unneeded,
   wordsOf,
 } from './row.ts'
-import { fixedProtocols, protocols, trustedAuthorities } from './tls-rows.ts'
+import { defaultClientCertificate, fixedProtocols, protocols, trustedAuthorities } from './tls-rows.ts'
 
 export const tuning = unneeded('it tunes nginx, which Troop does not use')
 
@@ -69,6 +69,17 @@ export const commonDirectives: Record<string, Row> = {
     'add that plugin, or check them at a load balancer that is the only way to Troop, and remove the variable',
     oneOf('off'),
   ),
+  ...each(
+    'PROXY_SSL_CERTIFICATE PROXY_SSL_CERTIFICATE_KEY GRPC_SSL_CERTIFICATE GRPC_SSL_CERTIFICATE_KEY',
+    guard(...defaultClientCertificate),
+  ),
+  ...each(
+    'SSL_CERTIFICATE SSL_CERTIFICATE_KEY',
+    guard(
+      "Troop does not take a listener's certificate from a directive",
+      'use KONG_SSL_CERT and KONG_SSL_CERT_KEY, or their KONG_ADMIN_ forms, and remove the variable',
+    ),
+  ),
   ...differingDirectives,
   ...each('PROXY_CONNECT_TIMEOUT PROXY_READ_TIMEOUT PROXY_SEND_TIMEOUT', serviceTimeouts),
   ...each(
@@ -88,7 +99,7 @@ const tuningPattern =
  */
 export const unknownDirective = guard(
   'Troop cannot run this directive of nginx, which may guard something',
-  'do the same with a plugin, such as ip-restriction or response-transformer, and remove the variable',
+  'look for a setting, a service field or a plugin with the same effect, such as ip-restriction for allow and deny, and remove the variable',
 )
 
 const proxyOnly = difference(

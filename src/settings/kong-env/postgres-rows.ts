@@ -47,7 +47,11 @@ const serverRows: Record<string, Row> = {
   ),
   ...each(
     'PG_IAM_AUTH PG_AZURE_AUTH PG_GCP_AUTH',
-    guard("Troop cannot log in to Postgres by a cloud's identity", 'use a password', switchedOff),
+    guard(
+      'Troop does not fetch Postgres login tokens from a cloud provider',
+      'have a sidecar or a timer renew the token in the file that TROOP_POSTGRES_PASSWORD_FILE names, or use a password, and remove the variable',
+      switchedOff,
+    ),
   ),
 }
 

@@ -35,6 +35,12 @@ export const trustedAuthorities = translated(
   authorities,
 )
 
+/** The reason and the remedy for all variables that give nginx a default client certificate. */
+export const defaultClientCertificate = [
+  'Troop has no client certificate for all upstreams',
+  'store the pair as a certificate, set it as the client_certificate of each service, and remove the variable',
+] as const
+
 export const tlsRows: Record<string, Row> = {
   SSL_CERT: pairPart(
     'ssl_cert',
@@ -56,11 +62,7 @@ export const tlsRows: Record<string, Row> = {
   ),
   SSL_PROTOCOLS: protocols,
   LUA_SSL_PROTOCOLS: fixedProtocols,
-  CLIENT_SSL: guard(
-    'Troop has no client certificate for all upstreams',
-    'give the services a client_certificate, and remove the variable',
-    switchedOff,
-  ),
+  CLIENT_SSL: guard(...defaultClientCertificate, switchedOff),
   ...each('CLIENT_SSL_CERT CLIENT_SSL_CERT_KEY', unneeded('each service has its own client_certificate')),
   ...each('DEBUG_SSL_CERT DEBUG_SSL_CERT_KEY', unneeded('Troop has no listener for debugging')),
 }

@@ -550,6 +550,19 @@ describe("Kong's variables", () => {
     expect((await configOf({ KONG_STREAM_LISTEN: '0.0.0.0:53 udp' })).stream_listen).to.deep.equal([])
   })
 
+  it('recommend what replaces a certificate directive or a cloud login', async () => {
+    for (const [name, remedy] of Object.entries({
+      KONG_NGINX_PROXY_PROXY_SSL_CERTIFICATE: 'client_certificate',
+      KONG_NGINX_HTTP_PROXY_SSL_CERTIFICATE_KEY: 'client_certificate',
+      KONG_NGINX_PROXY_GRPC_SSL_CERTIFICATE: 'client_certificate',
+      KONG_NGINX_PROXY_SSL_CERTIFICATE: 'KONG_SSL_CERT',
+      KONG_PG_IAM_AUTH: 'TROOP_POSTGRES_PASSWORD_FILE',
+    })) {
+      const [fault] = await faultsOf({ KONG_DATABASE: 'postgres', [name]: 'on' })
+      expect(fault).to.include(name).and.include(remedy).and.not.include('plugin')
+    }
+  })
+
   it('stop the start for a directive that may guard connections, if a port takes them', async () => {
     const directive = { KONG_NGINX_SPROXY_DENY: 'all' }
     expect(await noticesOf({ ...directive, KONG_STREAM_LISTEN: 'off' })).to.match(/no stream_listen/)
