@@ -20,7 +20,8 @@ export class ConfigDbExport extends DatastoreCommand {
         const hint = 'run "kong migrations up"; only Kong\'s own program exports Kong\'s tables'
         throw new KongCommandRefused("the database lacks Troop's tables, or some of them", hint)
       }
-      return (await schema.configuration()).export([], 'kong')
+      const { config } = await (await schema.configuration()).export([], 'kong')
+      return config
     })
     if (!hasEntities(text)) this.printer.line('warn', 'The file has no entities.')
     await writeConfig(text, output, this.callerDir)

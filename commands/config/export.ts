@@ -2,11 +2,13 @@ import { readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { Flags } from '@oclif/core'
 import { type AdminAccess, askAdmin, withQuery } from '../../src/cli/admin-client.ts'
+import { printFaults } from '../../src/cli/config/error-list.ts'
 import { momentFlag, requireHistory } from '../../src/cli/config/moment.ts'
 import { hasEntities, outputFlag, writeConfig } from '../../src/cli/config/output-file.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { adminFlag, configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { workingDirAt } from '../../src/node/host/working-dir.ts'
+import type { ReportedError } from '../../src/reports/configuration-change.ts'
 import { loadConfig } from '../../src/settings/config.ts'
 
 /** A copy is exported whole, and from this machine. */
@@ -64,7 +66,8 @@ export class ConfigExport extends TroopCommand {
   async #askNode(admin: AdminAccess, query: Readonly<Record<string, unknown>>): Promise<string> {
     if (query.at !== undefined) await requireHistory(admin)
     const { body, headers } = await askAdmin(admin, withQuery('/config', query))
-    const { config } = body as { config: string }
+    const { config, warnings = [] } = body as { config: string; warnings?: ReportedError[] }
+    printFaults(this.printer, warnings)
     const position = headers.get('X-Troop-Copy-Position')
     if (position !== null)
       this.printer.line(

@@ -18,6 +18,7 @@ import {
   type ConfigurationOptions,
   type ConvertedFile,
   type CopiedFile,
+  type ExportedFile,
   GatewayConfiguration,
 } from './configuration.ts'
 import { errorFields } from './error-fields.ts'
@@ -43,7 +44,12 @@ export interface ConfigurationService {
   load(request: ConfigurationRequest, actor: Actor): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.undo`. */
   undo(request: UndoRequest & UndoRange, actor?: Actor): Promise<ConfigurationResult>
-  export(tags: readonly string[], format: 'kong' | 'deck', isMasked?: boolean, at?: Moment): Promise<string>
+  export(
+    tags: readonly string[],
+    format: 'kong' | 'deck',
+    isMasked?: boolean,
+    at?: Moment,
+  ): Promise<ExportedFile>
   exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile>
   exportApis(): Promise<ConvertedFile>
   /**

@@ -33,7 +33,7 @@ import { EntryWarnings } from './checks/entry-warnings.ts'
 import { readGateway } from './declarative.ts'
 import { labelOf } from './entry.ts'
 import { type FileFault, FileInvalid, NotInFile, NotSupported, RowsLeftOut } from './errors.ts'
-import { exportGateway } from './export.ts'
+import { type ExportOptions, exportGateway } from './export.ts'
 import { describeOpenings } from './guards/route-openings.ts'
 import { reportChange, reportMaskedChange } from './planning/change-report.ts'
 import { declaredEntities } from './planning/declared-entities.ts'
@@ -50,6 +50,7 @@ import { touchedRoutes } from './planning/touched-routes.ts'
 import type { Snapshot, UndoPlanning } from './planning/undo-plan.ts'
 import { insertOtherRows, type OtherRows } from './reading/other-rows.ts'
 import { importLimits } from './reading/values.ts'
+import { describeUntaggedChildren } from './untagged-children.ts'
 import { placeOf } from './yaml/source-locations.ts'
 
 export interface ConfigurationOptions extends ModelContext {
@@ -102,8 +103,12 @@ export interface ConvertedFile {
   readonly notes: readonly ReportedError[]
 }
 
-export interface CopiedFile {
+export interface ExportedFile {
   readonly config: string
+  readonly warnings: readonly ReportedError[]
+}
+
+export interface CopiedFile extends ExportedFile {
   /** The position of the local copy that was exported. */
   readonly position: Position
 }
@@ -151,9 +156,9 @@ export class GatewayConfiguration {
     format: 'kong' | 'deck',
     isMasked = false,
     at?: Moment,
-  ): Promise<string> {
+  ): Promise<ExportedFile> {
     const { stored } = await this.#read(isMasked, at)
-    return exportGateway({ entities: this.#options.model.entities, stored, tags, format, isMasked })
+    return this.#export({ stored, tags, format, isMasked })
   }
 
   /** Like `export`, but reads the node's local copy instead of the datastore. */
@@ -163,7 +168,18 @@ export class GatewayConfiguration {
     const { entities } = model
     const { stored: rows, position } = await readCopy()
     const stored = isMasked ? maskStored(entities, rows) : rows
-    return { config: exportGateway({ entities, stored, tags, format, isMasked }), position }
+    return { ...this.#export({ stored, tags, format, isMasked }), position }
+  }
+
+  #export(options: Omit<ExportOptions, 'entities'>): ExportedFile {
+    const { model, clock } = this.#options
+    const { entities } = model
+    const rowsOf = (kind: string) => options.stored.get(kind) ?? []
+    const rows = { entities, rowsOf, tags: options.tags, nowMs: clock.now() }
+    return {
+      config: exportGateway({ entities, ...options }),
+      warnings: describeUntaggedChildren(rows, 'export'),
+    }
   }
 
   async exportApis(): Promise<ConvertedFile> {
@@ -387,6 +403,10 @@ export class GatewayConfiguration {
       ...describeLostExpiries(plan.changes, clock.now()),
     ]
     const told = [...unmet, ...warnings.map((fault) => errorOf(fault.toJSON()))]
+    const rowsOf = (kind: string) => plan.rowsOf(kind).map(({ row }) => row)
+    told.push(
+      ...describeUntaggedChildren({ entities: model.entities, rowsOf, tags, nowMs: clock.now() }, 'plan'),
+    )
     if (compared > 0 && seconds > 0) told.push(slow)
     if (isEmpty && !created) told.push(noEntities(first?.name))
     if (masked > 0) told.push(notCompared(masked))

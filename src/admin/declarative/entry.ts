@@ -70,6 +70,18 @@ export function isCredential({ fields }: Entity): boolean {
   return fields.consumer?.required === true
 }
 
+const parentFields: Readonly<Record<string, readonly string[]>> = {
+  snis: ['certificate'],
+  targets: ['upstream'],
+  routes: ['service'],
+  plugins: ['route', 'service', 'consumer', 'consumer_group'],
+}
+
+/** Returns the references to the entities that a row belongs to. An export nests it if exactly one is set. */
+export function parentFieldsOf(entity: Entity): readonly string[] {
+  return isCredential(entity) ? ['consumer'] : (parentFields[entity.name] ?? [])
+}
+
 /** Returns the fields for which the gateway generates a key or a secret. */
 export const randomFields = memoize(({ fields }: Entity) =>
   Object.keys(fields).filter((name) => fields[name]?.auto && !fields[name].timestamp && !fields[name].uuid),

@@ -8,7 +8,7 @@ import { refuseSealed } from '../../base/sealed-row.ts'
 import type { Entity } from '../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
 import { configuredKinds, hasAllTags, isIssuedRow } from '../../model/stored.ts'
-import { isCredential } from './entry.ts'
+import { parentFieldsOf } from './entry.ts'
 import { fieldsOf, withoutDefaults } from './planning/comparison.ts'
 import { deriveId, keepExistingId } from './planning/entity-ids.ts'
 import type { StoredRows } from './planning/matching.ts'
@@ -47,17 +47,6 @@ const referringByMap = ['routes', 'keys']
 
 /** The gateway sets these fields when it writes a row, so they are not exported as configuration. */
 const timeFields = ['created_at', 'updated_at', 'expires_at']
-
-/**
- * By kind: the references under which a row is nested, if exactly one of them is set. Credentials nest in
- * their consumer.
- */
-const parentFields: Readonly<Record<string, readonly string[]>> = {
-  snis: ['certificate'],
-  targets: ['upstream'],
-  routes: ['service'],
-  plugins: ['route', 'service', 'consumer', 'consumer_group'],
-}
 
 /** @throws {RowUnopened} since a file with masks, or without the row, would pass for the configuration */
 export function exportGateway(options: ExportOptions): string {
@@ -100,7 +89,7 @@ export function exportGateway(options: ExportOptions): string {
 
   for (const kind of kinds) {
     const entity = entities.get(kind) as Entity
-    const possibleParents = isCredential(entity) ? ['consumer'] : (parentFields[kind] ?? [])
+    const possibleParents = parentFieldsOf(entity)
     for (const [, row] of rowsOf(kind)) {
       const isNamed =
         ['plugins', 'acls', 'targets'].includes(kind) ||

@@ -232,6 +232,55 @@ describe('warnings', () => {
     expect(await change('plan', withKey({ ttl }))).to.deep.equal([])
   })
 
+  describe('of untagged children', () => {
+    const tags = ['team-a']
+    const own = [service(), route(onService), consumer(), upstream]
+    const messagesOf = (warnings: ConfigurationReport['warnings'] = []) =>
+      warnings.filter(({ code }) => code === 'untagged-child').map(({ message }) => message)
+    const exported = async (query: string) =>
+      (await (await fetch(`${admin.origin}/config${query}`)).json()) as Partial<ConfigurationReport>
+
+    beforeEach(async () => {
+      await store([route({ name: 'foreign', paths: ['/f'], plugins: [{ name: 'guard' }] }), plugin('guard')])
+      await change('apply', own, { tags })
+    })
+
+    it('name what was added by hand, in a plan and in an export', async () => {
+      expect(await change('plan', own, { tags })).to.deep.equal([])
+      expect(await exported('?tags=team-a')).to.have.keys('config')
+      await send('routes/r/plugins', { name: 'guard' })
+      await send('services/s/routes', { name: 'extra', paths: ['/extra'], tags: ['hotfix'] })
+      await send('upstreams/shop.pool/targets', { target: '127.0.0.1:81' })
+      await send('consumers/ann/key-auth', { key: 'secret-key' })
+      const children = [
+        'plugin guard on route r',
+        'route extra of service s',
+        'target 127.0.0.1:81 of upstream shop.pool',
+        'keyauth credential of consumer ann',
+      ]
+      const saying = (effect: string) =>
+        children.map((child) => `${child} lacks the tag team-a, so ${effect}`)
+      expect(messagesOf(await change('apply', own, { tags }))).to.eql(saying('the files do not manage it'))
+      expect(messagesOf((await exported('?tags=team-a')).warnings)).to.eql(saying('the export leaves it out'))
+      expect(await exported('')).to.have.keys('config')
+      expect(messagesOf(await change('plan', own))).to.eql([])
+    })
+
+    it('spare a child that the plan adopts', async () => {
+      await send('routes/r/plugins', { name: 'guard' })
+      expect(await change('plan', [...own, plugin('guard', onRoute)], { tags })).to.eql([])
+    })
+
+    it('name a plugin before many credentials, and count the rest @slow', async () => {
+      for (let key = 0; key < 25; key++) await send('consumers/ann/key-auth', {})
+      await send('routes/r/plugins', { name: 'guard' })
+      const messages = messagesOf(await change('plan', own, { tags }))
+      expect(messages).to.have.length(21)
+      expect(messages[0]).to.include('plugin guard')
+      expect(messages.at(-1)).to.equal('and 6 more without the tag team-a')
+    })
+  })
+
   describe('of a plan with tags', () => {
     const effectsOf = async (writes: readonly Write[], act: 'plan' | 'apply' = 'plan') =>
       (await change(act, writes, { tags: ['team-b'] }))

@@ -134,7 +134,7 @@ describe('a scarce datastore @slow', () => {
     const exported = createProcesses({ port: proxy.port }).run((service) => service.export([], 'kong'))
     await Promise.race([exported, eventually(() => expect(logins).to.be.above(1))])
     await allow(2)
-    expect(await exported).to.include('_format_version')
+    expect((await exported).config).to.include('_format_version')
   })
 
   it('is migrated on the only connection, and the settings of a migration end with it', async () => {

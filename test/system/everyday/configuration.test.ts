@@ -51,6 +51,29 @@ describe('commands for the configuration of a cluster', () => {
     expect((await cluster.two.call('/orders')).status).to.equal(404)
   })
 
+  it('warns of a plugin that was added to a tagged route by hand, and keeps the exit codes @slow', async () => {
+    const scope = [await fileWith('drifted'), '--tags', 'drifted']
+    await cluster.troop('config', 'apply', ...scope)
+    await cluster.write('POST', '/routes/drifted/plugins', { name: 'request-termination' })
+    for (const words of [
+      ['apply', ...scope, '--dry-run', '--exit-code'],
+      ['diff', ...scope, '--exit-code'],
+      ['export', '--tags', 'drifted'],
+    ]) {
+      const { code, stdout, stderr } = await cluster.line.run([
+        'config',
+        ...words,
+        '-c',
+        cluster.one.configPath,
+      ])
+      expect(code, words[0]).to.equal(0)
+      expect(stdout + stderr, words[0]).to.include(
+        'plugin request-termination on route drifted lacks the tag drifted',
+      )
+      if (words[0] === 'export') expect(stdout).to.not.include('request-termination')
+    }
+  })
+
   it('explains which route takes a request', async () => {
     await cluster.addRoute('explained')
     const explained = await cluster.troop('explain', 'http://localhost/explained/7')

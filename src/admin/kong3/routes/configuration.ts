@@ -13,7 +13,7 @@ import {
 } from '../../../reports/configuration-change.ts'
 import { anyObject, listOf, text } from '../../../reports/member-types.ts'
 import { type ShadowChoices, shadowChoices } from '../../../reports/shadow-report.ts'
-import type { CopiedFile } from '../../declarative/configuration.ts'
+import type { CopiedFile, ExportedFile } from '../../declarative/configuration.ts'
 import {
   type Ask,
   type ConfigurationResult,
@@ -47,8 +47,11 @@ import { momentParameter, parseMoment } from './history.ts'
 const described = jsonResponse('What changes', configurationReport)
 const refused = refusalResponse('The files have errors, which are in `errors`', configurationReport)
 const outdated = refusalResponse('The plan is out of date', configurationReport)
-const exported = z.object({ config: text })
-const converted = exported.extend({ notes: listOf(reportedError) })
+const exported = z.object({
+  config: text,
+  warnings: listOf(reportedError).exactOptional().describe('with `tags`: children that lack the tags'),
+})
+const converted = z.object({ config: text, notes: listOf(reportedError) })
 const loaded = configurationReport.omit({ routes: true, shadow: true }).catchall(anyObject)
 
 /** A file has up to 16 MB, and escapes in JSON can double that. */
@@ -109,18 +112,18 @@ export function configurationRoutes(
   const exportStored = async (ctx: RouterContext): Promise<void> => {
     const { tags, format } = parseSelection(ctx)
     const at = parseMoment('at', queryOf(ctx).at)
-    const ask: Ask<string> = (service) => service.export(tags, format, isReader(ctx), at)
-    const config = await (at === undefined ? run(0, ask, isReader(ctx)) : runInChild(ask, isReader(ctx)))
-    sendExport(ctx, { config })
+    const ask: Ask<ExportedFile> = (service) => service.export(tags, format, isReader(ctx), at)
+    const file = await (at === undefined ? run(0, ask, isReader(ctx)) : runInChild(ask, isReader(ctx)))
+    sendExport(ctx, exportBody(file))
   }
 
   // Always in a process of its own: during an outage, requests need this thread for their lookups.
   const exportCopy = async (ctx: RouterContext): Promise<void> => {
     const { tags, format } = parseSelection(ctx)
     const ask: Ask<CopiedFile> = (service) => service.exportCopy(tags, format, isReader(ctx))
-    const { config, position } = await runInChild(ask, isReader(ctx))
+    const { position, ...file } = await runInChild(ask, isReader(ctx))
     ctx.set(copyHeader, String(position))
-    sendExport(ctx, { config })
+    sendExport(ctx, exportBody(file))
   }
 
   const exportPresent = orFromCopy(options.copy, exportStored, exportCopy)
@@ -238,4 +241,9 @@ async function readFile(ctx: RouterContext): Promise<string> {
   if (body === undefined) throw badRequest('The body is not UTF-8')
   const config = tryParseObject(body)?.config
   return typeof config === 'string' ? config : body
+}
+
+/** Without warnings, the body is that of Kong. */
+function exportBody({ config, warnings }: ExportedFile): JsonObject {
+  return warnings.length > 0 ? { config, warnings } : { config }
 }
