@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core'
+import { shortNodeName } from '../src/base/node-name.ts'
 import { askAdmin } from '../src/cli/admin-client.ts'
-import { shortNodeName } from '../src/cli/cluster/convergence.ts'
 import { laggingExitCode } from '../src/cli/config/applying-command.ts'
 import { Printer } from '../src/cli/printer.ts'
 import { timeoutFlag } from '../src/cli/timeout-flag.ts'

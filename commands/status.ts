@@ -1,15 +1,13 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
-import { describeDifference } from '../src/cli/cluster/access-differences.ts'
-import { describeUnable } from '../src/cli/cluster/convergence.ts'
 import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-words.ts'
 import { statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import type { NodeStatus } from '../src/node/control/control.ts'
 import type { NodeClient } from '../src/node/host/node-client.ts'
+import { listProblems } from '../src/node/host/status-problems.ts'
 import { workingDirAt } from '../src/node/host/working-dir.ts'
 import { describeReach } from '../src/reports/reach.ts'
-import { describeProblem } from '../src/reports/row-problem.ts'
 
 /**
  * `degraded`: the process runs, but does not respond or does not serve. `waiting`: its start waits for
@@ -64,19 +62,8 @@ export class Status extends TroopCommand {
   }
 
   #printProblems(status: NodeStatus): void {
-    const { name, datastoreFault, link, problems = [], accessDifferences = [], sameAddress } = status
-    const fault = link?.failure ?? datastoreFault
-    if (fault) this.printer.line('warn', fault.message, fault.hint === undefined ? [] : [fault.hint])
-    for (const problem of problems)
-      this.printer.line('warn', `${problem.closes ? 'Closed: ' : ''}${describeProblem(problem)}`)
-    for (const sentence of describeUnable(status.unableNodes ?? [])) this.printer.line('warn', sentence)
-    for (const difference of accessDifferences) this.printer.line('warn', describeDifference(difference))
-    if (sameAddress)
-      this.printer.line(
-        'warn',
-        `${[name, ...sameAddress].join(' and ')} advertise the same address, so they cannot reach each other`,
-        ['give each node its own address in cluster.advertise'],
-      )
+    for (const { message, hint } of listProblems(status))
+      if (message !== undefined) this.printer.line('warn', message, hint === undefined ? [] : [hint])
   }
 
   #print(found: Exclude<State, { state: 'waiting' }>): void {

@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core'
 import { systemClock } from '../../src/base/clock.ts'
-import { describeUnable } from '../../src/cli/cluster/convergence.ts'
 import { MemberDiff, memberLines, memberReport } from '../../src/cli/cluster/member-list.ts'
 import { untilInterrupted } from '../../src/cli/interrupt.ts'
 import { LiveLines } from '../../src/cli/live-lines.ts'
@@ -8,6 +7,7 @@ import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.
 import { widthOf } from '../../src/cli/wrap.ts'
 import type { ControlClient } from '../../src/node/control/control.ts'
 import { findUnable, type MemberPosition } from '../../src/reports/node-reports.ts'
+import { describeUnable } from '../../src/reports/node-words.ts'
 
 /** Refresh interval of `--watch`. */
 const watchIntervalMs = 1000

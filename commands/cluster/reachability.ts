@@ -1,4 +1,4 @@
-import { shortNames } from '../../src/cli/cluster/convergence.ts'
+import { shortNames } from '../../src/base/node-name.ts'
 import { brokenLinks, brokenSentences, reachLines } from '../../src/cli/cluster/reach-matrix.ts'
 import { isTerminal } from '../../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'

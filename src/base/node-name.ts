@@ -12,3 +12,20 @@ export function hostOf(name: string): string {
 export function lineageOf(name: string): string | undefined {
   return /_[\da-f]{16}([\da-f]{16})$/.exec(name)?.[1]
 }
+
+/** Cuts names, `<host>_<address>_<id>`, to what tells the nodes apart. */
+export function shortNames(members: readonly { readonly name: string }[]): ReadonlyMap<string, string> {
+  const names = members.map(({ name }) => name)
+  const ways = [hostOf, shortNodeName].map((cut) => ({
+    cut,
+    groups: Map.groupBy(names, cut),
+  }))
+  const shorten = (name: string) =>
+    ways.find(({ cut, groups }) => groups.get(cut(name))?.length === 1)?.cut(name)
+  return new Map(names.map((name) => [name, shorten(name) ?? name]))
+}
+
+/** Leaves out the id. A data plane has no address in its name, so the start of its id stays. */
+export function shortNodeName(name: string): string {
+  return /^.+_data-plane_[\da-f]{6}/.exec(name)?.[0] ?? name.replace(/(_[^_]*)_[^_]*$/, '$1')
+}

@@ -1,6 +1,7 @@
 // The common part of the commands that make a change through the Admin API, and name the nodes that lack it.
+
+import { shortNodeName } from '../base/node-name.ts'
 import type { Reply } from './admin-client.ts'
-import { shortNodeName } from './cluster/convergence.ts'
 import { laggingExitCode } from './config/applying-command.ts'
 import { Printer } from './printer.ts'
 import { adminFlag, configFlag, jsonFlag, TroopCommand } from './troop-command.ts'

@@ -1,11 +1,12 @@
 // Describes the node of this machine on a terminal.
 import { formatAddress, parseAddress, reachableAddress } from '../base/net/address.ts'
+import { shortNames, shortNodeName } from '../base/node-name.ts'
 import type { NodeStatus } from '../node/control/control.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
 import { describeReach } from '../reports/reach.ts'
 import { spanCell } from './cells.ts'
-import { agreementOf, shortNames, shortNodeName } from './cluster/convergence.ts'
+import { agreementOf } from './cluster/convergence.ts'
 import { describeCopy, describeDatastore, describeFreshness } from './copy-words.ts'
 import { pairLines } from './table.ts'
 

@@ -8,6 +8,9 @@ export const rowProblem = z.object({
   name: textOrNull,
   field: textOrNull,
   closes: flag.describe('its requests get 503, or the credential lets nobody in; false for a warning'),
+  critical: flag
+    .exactOptional()
+    .describe('true for a warning by which clients fail now, or the node would fail after a restart'),
   reason: text,
 })
 export type RowProblem = z.infer<typeof rowProblem>

@@ -23,6 +23,7 @@ const parts: Readonly<Record<string, Part>> = {
   functions: { files: ['clients/moto'] },
   ai: { files: ['clients/llama'] },
   tracing: { files: ['clients/{span-receivers,opentelemetry}'] },
+  monitoring: { files: ['clients/prometheus'] },
   storage: { files: ['clients/transparency/storage'] },
   upgrades: {
     files: [

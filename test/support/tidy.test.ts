@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect } from 'chai'
+import { parse } from 'yaml'
 import { coreMigrations, datastoreMigrations, gatewayMigrations } from '../../migrations/migrations.ts'
 import { features } from '../../src/features/features.ts'
 import { gatewayPlugins } from '../../src/plugins/shipped/plugins.ts'
@@ -261,6 +262,18 @@ describe('the repository', () => {
       [...text.matchAll(/\bdocs\/[\w/-]+\.md\b/g)].map(([page]) => ({ path, page })),
     )
     expect(cited.filter(({ page }) => !existsSync(join(root, page)))).to.deep.equal([])
+  })
+
+  it('gives each shipped alert a severity, a summary with its subject, and a link to the manual', () => {
+    type Rule = { alert: string } & Record<'labels' | 'annotations', Record<string, string>>
+    const groups: { rules: Rule[] }[] = parse(read('docs/deploy/alerts.yml')).groups
+    for (const { alert, labels, annotations } of groups.flatMap(({ rules }) => rules)) {
+      expect(labels.severity, alert).to.be.oneOf(['critical', 'warning'])
+      expect(annotations.summary, alert).to.include('{{ $labels.')
+      const [, page, heading] = /\/manual\/(.+)\.html(?:#(.+))?$/.exec(annotations.runbook_url ?? '') ?? []
+      const headings = anchors(`docs/${page}.md`)
+      expect(headings, `the runbook_url of ${alert}`).to.include(heading ?? headings[0])
+    }
   })
 
   it('has no link that leads out of docs/, since the package lacks the sources and tests', () => {

@@ -4,6 +4,7 @@ import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, extname, join, posix, sep } from 'node:path'
 import { build } from 'esbuild'
 import { licencesOf } from '../licences.ts'
+import { escapeHtml } from './html.ts'
 import { layOut } from './layout.ts'
 import { type Page, parsePage } from './page.ts'
 import { sidebarOf } from './sidebar.ts'
@@ -16,12 +17,14 @@ const { version } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'
 const paths = globSync('**/*.md', { cwd: docs, exclude: ['archive', 'internals'] })
 const pages = await Promise.all(paths.sort().map(readPage))
 // Only linked files are published, since docs/deploy can hold a user's .env.
-const listings = await Promise.all([...new Set(pages.flatMap(({ files }) => files))].map(readListing))
+const files = [...new Set(pages.flatMap(({ files }) => files))]
+const listings = await Promise.all(files.map(readListing))
 const sidebar = sidebarOf(await readFile(join(docs, 'README.md'), 'utf8'), pages)
 
 await rm(site, { recursive: true, force: true })
 await Promise.all([...pages, ...listings].map((page) => write(page.url, layOut(page, sidebar, version))))
-for (const path of pages.flatMap(({ pictures }) => pictures)) await cp(join(docs, path), join(site, path))
+for (const path of [...files, ...pages.flatMap(({ pictures }) => pictures)])
+  await cp(join(docs, path), join(site, path))
 await writeSections()
 // `npm run setup` takes the licences as the sign of a complete build, so they come last.
 await write('licenses.txt', await licencesOf(root, await writeAssets()))
@@ -30,10 +33,13 @@ async function readPage(path: string): Promise<Page> {
   return parsePage(path.replaceAll(sep, posix.sep), await readFile(join(docs, path), 'utf8'))
 }
 
-/** Makes a page of a file such as deploy/alerts.yml, which a browser would otherwise download. */
+/** Makes a page of a file such as deploy/alerts.yml, with a link that downloads the file itself. */
 async function readListing(path: string): Promise<Page> {
   const text = await readFile(join(docs, path), 'utf8')
-  return parsePage(path, `# docs/${path}\n\n~~~~${extname(path).slice(1)}\n${text}\n~~~~`)
+  const page = parsePage(path, `# docs/${path}\n\n~~~~${extname(path).slice(1)}\n${text}\n~~~~`)
+  const name = escapeHtml(posix.basename(path))
+  const link = `<p><a href="${name}" download>Download ${name}</a></p>`
+  return { ...page, html: page.html.replace('<pre', `${link}\n<pre`) }
 }
 
 /** The texts for the search are a script, because a page that is opened from disk cannot fetch JSON. */

@@ -1,9 +1,9 @@
 // Whether all nodes serve the newest configuration, in one sentence.
 
-import { hostOf } from '../../base/node-name.ts'
-import { escapeControls } from '../../base/text.ts'
+import { shortNames } from '../../base/node-name.ts'
 import { findNodes, type ListedNode, withoutLeft } from '../../reports/node-lookup.ts'
-import { findUnable, type MemberPosition, type UnableNode } from '../../reports/node-reports.ts'
+import { findUnable, type MemberPosition } from '../../reports/node-reports.ts'
+import { describeUnable, namedMax } from '../../reports/node-words.ts'
 import { failedZones } from '../../reports/zone-words.ts'
 import { agoCell } from '../cells.ts'
 import { describeFreshness } from '../copy-words.ts'
@@ -15,9 +15,6 @@ export interface Agreement {
   /** True if the sentence warns of nodes that cannot confirm their state or run a row, or of copies. */
   readonly hasWarnings: boolean
 }
-
-/** The loss of a control plane can make hundreds of nodes fail at once. */
-export const namedMax = 10
 
 export function agreementOf(members: readonly MemberPosition[]): Agreement {
   const present = members.filter(({ status }) => status !== 'left')
@@ -51,18 +48,6 @@ function describeFailedZone([zone, nodes]: [string, readonly MemberPosition[]]):
   return `Zone ${zone} has failed (${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}${seen}).`
 }
 
-/** Returns one sentence for all nodes that lack the same plugins. */
-export function describeUnable(unable: readonly UnableNode[]): string[] {
-  const byCause = Map.groupBy(unable, ({ missingPlugins }) => missingPlugins.toSorted().join(', '))
-  return [...byCause].map(([plugins, nodes]) => {
-    const named = nodes.slice(0, namedMax).map(({ name }) => shortNodeName(name))
-    const subject = `${named.join(', ')}${nodes.length > namedMax ? ` and ${nodes.length - namedMax} more` : ''}`
-    return plugins
-      ? `Requests get 503 on ${subject} for lack of a plugin: ${escapeControls(plugins)}.`
-      : `Some entities cannot run on ${subject}; "troop status" there names them.`
-  })
-}
-
 /** The member answers and is not behind the others, but the datastore may have newer changes. */
 function isUnconfirmed({ lag, uptimeMs, freshnessMs }: MemberPosition): boolean {
   return lag === null && (uptimeMs ?? freshnessMs) != null
@@ -94,23 +79,6 @@ function stateOf({ status, lag, silentMs }: MemberPosition, isBeyondLog: boolean
   if (status !== 'alive') return 'is stopping'
   if (isBeyondLog) return 'has changes that the database lacks'
   return lag === null ? 'does not tell its change number' : `lacks ${lag} change${lag === 1 ? '' : 's'}`
-}
-
-/** Cuts names, `<host>_<address>_<id>`, to what tells the nodes apart. */
-export function shortNames(members: readonly Pick<MemberPosition, 'name'>[]): ReadonlyMap<string, string> {
-  const names = members.map(({ name }) => name)
-  const ways = [hostOf, shortNodeName].map((cut) => ({
-    cut,
-    groups: Map.groupBy(names, cut),
-  }))
-  const shorten = (name: string) =>
-    ways.find(({ cut, groups }) => groups.get(cut(name))?.length === 1)?.cut(name)
-  return new Map(names.map((name) => [name, shorten(name) ?? name]))
-}
-
-/** Leaves out the id. A data plane has no address in its name, so the start of its id stays. */
-export function shortNodeName(name: string): string {
-  return /^.+_data-plane_[\da-f]{6}/.exec(name)?.[0] ?? name.replace(/(_[^_]*)_[^_]*$/, '$1')
 }
 
 /** Like `findNodes`. A person may also type only the beginning of a host. */

@@ -1,12 +1,14 @@
 // Formats the member list, and finds changes in it.
 
+import { shortNames } from '../../base/node-name.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
+import { namedMax } from '../../reports/node-words.ts'
 import { failedZones } from '../../reports/zone-words.ts'
 import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, fittingLines, tableLines, unknownCell } from '../table.ts'
 import { wrapped } from '../wrap.ts'
-import { agreementOf, namedMax, shortNames } from './convergence.ts'
+import { agreementOf } from './convergence.ts'
 
 const columns: readonly Column<MemberPosition>[] = [
   { title: 'name', cell: ({ name }) => name },

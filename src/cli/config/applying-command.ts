@@ -3,6 +3,7 @@ import { Flags } from '@oclif/core'
 import type { ZodType } from 'zod'
 import { systemClock } from '../../base/clock.ts'
 import { formatDuration } from '../../base/duration.ts'
+import { shortNodeName } from '../../base/node-name.ts'
 import {
   type ConfigurationReport,
   type ConfigurationRequest,
@@ -11,7 +12,6 @@ import {
 } from '../../reports/configuration-change.ts'
 import { shadowLines } from '../../reports/shadow-words.ts'
 import { type AdminAccess, askAdmin, failureOf } from '../admin-client.ts'
-import { shortNodeName } from '../cluster/convergence.ts'
 import { shellWord } from '../dev/shell.ts'
 import { AdminFailed } from '../errors.ts'
 import { isTerminal, Printer } from '../printer.ts'

@@ -1,10 +1,10 @@
 // The outcome of `config apply --watch`, for programs and in words.
 import { type Rise, requestsMin, type Share, totalOf } from '../../admin/history/regression-check.ts'
+import { shortNodeName } from '../../base/node-name.ts'
 import type { ResponseCounts } from '../../reports/cluster-activity.ts'
 import type { TouchedRoute } from '../../reports/configuration-change.ts'
 import type { Variants } from '../../reports/traffic-terms.ts'
 import type { UndoReport } from '../../reports/undo.ts'
-import { shortNodeName } from '../cluster/convergence.ts'
 import type { Severity } from '../printer.ts'
 
 /** 1 is missing, since it says that nothing was changed. Without a code, that of the apply holds. */

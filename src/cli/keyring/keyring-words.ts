@@ -1,7 +1,7 @@
 // The sentences of `troop keyring`.
 import { joinWithAnd } from '../../base/list.ts'
+import { shortNodeName } from '../../base/node-name.ts'
 import type { ActivationReport, KeyReport, KeyringReport } from '../../reports/keyring.ts'
-import { shortNodeName } from '../cluster/convergence.ts'
 import { type Column, tableLines } from '../table.ts'
 
 export function keyLines(report: KeyringReport): string[] {

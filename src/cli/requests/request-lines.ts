@@ -1,11 +1,12 @@
 // Prints the records of requests: a line for `troop tail`, and a table or a whole record for
 // `troop failures`.
+
+import { shortNodeName } from '../../base/node-name.ts'
 import { escapeControls } from '../../base/text.ts'
 import type { RefusalList } from '../../reports/cluster-activity.ts'
 import { adviceFor, causeOf } from '../../reports/request-failure.ts'
 import { type LoggedRequest, listedMax, loggedRequestOf } from '../../reports/request-record.ts'
 import { tookCell } from '../cells.ts'
-import { shortNodeName } from '../cluster/convergence.ts'
 import { localDate, localTime } from '../config/moment.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, pairLines, tableLines, unknownCell } from '../table.ts'

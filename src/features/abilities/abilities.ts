@@ -25,8 +25,8 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
       plugins: () => setup.plugins,
     }),
     answers: takesTraffic(setup.config) ? referenceAnswers(storedVaults, vaultSources) : {},
-    async status(asksOthers: boolean) {
-      const unableNodes = asksOthers ? await findOthersUnable(cluster) : []
+    async compare() {
+      const unableNodes = await findOthersUnable(cluster)
       return unableNodes.length > 0 ? { unableNodes } : {}
     },
     start: announce,

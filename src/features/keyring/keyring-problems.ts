@@ -69,7 +69,12 @@ export class KeyringProblems {
         (id) =>
           `the key ${id} is not random, so it can be guessed; rotate to one of "troop keyring generate"`,
       )
-    return [this.#findMisfit(), ...weak].flatMap((reason) => (reason ? { ...subject, reason } : []))
+    const misfit = this.#findMisfit()
+    const critical = keyring.active !== undefined && !keyring.ids.includes(keyring.active.id)
+    return [
+      ...(misfit ? [{ ...subject, critical, reason: misfit }] : []),
+      ...weak.map((reason) => ({ ...subject, reason })),
+    ]
   }
 
   /** Says how the keys in the settings differ from the active one. */

@@ -14,13 +14,11 @@ import { LoopDelay, loopDelayBoundsMs } from '../../node/workers/loop-delay.ts'
 import { SeriesTable } from '../../node/workers/series-table.ts'
 import type { PluginCounters } from '../../plugins/api/plugin-counters.ts'
 import type { MonitoredUpstream } from '../../proxy/balancing/monitored-upstream.ts'
+import { certificatesMax } from '../problems/certificate-hosts.ts'
 import { problems } from '../problems/problems.ts'
 import { familyGroups } from './metric-families.ts'
 import type { Family, HeapUse, MetricsSnapshot, Series, TargetState } from './metrics-snapshot.ts'
 import { pluginFamilies } from './plugin-families.ts'
-
-/** Each is a series, and a gateway can have thousands. Alerts need those that end first. */
-const certificatesMax = 100
 
 export const metrics = defineFeature((node) => {
   const { workers, life, setup, services } = node

@@ -73,7 +73,10 @@ export class ExpectedConfiguration {
 
   get problems(): readonly RowProblem[] {
     const reason = this.#unmet
-    return reason ? [datastoreProblem(reason, `not ready: ${this.lack}; ${reasons[reason].remedy}`)] : []
+    if (!reason) return []
+    return [
+      { ...datastoreProblem(reason, `not ready: ${this.lack}; ${reasons[reason].remedy}`), critical: true },
+    ]
   }
 
   /**

@@ -45,6 +45,8 @@ export function problemsOf(subject: Subject, findings: readonly Finding[], nowMs
   return findings.flatMap((finding) => {
     if (!('validity' in finding)) return { ...subject, ...finding }
     const reason = describeEnd(finding.validity, nowMs)
-    return reason === undefined ? [] : { ...subject, field: finding.field, closes: false, reason }
+    if (reason === undefined) return []
+    const hasExpired = finding.validity.toMs <= nowMs
+    return { ...subject, field: finding.field, closes: false, ...(hasExpired && { critical: true }), reason }
   })
 }

@@ -40,12 +40,13 @@ export function problemSources({ config, plugins, pluginFailures, pairs }: NodeS
 export function loginProblems(refusal: Error | undefined): RowProblem[] {
   if (!refusal) return []
   const reason = `${describeError(refusal)}; the node has only its open connections, and none after a restart`
-  return [{ entity: 'datastore', id: 'login', name: null, field: null, closes: false, reason }]
+  return [{ ...datastoreProblem('login', reason), critical: true }]
 }
 
 /** @param kept  see `Database.keptSchema` */
 export function schemaProblems(kept: string | undefined): RowProblem[] {
   if (kept === undefined) return []
   const remedy = `set postgres.schema to ${kept} before the node restarts`
-  return [datastoreProblem('schema', `the default schema of the new Postgres user is not ${kept}; ${remedy}`)]
+  const reason = `the default schema of the new Postgres user is not ${kept}; ${remedy}`
+  return [{ ...datastoreProblem('schema', reason), critical: true }]
 }

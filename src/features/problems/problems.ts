@@ -8,14 +8,17 @@ import { gatewayTables } from '../../model/stored.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import type { NodeSetup } from '../../node/steps/node-setup.ts'
+import { checkLogin, compareNodes, readStatus } from '../../node/steps/node-status.ts'
 import { hasOnlyRoutes } from '../../node/steps/readiness.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import { appliedNames, isDbless } from '../../settings/config.ts'
 import { bodyProblems } from './body-problems.ts'
+import { certificateHosts } from './certificate-hosts.ts'
 import { DroppedDataPlanes } from './dropped-data-planes.ts'
 import { ExpectedConfiguration } from './expected-configuration.ts'
 import { IdlePlugins } from './idle-plugins.ts'
 import { lagProblems } from './lag-problems.ts'
+import { ProblemGauge } from './problem-gauge.ts'
 import type { ProblemSources } from './problem-monitor.ts'
 import { ProblemMonitor } from './problem-monitor.ts'
 import { loginProblems, problemSources, schemaProblems } from './problem-sources.ts'
@@ -26,7 +29,26 @@ import { loginProblems, problemSources, schemaProblems } from './problem-sources
  */
 const firstScanMs = 500
 
-export const problems = defineFeature((node) => {
+export const problems = defineFeature(createProblems, [
+  {
+    group: 'Process',
+    name: 'troop_problems',
+    type: 'gauge',
+    help: 'The [problems that `troop status` reports](../guides/monitoring.md#problems). `severity` is `critical` or `warning`.',
+    labels: ['kind', 'severity', 'subject'],
+    read: ({ gauge }) => gauge.read(),
+  },
+  {
+    group: 'Configuration',
+    name: 'troop_certificate_info',
+    type: 'gauge',
+    help: 'Always 1, for the certificates with SNIs that have an expiry or a problem in these metrics. `hosts` has the first three SNIs.',
+    labels: ['id', 'hosts'],
+    read: async ({ hosts }) => hosts().map((labels) => ({ labels, value: 1 })),
+  },
+])
+
+function createProblems(node: FeatureNode) {
   const { options, setup, life, agent, datastore } = node
   const { clock, logger } = node.services
   const expected = createExpected(node)
@@ -52,9 +74,18 @@ export const problems = defineFeature((node) => {
     clock,
     logger: logger.scope('node'),
   })
+  const gauge = new ProblemGauge({
+    readStatus: () => readStatus(node),
+    compareNodes: () => compareNodes(node),
+    checkLogin: () => checkLogin(node),
+    clock,
+  })
   return {
     expected,
     monitor,
+    gauge,
+    compareNodes: () => gauge.compareNodes(),
+    hosts: () => certificateHosts(monitor, agent.catalog.rows(gatewayTables.snis)),
     all: () => monitor.problems,
     problems: () => [
       ...expected.problems,
@@ -75,7 +106,7 @@ export const problems = defineFeature((node) => {
     reload: () => void monitor.reload(sourcesOf(setup)),
     onVaultFilesChanged: () => monitor.onVaultFilesChanged(),
   }
-})
+}
 
 function createExpected(node: FeatureNode): ExpectedConfiguration {
   const { agent, services } = node

@@ -28,7 +28,7 @@ import { findAddressFault } from '../../proxy/routing/router/stream-index.ts'
 
 /** A fault of one field, or a certificate, which will have one when it ends. */
 export type Finding = { readonly field: string | null } & (
-  | { readonly closes: boolean; readonly reason: string }
+  | { readonly closes: boolean; readonly critical?: boolean; readonly reason: string }
   | { readonly validity: Validity }
 )
 
@@ -153,7 +153,12 @@ function checkCertificate(row: Row, vaults: Vaults): Finding[] {
   const filled = vaults.fillCertificate(row)
   const missing = Object.keys(row).filter((field) => row[field] !== null && filled[field] === null)
   return [
-    ...missing.map((field) => ({ field, closes: false, reason: describeLack(String(row[field]), vaults) })),
+    ...missing.map((field) => ({
+      field,
+      closes: false,
+      critical: true,
+      reason: describeLack(String(row[field]), vaults),
+    })),
     ...pairFields.flatMap((fields) =>
       fields.some((field) => missing.includes(field)) ? [] : checkPair(row, fields, vaults),
     ),
@@ -167,9 +172,18 @@ function checkPair(row: Row, fields: (typeof pairFields)[number], vaults: Vaults
   if (!pair) return []
   const kept = vaults.files?.formerPairs?.has(pairKey(pair)) ? '; the former pair stays in use' : ''
   if (!isKeyPair(pair))
-    return [{ field: fields[1], closes: false, reason: `it does not fit the certificate${kept}` }]
+    return [
+      { field: fields[1], closes: false, critical: true, reason: `it does not fit the certificate${kept}` },
+    ]
   return kept
-    ? [{ field: fields[0], closes: false, reason: `TLS refuses it (${whyTlsRefuses(pair[0])})${kept}` }]
+    ? [
+        {
+          field: fields[0],
+          closes: false,
+          critical: true,
+          reason: `TLS refuses it (${whyTlsRefuses(pair[0])})${kept}`,
+        },
+      ]
     : []
 }
 

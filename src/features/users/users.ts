@@ -34,8 +34,7 @@ export const users = defineFeature((node) => {
       const signIn = signInOf(setup.config)
       return accessRoutes(admin, signIn && issuer.optionsOf(signIn))
     },
-    status: async (asksOthers: boolean) =>
-      asksOthers ? { accessDifferences: await compareAccess(agent.cluster, services.random) } : {},
+    compare: async () => ({ accessDifferences: await compareAccess(agent.cluster, services.random) }),
     start: () => life.resources.use('issuer of sign-ins', issuer),
   }
 })

@@ -1,18 +1,13 @@
 // Opens the port on which commands such as `troop status` and `troop reload` reach the node.
 import assert from 'node:assert/strict'
-import { waitAtMost, withTimeout } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { KeyConfigured, NeedsPostgres } from '../../cluster/errors.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
-import { agentStatus } from '../agent/agent-state.ts'
-import type { ControlMethods, NodeStatus, Stopping } from '../control/control.ts'
+import type { ControlMethods, Stopping } from '../control/control.ts'
 import { createControlServer } from '../control/server.ts'
 import { NodeWaits } from '../host/errors.ts'
-import { flagVariables } from '../host/flag-variables.ts'
 import type { FeatureNode } from './feature.ts'
-
-/** The status waits this long for Postgres. Of a slower trial login, it has the result of the last one. */
-const postgresLimitMs = 1000
+import { readStatus } from './node-status.ts'
 
 /** Does nothing if the port is open already. */
 export async function openControl(node: FeatureNode): Promise<void> {
@@ -45,13 +40,11 @@ function methodsOf(node: FeatureNode): ControlMethods {
   }
   return {
     status: async (params) => {
-      const asksOthers = params?.comparesAccess === true && node.life.state === 'serving'
-      const [ofFeatures, sameAddress] = await Promise.all([
-        Promise.all(features.parts.map((part) => part.status?.(asksOthers))),
-        asksOthers ? findSameAddress(node) : [],
-        params?.triesLogin && checkLogin(node),
+      const [compared, status] = await Promise.all([
+        params?.comparesAccess ? features.named('problems').compareNodes() : {},
+        readStatus(node, params?.triesLogin),
       ])
-      return Object.assign(statusOf(node), ...ofFeatures, sameAddress.length > 0 && { sameAddress })
+      return { ...status, ...compared, problems: status.problems?.slice(0, problemsMax) ?? [] }
     },
     reload: async () => {
       assert(later.reloader, 'a node that starts takes no reload')
@@ -74,46 +67,6 @@ function methodsOf(node: FeatureNode): ControlMethods {
       return cluster.rotateKey()
     },
   }
-}
-
-function statusOf(node: FeatureNode): NodeStatus {
-  const { life, later } = node
-  const waitsFor = later.waitingRoom?.reason
-  return {
-    pid: process.pid,
-    version: node.version,
-    uptimeMs: Math.round(node.services.clock.monotonic() - life.startedAtMs),
-    ready: life.state === 'serving',
-    foreground: node.options.foreground,
-    workers: node.workers.state,
-    listeners: node.listeners.bound,
-    datastore: node.datastore.description,
-    ...agentStatus(node.agent),
-    ...linkOf(node),
-    ...(waitsFor !== undefined && { waitsFor }),
-    problems: node.features.named('problems').all().slice(0, problemsMax),
-    ...flagVariables(node.options.env ?? process.env),
-  }
-}
-
-function linkOf({ datastore: { uplink } }: FeatureNode): Pick<NodeStatus, 'link'> {
-  if (!uplink) return {}
-  const { carrier = '', failure } = uplink
-  if (!failure) return { link: { carrier } }
-  const { message, hint } = failure
-  return { link: { failure: { message, ...(hint && { hint }) } } }
-}
-
-async function findSameAddress({ agent, services }: FeatureNode): Promise<string[]> {
-  if (agent.isAway()) return []
-  const names = agent.cluster.roster.readSharing(agent.cluster.address)
-  return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
-}
-
-/** An idle node logs in rarely, and a person who has just changed the password wants to know now. */
-async function checkLogin({ life, agent, datastore: { database }, services }: FeatureNode): Promise<void> {
-  if (!database || life.state !== 'serving' || agent.isAway()) return
-  await waitAtMost(services.clock, postgresLimitMs, database.logins.check())
 }
 
 async function stopOnCommand({ life, agent }: FeatureNode, how: 'stop' | 'quit'): Promise<Stopping> {

@@ -25,13 +25,12 @@ export interface FeaturePart {
   routes?(admin: RouteContext): readonly AdminOperation[]
   /** Like `routes`, for the Admin API of Kong 0.8. */
   kong08Routes?(admin: Kong08RouteContext): readonly AdminOperation[]
-  /** Returns the present problems, which `troop status` and the Admin UI list. */
+  /** Returns the present problems, for `troop status`, the Admin UI and the metric `troop_problems`. */
   problems?(): readonly RowProblem[]
-  /**
-   * Returns members of `troop status`, also while the node starts.
-   * @param asksOthers  false if the status must not wait for other nodes
-   */
-  status?(asksOthers: boolean): Promise<Partial<NodeStatus>>
+  /** Returns members of `troop status`, also while the node starts. It must not wait for other nodes. */
+  status?(): Promise<Partial<NodeStatus>>
+  /** Returns the members of `troop status` that come from asking the other nodes. */
+  compare?(): Promise<Partial<NodeStatus>>
   /** Returns members of `configuration` in `GET /` whose present values can differ from the settings. */
   information?(): JsonObject
   /** Runs after the migrations, before the node registers. It runs again if Postgres fails meanwhile. */
@@ -64,6 +63,7 @@ export interface NamedParts {
   readonly plugins: { routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] }
   readonly problems: {
     all(): readonly RowProblem[]
+    compareNodes(): Promise<Partial<NodeStatus>>
     /** See features/problems/expected-configuration.ts. */
     readonly expected: { readonly lack: string | undefined; requireWritable(): Promise<void> }
   }

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { type ReadStream, rmSync } from 'node:fs'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { get, type Server } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -41,6 +41,15 @@ describe('manual of the Admin API', () => {
     )
     expect(await statusOf('/manuals')).to.equal(401)
     expect((await ask('/manual/', { method: 'POST' })).status).to.equal(401)
+  })
+
+  it('offers the alerts and the dashboard for download', async () => {
+    for (const name of ['alerts.yml', 'dashboard.json']) {
+      const page = await (await ask(`/manual/deploy/${name}.html`)).text()
+      expect(page).to.include(`<a href="${name}" download>`)
+      const file = await readFile(new URL(`../../../docs/deploy/${name}`, import.meta.url), 'utf8')
+      expect(await (await ask(`/manual/deploy/${name}`)).text()).to.equal(file)
+    }
   })
 
   it('adds the slash by a relative redirect, and sends no unchanged file again', async () => {

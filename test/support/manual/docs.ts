@@ -144,8 +144,8 @@ function metricsPage(): string {
 
 <!-- Made from src/features by "npm run docs". -->
 
-\`GET /metrics\` of the Admin API returns these metrics of one node in the Prometheus text format. It needs neither Postgres nor other
-nodes. [The guide](../guides/monitoring.md) has a scrape configuration, and [\`deploy/alerts.yml\`](../deploy/alerts.yml) has alerts.
+\`GET /metrics\` of the Admin API returns these metrics of one node in the Prometheus text format. It works without Postgres and without the other nodes.
+[The guide](../guides/monitoring.md) has a scrape configuration, [alerts](../deploy/alerts.yml) and a [Grafana dashboard](../deploy/dashboard.json).
 
 | Label | Values |
 |---|---|

@@ -9,7 +9,7 @@ import { type Ask, asking, emergencyToken, filesOf, withUsers } from '../../supp
 import { freeAddress } from '../../support/network/free-port.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { Planes } from '../../support/node/planes.ts'
+import { Planes, sharedPair } from '../../support/node/planes.ts'
 import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
 import { eventually, inTime } from '../../support/wait.ts'
 
@@ -20,6 +20,7 @@ const redirectUri = 'https://admin.example.com/troop/'
 const rareMembers = Object.values({
   'an outage of Postgres': ['condition', 'reason', 'degraded'],
   'an overload, or a slow or failed service': ['crowded_by', 'slow', 'overdue', 'diverted'],
+  'a shadow run that leaves too few healthy targets': ['lacks_target'],
   'a pruned log': ['pruned'],
   'a running activation of a key': ['key', 'done', 'rows'],
   'an undo or a POST /config that reports all that an apply can': ['failed', 'routes'],
@@ -118,6 +119,7 @@ describe('the reports in /openapi.json', () => {
     await check('POST /config/plan', filesOf({ services: [{ name: 'shop', port: 'high' }] }), 400)
     await check('POST /config/apply', { files: [] }, 400)
     await check('GET /config')
+    await check('GET /config?tags=shop')
     await check('GET /config/from-apis')
     await check(`GET /config/diff?from=${position}`)
   })
@@ -211,6 +213,15 @@ describe('the reports in /openapi.json', () => {
     await check('GET /tag-counts/{entity=routes}')
     await check('GET /schemas/consumers/credentials')
     await check('GET /schemas/forms/hints')
+  })
+
+  it('describe a critical problem', async () => {
+    const { certificate: cert, key } = sharedPair(Date.now() - 1000)
+    await ask('POST /certificates', { cert, key })
+    expect((await check('GET /cluster/problems')).data[0]).to.include({
+      entity: 'certificates',
+      critical: true,
+    })
   })
 
   it('describe nodes that lack a plugin, also while one is down', async () => {

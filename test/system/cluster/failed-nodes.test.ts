@@ -191,9 +191,12 @@ describe('failed nodes', () => {
     expect((await troop('status')).stdout)
       .to.include(`${nameOfOne} and ${nameOfTwin} advertise the same address`)
       .and.include('cluster.advertise')
+    const series = 'troop_problems{kind="cluster",severity="warning",subject="same-address"} 1'
+    expect((await one.askGateway('GET', '/metrics')).text).to.include(series)
     twin.signal('SIGKILL')
     await twin.ended()
     await setSilence(nameOfTwin, 31)
     expect((await troop('status')).stdout).to.not.include('advertise')
+    expect((await one.askGateway('GET', '/metrics')).text).to.not.include(series)
   })
 })

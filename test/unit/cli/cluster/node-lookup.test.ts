@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { findNames, shortNames } from '../../../../src/cli/cluster/convergence.ts'
+import { shortNames } from '../../../../src/base/node-name.ts'
+import { findNames } from '../../../../src/cli/cluster/convergence.ts'
 import { findNodes } from '../../../../src/reports/node-lookup.ts'
 
 const node = (host: string, address: string, id: string, status = 'alive') => ({

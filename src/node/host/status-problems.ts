@@ -1,0 +1,73 @@
+// Lists the problems in a node's status. `troop status` prints this list and `troop_problems` counts it, so
+// the two cannot differ.
+import { describeDifference, describeUnable } from '../../reports/node-words.ts'
+import { describeProblem, type RowProblem } from '../../reports/row-problem.ts'
+import type { NodeStatus } from '../control/control.ts'
+
+/** `critical`: requests or changes fail now, or the node would not survive a restart. */
+export const severities = ['critical', 'warning'] as const
+
+export interface StatusProblem {
+  /** The kind of entity, or `settings`, `datastore`, `cluster` or `node`. */
+  readonly kind: string
+  /** The entity or setting that has the problem, or else a word for the problem. */
+  readonly subject: string
+  readonly severity: (typeof severities)[number]
+  /** Absent if `troop status` shows the problem as the node's state or among its details. */
+  readonly message?: string
+  readonly hint?: string | undefined
+}
+
+export function listProblems(status: NodeStatus): StatusProblem[] {
+  return [
+    ...datastoreProblems(status),
+    ...(status.problems ?? []).map(fromRowProblem),
+    ...clusterProblems(status),
+    ...nodeProblems(status),
+  ]
+}
+
+function datastoreProblems({ link, datastoreFault, datastoreAnswers }: NodeStatus): StatusProblem[] {
+  const common = { kind: 'datastore', severity: 'critical' } as const
+  if (link?.failure) return [{ ...common, subject: 'link', ...link.failure }]
+  if (!datastoreFault) return datastoreAnswers ? [] : [{ ...common, subject: 'unreachable' }]
+  const { condition: subject, message, hint } = datastoreFault
+  return [{ ...common, subject, message, hint }]
+}
+
+function fromRowProblem(problem: RowProblem): StatusProblem {
+  const { entity: kind, id, name, closes, critical } = problem
+  return {
+    kind,
+    subject: name === null ? id : `${name} (${id})`,
+    severity: closes || critical ? 'critical' : 'warning',
+    message: `${closes ? 'Closed: ' : ''}${describeProblem(problem)}`,
+  }
+}
+
+function clusterProblems(status: NodeStatus): StatusProblem[] {
+  const { name, unableNodes = [], accessDifferences = [], sameAddress } = status
+  const shared = sameAddress && {
+    subject: 'same-address',
+    message: `${[name, ...sameAddress].join(' and ')} advertise the same address, so they cannot reach each other`,
+    hint: 'give each node its own address in cluster.advertise',
+  }
+  return [
+    ...describeUnable(unableNodes).map((message) => ({ subject: 'unable-nodes', message })),
+    ...accessDifferences.map((one) => ({ subject: one.setting, message: describeDifference(one) })),
+    ...(shared ? [shared] : []),
+  ].map((problem) => ({ kind: 'cluster', severity: 'warning', ...problem }))
+}
+
+/** A node that starts or stops is not ready and lacks workers, but that is no problem. */
+function nodeProblems({ ready, waitsFor, excluded, workers, copy }: NodeStatus): StatusProblem[] {
+  const states = [
+    ['waiting', 'critical', waitsFor !== undefined],
+    ['unregistered', 'critical', excluded !== undefined],
+    ['workers', workers.running === 0 ? 'critical' : 'warning', ready && workers.running < workers.wanted],
+    ['hanging-workers', 'critical', Boolean(workers.hanging)],
+    ['failed-copy', 'warning', copy?.state === 'failed'],
+    ['started-from-copy', 'warning', copy?.resumedMs !== undefined],
+  ] as const
+  return states.flatMap(([subject, severity, holds]) => (holds ? { kind: 'node', subject, severity } : []))
+}
