@@ -35,10 +35,10 @@ describe('troop plugin', () => {
     await writeFile(join(folder, 'schema.lua'), schema)
     await writeFile(
       join(folder, 'handler.lua'),
-      'return { PRIORITY = 1,\nlog = function() io.open("a") end }',
+      'return { PRIORITY = 1,\nlog = function() io.popen("a") end }',
     )
     const { code, stdout } = await troop('check')
-    expect(stdout).to.match(/^handler.lua:2: Troop lacks io: .*\n× 1 finding: the plugin loads/)
+    expect(stdout).to.match(/^handler.lua:2: Troop lacks io.popen.*\n× 1 finding: the plugin loads/)
     expect(code).to.equal(1)
   })
 
