@@ -361,11 +361,12 @@ describe('plugin servers', () => {
       for (const pid of before) await until(async () => after.includes(pid) || !(await isRunning(pid)))
       return guards.filter((_, index) => before[index] !== after[index])
     }
+    const from = node.output.length
     expect(await reload()).to.deep.equal(['python-guard', 'js-guard'])
-    expect(node.output).to.not.match(/server:.*reloaded/)
+    expect(node.output.slice(from)).to.not.match(/server:.*reloaded/)
     await utimes(goGuard, 0, 0)
     expect(await reload()).to.deep.equal(guards)
-    await node.logged(/server:go-guard.*reloaded/)
+    await node.logged(/server:go-guard.*reloaded/, from)
   })
 
   it('keeps all old servers if a new one deletes the socket and then fails', async () => {

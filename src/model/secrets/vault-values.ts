@@ -98,7 +98,10 @@ export interface VaultSources {
 }
 
 /** An administrator can send the value of any reference to a server of their own. */
-const keyringVariables: readonly string[] = ['TROOP_KEYRING_KEYS', 'TROOP_KEYRING_KEYS_FILE']
+export function isKeyringVariable(name: string): boolean {
+  // The system ends the name of a variable at a zero byte.
+  return /^TROOP_KEYRING_KEYS(?:_FILE)?$/.test(name.split('\0')[0] as string)
+}
 
 /**
  * `{vault://env/my-key}` is $MY_KEY, `{vault://env/my-key/id}` the member `id` of its JSON, and
@@ -124,8 +127,7 @@ export function readReference(
   if (vault.name === 'fs')
     return { variable: undefined, isFile: true, ...findFileValue(files, reference, prefix) }
   const variable = `${prefix}${name}`.toUpperCase().replaceAll('-', '_')
-  // The system ends the name of a variable at a zero byte.
-  if (keyringVariables.includes(variable.split('\0')[0] as string))
+  if (isKeyringVariable(variable))
     return { variable, value: undefined, cause: 'no reference may read the keyring' }
   const value = environment[variable]
   return { variable, value: member && value !== undefined ? memberOf(value, member) : value }

@@ -61,12 +61,13 @@ const readByKong = /^ngx\.ctx\.(?:(?:buffered_proxying|delay(?:ed)?_response)$|(
  */
 const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
 
+const files = /^io\b/
 const credentials = /^kong\.db\.(?:acls|jwt_secrets|\w+auth_credentials|oauth2_(?:credentials|tokens))\b/
 
 /** Only installed plugins have these names, with which they read the node's secrets. */
 const forPlugins: readonly (readonly [path: RegExp, what: string])[] = [
   [/^os\.getenv\b/, 'the environment'],
-  [/^io\b/, 'files'],
+  [files, 'files'],
   [credentials, 'credentials'],
 ]
 
@@ -75,6 +76,11 @@ const declared = once(() => {
   for (const name of variableNames) names.globals.add(['ngx', 'var', name])
   return names
 })
+
+/** True for a use of the libraries that need snippets to be isolated. */
+export function readsSecrets({ module, names }: Use): boolean {
+  return [files, credentials].some((pattern) => pattern.test(pathOf(module, names)))
+}
 
 export function isReplaceable(module: string): boolean {
   return luaLibraries.some(({ name, replaceable }) => replaceable && name === module)

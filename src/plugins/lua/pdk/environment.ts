@@ -1,5 +1,6 @@
 // `os.getenv`. The environment has the node's secrets, so only plugins that the operator has installed can
 // read it.
+import { isKeyringVariable } from '../../../model/secrets/vault-values.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import { stringArgument } from '../runtime/values.ts'
 import { toBytes, toText } from '../strings.ts'
@@ -11,7 +12,9 @@ export const environment: LuaLibrary<PdkContext> = {
   names: ['getenv'],
   internals: {
     getenv({ modules }, name) {
-      const value = modules && process.env[toText(stringArgument(name, 1, 'getenv'))]
+      const variable = toText(stringArgument(name, 1, 'getenv'))
+      // A snippet gets here too, if it replaces a function that a plugin calls.
+      const value = modules && !isKeyringVariable(variable) && process.env[variable]
       return typeof value === 'string' ? toBytes(value) : undefined
     },
   },

@@ -23,6 +23,8 @@ export class LuaThread implements ThreadServices {
   readonly host: LuaHost
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
+  /** See `RealmOptions`. It must be set before any Lua runs. */
+  isolatesSnippets = false
   #runtime: LuaRuntime<PdkContext> | undefined
   /** The oldest comes first. */
   #retired: WeakRef<LuaRuntime<PdkContext>>[] = []
@@ -43,6 +45,7 @@ export class LuaThread implements ThreadServices {
       bounds: this.options.bounds,
       refusalOfModule: (name) => this.#refusalOf(name),
       findModule: (name, { modules }) => modules?.(name),
+      isolatesSnippets: this.isolatesSnippets,
       shed: () => shedBackground(this, 2),
       runsPlugin: ({ modules }) => modules !== undefined,
     })

@@ -53,6 +53,7 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
 function open(host: NodeHost, description: PluginDescription, sources: PluginSources): ShippedPhases {
   const { name, phases } = description
   const owner = { name, logger: host.logger, modules: (module: string) => sources.find(module, name) }
+  threadOf(host).isolatesSnippets ||= sources.readsSecrets
   const life = new PluginLife(host, owner, description)
   const running = luaPhases<JsonObject>(host, {
     ...owner,

@@ -45,7 +45,7 @@ export function describePlugin(sources: PluginSources): PluginDescription {
 /** Returns a maker of contexts, which share a runtime of their own. */
 function contextsOf(sources: PluginSources): () => PdkContext {
   const host = { logger: silentLogger, clock: systemClock, random: systemRandom }
-  const thread = once(() => new LuaThread(host))
+  const thread = once(() => Object.assign(new LuaThread(host), { isolatesSnippets: sources.readsSecrets }))
   const owner = { name: basename(sources.folder), modules: (module: string) => sources.find(module) }
   return () => thread().context(owner, 'init_worker')
 }

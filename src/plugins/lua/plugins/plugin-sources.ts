@@ -2,7 +2,7 @@
 // reload, and no request reads a file.
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, sep } from 'node:path'
-import { isReplaceable, isReserved } from '../check/lacks.ts'
+import { isReplaceable, isReserved, readsSecrets } from '../check/lacks.ts'
 import { findUses, type Use } from '../check/uses.ts'
 import { parseLua } from '../runtime/compiler.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
@@ -26,6 +26,8 @@ const rocksTree = '/usr/local/share/lua/5.1'
 
 export class PluginSources {
   readonly folder: string
+  /** True if the code names `io` or the credentials of `kong.db`. */
+  readsSecrets = false
   /**
    * The folder's files, by the name of the module within the plugin, such as `policies` for
    * `policies/init.lua`.
@@ -73,6 +75,7 @@ export class PluginSources {
       const uses = usesOf(file)
       // A syntax error is reported when the file is required or checked.
       if (!Array.isArray(uses)) continue
+      this.readsSecrets ||= uses.some(readsSecrets)
       for (const module of await requiredBy(file, uses)) {
         const library = isReserved(module) || this.find(module) ? undefined : await readLibrary(module, roots)
         if (!library || (isReplaceable(module) && callsC(library))) continue

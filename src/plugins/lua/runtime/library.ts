@@ -14,7 +14,7 @@ export interface LuaLibrary<Context> {
   readonly kind: 'global' | 'module'
   /** True if the module reaches the network, so that a snippet needs the permission of the settings. */
   readonly network?: boolean
-  /** True if the library exists only for installed plugins. */
+  /** True if the library exists only in a runtime that isolates snippets, and only for plugins. */
   readonly forPlugins?: true
   /** A user's file of this name comes first. A new module without this could hide a file that works. */
   readonly replaceable?: true

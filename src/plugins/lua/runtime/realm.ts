@@ -1,6 +1,6 @@
-// One set of globals and modules. Plugins have one, and snippets a second one, which shares no table with the
-// first. So a snippet can neither name the functions that read secrets, nor replace a function that plugins
-// call and thereby run with their rights.
+// One set of globals and modules. As in Kong, plugins and snippets usually share one. Where plugins read
+// files or credentials, snippets get a second one, which shares no table with the first. They can then
+// neither name those functions, nor replace a function that plugins call.
 import type { Clock } from '../../../base/clock.ts'
 import { systemRandom } from '../../../base/random.ts'
 import { toBytes, toText } from '../strings.ts'
@@ -27,6 +27,8 @@ export interface RealmOptions<Context> {
   findModule?(name: string, context: Context): { source: string; chunk: string } | undefined
   /** True for a call of an installed plugin. The texts that it loads see the global variables of modules. */
   runsPlugin?(context: Context): boolean
+  /** Gives snippets a realm of their own, and plugins the libraries with `forPlugins`. */
+  readonly isolatesSnippets?: boolean
 }
 
 /** The results of the prelude's `new_realm`. */
@@ -62,7 +64,8 @@ export class Realm<Context> {
     this.#machine = machine
     this.#options = options
     this.#isIsolated = snippets === undefined
-    const libraries = options.libraries.filter(({ forPlugins }) => !(forPlugins && this.#isIsolated))
+    const hasAll = options.isolatesSnippets && !this.#isIsolated
+    const libraries = options.libraries.filter(({ forPlugins }) => hasAll || !forPlugins)
     const modules = [...standardLibraries, ...libraries].filter(({ kind }) => kind === 'module')
     this.#modules = new Map(modules.map((one) => [one.name, one]))
     const parts = machine.callOwn(newRealm, [this.#core(snippets ?? (() => this))]) as RealmParts

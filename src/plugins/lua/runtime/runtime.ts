@@ -30,7 +30,7 @@ const shortShare = 1 / 3
 export class LuaRuntime<Context> {
   /** The open requests that have values here, and so keep this runtime's memory alive. */
   readonly tenants = new Set<Tenant>()
-  /** Each realm is set up at its first use. */
+  /** Each realm is set up at its first use. They are the same one without `isolatesSnippets`. */
   readonly plugins: () => Realm<Context>
   readonly snippets: () => Realm<Context>
   readonly #bounds: LuaBounds
@@ -51,7 +51,9 @@ export class LuaRuntime<Context> {
     const [newRealm, measure, identity] = this.#runPrelude()
     this.#measure = measure
     this.#identity = identity
-    this.snippets = once(() => new Realm(this.#machine, newRealm, options))
+    this.snippets = once(() =>
+      options.isolatesSnippets ? new Realm(this.#machine, newRealm, options) : this.plugins(),
+    )
     this.plugins = once(() => new Realm(this.#machine, newRealm, options, this.snippets))
   }
 

@@ -13,8 +13,9 @@ import { startBench } from '../../../../src/testing/testing.ts'
 import { writeLuaPlugin } from '../../../support/plugins/lua-folder.ts'
 import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 
-/** Answers with the results of the code in its configuration. Its own text names no file or credential. */
-const runner = `function Plugin:access(conf)
+/** Answers with the results of the code in its configuration. */
+const runner = `local db, open = kong.db.keyauth_credentials, io.open
+  function Plugin:access(conf)
     local results = table.pack(pcall(assert(load(conf.key))))
     for i = 1, results.n do results[i] = tostring(results[i]) end
     kong.response.exit(200, table.concat(results, "|", 2))
@@ -234,12 +235,6 @@ describe('an installed Lua plugin', () => {
         await lua.add('pre-function', { access: [`local path = "${file}" ${grab} ${attempt}`] })
         await expectUnseen(handling())
       })
-
-    it('that replaces a function to read the environment', async () => {
-      const patch = `kong.request.get_path = function() return os.getenv and os.getenv("PATH") end`
-      await lua.add('pre-function', { access: [patch] })
-      expect(await run('return kong.request.get_path()')).to.equal('/')
-    })
 
     it('that it runs in the sandbox or as a template', async () => {
       const attempt = 'pcall(function() kong.db.keyauth_credentials:select_by_key("hush") kong.seen = 1 end)'

@@ -320,7 +320,7 @@ describe("the details of Kong's PDK", () => {
     })
   })
 
-  it("show a snippet's changes of the table kong to other snippets, but unlike in Kong not to plugins", async () => {
+  it("show plugins a snippet's changes of the table kong", async () => {
     await access(`
       local get_method = kong.request.get_method
       kong.extra = 1
@@ -328,13 +328,9 @@ describe("the details of Kong's PDK", () => {
         kong.request.get_method = get_method
         return "OWN"
       end`)
-    await lua.add('post-function', {
-      access: [
-        'kong.service.request.set_header("X-Snippet", kong.request.get_method() .. kong.extra) kong.extra = nil',
-      ],
-    })
+    await lua.add('post-function', { access: ['kong.extra = nil'] })
     lua.use('mine')
-    expect((await lua.forwarded()).headers).to.include({ 'x-snippet': 'OWN1', 'x-plugin': 'GETnil' })
+    expect((await lua.forwarded()).headers['x-plugin']).to.equal('OWN1')
   })
 
   describe('that public reports about Kong concern', () => {

@@ -169,6 +169,17 @@ describe('the values of the node in Lua @slow', () => {
     expect(await run('return require("resty.template").process("{{type(kong.vault)}}")')).to.equal('nil')
   })
 
+  it('keeps the keyring from a snippet that replaces a function of a plugin', async () => {
+    lua.use('eval')
+    const patch = `local get_path = kong.request.get_path
+      kong.request.get_path = function()
+        kong.request.get_path = get_path
+        return os.getenv("LUA_TEST_WORD"), os.getenv("TROOP_KEYRING_KEYS"), os.getenv("TROOP_KEYRING_KEYS\\0")
+      end`
+    await lua.add('pre-function', { access: [patch] })
+    expect(await run('return kong.request.get_path()')).to.equal('grün | nil | nil')
+  })
+
   it('tells snippets with equal configurations apart by the ids of their rows', async () => {
     const config = { header_filter: ['kong.response.set_header("X-Id", kong.plugin.get_id())'] }
     await lua.add('pre-function', config, {})
