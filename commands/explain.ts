@@ -7,7 +7,7 @@ import { explanationLines } from '../src/cli/explain-report.ts'
 import { Printer } from '../src/cli/printer.ts'
 import { failureLines, readRouteFailures } from '../src/cli/requests/route-failures.ts'
 import { loadForRunningNode } from '../src/cli/running-settings.ts'
-import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
+import { adminFlag, configFlag, jsonFlag, showSecretsFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import { widthOf } from '../src/cli/wrap.ts'
 import {
   type RequestExplanation,
@@ -44,6 +44,7 @@ export class Explain extends TroopCommand {
     consumer: Flags.string({ description: 'treat the request as authenticated for this name or id' }),
     from: Flags.string({ helpValue: '<address>', description: 'of the client; default 127.0.0.1' }),
     'exit-code': Flags.boolean({ description: 'exit with 2 if no service gets the request' }),
+    'show-secrets': showSecretsFlag,
     admin: adminFlag,
     config: configFlag,
     json: jsonFlag,
@@ -65,6 +66,7 @@ export class Explain extends TroopCommand {
       body: data,
       consumer,
       from,
+      show_secrets: flags['show-secrets'],
     })
     const { told, admin } = flags.admin
       ? {

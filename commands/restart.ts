@@ -73,9 +73,9 @@ export class Restart extends TroopCommand {
     const { apply, apply_text, apply_env, apply_skip_unknown } = loaded.config
     const files = [...(await readFiles(apply, process.cwd())), ...inlineFiles(apply_text)]
     if (files.length === 0) return false
-    const { errors } = await readGateway(files, loaded, apply_env)
+    const { errors, secrets } = await readGateway(files, loaded, apply_env)
     const refused = errors
-      .map((error) => error.toJSON())
+      .map((error) => secrets.maskFault(error.toJSON()))
       .filter(({ code }) => !(apply_skip_unknown && code === 'not-supported'))
     if (refused.length === 0) return false
     process.exitCode = 1

@@ -5,6 +5,7 @@ import { ApplyingCommand, applyFlags } from '../../src/cli/config/applying-comma
 import { watchFlags } from '../../src/cli/config/change-watch.ts'
 import { filesArgument } from '../../src/cli/config/input-files.ts'
 import { durationFlag } from '../../src/cli/timeout-flag.ts'
+import { showSecretsFlag } from '../../src/cli/troop-command.ts'
 import type { ConfigurationRequest } from '../../src/reports/configuration-change.ts'
 import { shadowMs } from '../../src/reports/shadow-report.ts'
 
@@ -36,6 +37,7 @@ export class ConfigApply extends ApplyingCommand {
     'allow-guard-changes': shadowChoice('accept changed and removed security plugins'),
     'allow-unjudged': shadowChoice('accept changes that may refuse requests and cannot be tried'),
     strict: shadowChoice('also stop if an address, a path or a header would differ'),
+    'show-secrets': showSecretsFlag,
     ...watchFlags,
     ...applyFlags,
   }

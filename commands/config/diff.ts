@@ -8,7 +8,13 @@ import { planLines } from '../../src/cli/config/change-list.ts'
 import { printErrors, printFaults, withRemedy } from '../../src/cli/config/error-list.ts'
 import { momentForms, parseMoment, requireHistory } from '../../src/cli/config/moment.ts'
 import { Printer } from '../../src/cli/printer.ts'
-import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
+import {
+  adminFlag,
+  configFlag,
+  jsonFlag,
+  showSecretsFlag,
+  TroopCommand,
+} from '../../src/cli/troop-command.ts'
 import {
   type ConfigurationRequest,
   configurationReport,
@@ -50,6 +56,7 @@ export class ConfigDiff extends TroopCommand {
     'skip-unknown': Flags.boolean({ description: 'leave out plugins and entities that this gateway lacks' }),
     env: Flags.boolean({ description: 'fill $X in files from the environment, also in braces' }),
     'exit-code': Flags.boolean({ description: 'exit with 2 if there is a difference' }),
+    'show-secrets': showSecretsFlag,
     admin: adminFlag,
     config: configFlag,
     json: jsonFlag,
@@ -61,9 +68,15 @@ export class ConfigDiff extends TroopCommand {
     const { args, flags } = await this.parse(ConfigDiff)
     const { from, to, paths } = parseSides(args.sides)
     if (paths.length === 0 && flags.tags !== undefined) throw new Errors.CLIError('--tags needs files')
+    if (paths.length === 0 && flags['show-secrets'])
+      throw new Errors.CLIError('--show-secrets needs files; "troop config export --at" has earlier secrets')
     const files = paths.length > 0 ? await readFiles(paths, this.callerDir).catch(withForms) : undefined
     const admin = await this.findAdmin(flags)
-    const scope = { tags: splitList(flags.tags ?? ''), skip_unknown: flags['skip-unknown'] }
+    const scope = {
+      tags: splitList(flags.tags ?? ''),
+      skip_unknown: flags['skip-unknown'],
+      show_secrets: flags['show-secrets'],
+    }
     const difference = files
       ? await compareFiles(admin, { ...contentsOf(files, flags.env), ...scope }, from)
       : await compareMoments(admin, from, to)

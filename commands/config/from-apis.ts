@@ -2,6 +2,7 @@ import { Flags } from '@oclif/core'
 import { askAdmin } from '../../src/cli/admin-client.ts'
 import { ApplyingCommand, applyFlags } from '../../src/cli/config/applying-command.ts'
 import { hasEntities, outputFlag, writeConfig } from '../../src/cli/config/output-file.ts'
+import { showSecretsFlag } from '../../src/cli/troop-command.ts'
 import type { ReportedError } from '../../src/reports/configuration-change.ts'
 
 export class ConfigFromApis extends ApplyingCommand {
@@ -15,6 +16,7 @@ export class ConfigFromApis extends ApplyingCommand {
       exclusive: ['output'],
       description: 'write it, as "troop config apply" does, and ask before what exists changes',
     }),
+    'show-secrets': showSecretsFlag,
     ...applyFlags,
   }
   /** Someone may have made a service of that name. */

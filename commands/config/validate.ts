@@ -6,8 +6,7 @@ import { printErrors, printFaults } from '../../src/cli/config/error-list.ts'
 import { filesArgument } from '../../src/cli/config/input-files.ts'
 import { readGateway } from '../../src/cli/config/read-gateway.ts'
 import { Printer } from '../../src/cli/printer.ts'
-import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
-import type { ReportedError } from '../../src/reports/configuration-change.ts'
+import { configFlag, jsonFlag, showSecretsFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { loadConfig } from '../../src/settings/config.ts'
 
 export class ConfigValidate extends TroopCommand {
@@ -18,6 +17,7 @@ export class ConfigValidate extends TroopCommand {
   static override args = { files: filesArgument }
   static override flags = {
     env: Flags.boolean({ description: 'fill $X from the environment, also in braces' }),
+    'show-secrets': showSecretsFlag,
     config: {
       ...configFlag,
       description: 'settings that name custom plugins, for their fields',
@@ -33,7 +33,9 @@ export class ConfigValidate extends TroopCommand {
     const loaded = await loadConfig({ path: flags.config })
     this.warnOfUnreadFile(loaded.path)
     const read = await readGateway(files, loaded, flags.env)
-    const { errors, warnings } = read
+    const toReport = (fault: FileFault) =>
+      flags['show-secrets'] ? fault.toJSON() : read.secrets.maskFault(fault.toJSON())
+    const [errors, warnings] = [read.errors.map(toReport), read.warnings.map(toReport)]
     const counts = countKinds(read)
     if (errors.length > 0) process.exitCode = 1
     if (flags.json) {
@@ -41,8 +43,8 @@ export class ConfigValidate extends TroopCommand {
       return
     }
     const subject = nameAll(files)
-    if (errors.length > 0) return printErrors(this.printer, errors.map(toReport), subject)
-    printFaults(this.printer, warnings.map(toReport))
+    if (errors.length > 0) return printErrors(this.printer, errors, subject)
+    printFaults(this.printer, warnings)
     const total = counts.map(([kind, count]) => `${count} ${nameOf(kind, count)}`).join(', ') || 'no entities'
     const verb = files.length === 1 ? 'is' : 'are'
     if (warnings.length === 0) this.output.plain(`${subject} ${verb} valid: ${total}.`)
@@ -51,10 +53,6 @@ export class ConfigValidate extends TroopCommand {
       this.printer.line('warn', `${subject} ${verb} valid, with ${noted}: ${total}.`)
     }
   }
-}
-
-function toReport(fault: FileFault): ReportedError {
-  return fault.toJSON()
 }
 
 function countKinds({ entries }: GatewayFiles): [kind: string, count: number][] {

@@ -31,6 +31,10 @@ export const configFlag = Flags.string({
 
 export const jsonFlag = Flags.boolean({ description: 'print JSON, and nothing else, on standard output' })
 
+export const showSecretsFlag = Flags.boolean({
+  description: 'show header values, Lua code, variables and other values that may be secrets',
+})
+
 export const adminFlag = Flags.string({
   helpValue: '<url>',
   description: "ask this Admin API, with the token in TROOP_ADMIN_TOKEN, not this machine's node",

@@ -31,10 +31,18 @@ export const configurationRequest = z.object({
   ...shadowChoices.shape,
   message: changeMessage.exactOptional().describe('the reason for the change, which its history shows'),
   api_tokens: flag.default(false).describe('copies tokens of applications, if the files are converted APIs'),
+  show_secrets: flag.exactOptional().describe('shows values that may be secrets, such as those of headers'),
   list_routes: flag.default(false).describe('names in `routes` the routes that the change touches'),
   timeout_ms: count.max(600_000).default(10_000).describe('the time to wait for the nodes after the commit'),
 })
 export type ConfigurationRequest = z.infer<typeof configurationRequest>
+
+const reportedField = z.object({
+  old: anyJson,
+  new: anyJson,
+  changed: z.array(text).exactOptional().describe('of a masked `name:value` list: the names that differ'),
+})
+export type ReportedField = z.infer<typeof reportedField>
 
 export const reportedChange = z.object({
   action: text.describe('`create`, `update` or `delete`'),
@@ -42,7 +50,7 @@ export const reportedChange = z.object({
   id: text,
   name: textOrNull,
   label: text.describe('as people call it: `plugin cors on route refunds`'),
-  fields: z.record(text, z.object({ old: anyJson, new: anyJson })).describe('by dotted name; secrets masked'),
+  fields: z.record(text, reportedField).describe('by dotted name; secrets masked'),
 })
 export type ReportedChange = z.infer<typeof reportedChange>
 

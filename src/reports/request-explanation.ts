@@ -25,6 +25,7 @@ export const requestQuestion = z.object({
     .union([z.ipv4(), z.ipv6()], 'must be an IP address')
     .default('127.0.0.1')
     .describe('address of the client'),
+  show_secrets: flag.exactOptional().describe('shows the parts of `url` that may be secrets'),
 })
 export type RequestQuestion = z.infer<typeof requestQuestion>
 

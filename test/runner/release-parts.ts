@@ -43,7 +43,12 @@ const parts: Readonly<Record<string, Part>> = {
     ],
   },
   keys: {
-    files: ['system/keyring/*', 'system/cluster/cluster-keys', 'clients/keyring'],
+    files: [
+      'system/keyring/*',
+      'system/cluster/cluster-keys',
+      'system/cli/secrets',
+      'clients/{keyring,page-secrets}',
+    ],
     except: ['system/keyring/{activation,released-data}'],
   },
   load: {

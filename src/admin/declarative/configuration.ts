@@ -10,7 +10,7 @@ import type { Position } from '../../base/stamp.ts'
 import { isStorable } from '../../base/text.ts'
 import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../../datastore/rows/errors.ts'
 import type { RowChange, Store, StoreTransaction, WriteResult } from '../../datastore/rows/store.ts'
-import type { ModelContext } from '../../model/model.ts'
+import type { GatewayModel, ModelContext } from '../../model/model.ts'
 import { type NodeAbilities, needsOf, PluginUnavailable } from '../../model/row-needs.ts'
 import type { Entity } from '../../model/schema.ts'
 import { configuredKinds, tableOf } from '../../model/stored.ts'
@@ -30,12 +30,12 @@ import {
 } from '../../reports/undo.ts'
 import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
 import { EntryWarnings } from './checks/entry-warnings.ts'
-import { readGateway } from './declarative.ts'
+import { type GatewayFiles, readGateway } from './declarative.ts'
 import { labelOf } from './entry.ts'
 import { type FileFault, FileInvalid, NotInFile, NotSupported, RowsLeftOut } from './errors.ts'
 import { type ExportOptions, exportGateway } from './export.ts'
 import { describeOpenings } from './guards/route-openings.ts'
-import { reportChange, reportMaskedChange } from './planning/change-report.ts'
+import { type Masking, reportChange } from './planning/change-report.ts'
 import { declaredEntities } from './planning/declared-entities.ts'
 import { describeIssuedLosses } from './planning/issued-losses.ts'
 import { describeLostExpiries } from './planning/lost-expiries.ts'
@@ -126,13 +126,13 @@ interface MadePlan extends Plan, Pick<ConfigurationReport, 'routes'> {
   readonly warnings: ReportedError[]
   readonly otherRows: OtherRows
   readonly stored: StoredRows
+  readonly masking?: Masking
 }
 
-interface ReportedPlan
-  extends Pick<MadePlan, 'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes'> {
-  /** Default: `reportChange`. */
-  readonly describe?: typeof reportChange
-}
+type ReportedPlan = Pick<
+  MadePlan,
+  'changes' | 'kept' | 'nameOf' | 'position' | 'warnings' | 'routes' | 'masking'
+>
 
 interface Authorship extends Pick<ConfigurationRequest, 'message' | 'planned_at'> {
   readonly actor: Actor
@@ -265,7 +265,7 @@ export class GatewayConfiguration {
     if (Array.isArray(plan)) return { report: undoRefusal(plan) }
     const { undoes, openings } = plan
     const warnings = [...plan.warnings, ...(await this.#findUnmet(plan.changes))]
-    const made = { ...plan, warnings, position: snapshot.position, describe: reportMaskedChange }
+    const made = { ...plan, warnings, position: snapshot.position }
     if (actor === undefined) return { report: { ...(await this.#preview(made)), undoes, openings } }
     if (openings.length > 0 && !request.allow_opening)
       return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }
@@ -321,16 +321,13 @@ export class GatewayConfiguration {
   }
 
   /** @returns  the plan, or the errors that prevent applying the files */
-  async #plan(
-    request: ConfigurationRequest,
-    { created, isMasked = false, at, isImport = false }: PlanScope,
-  ): Promise<MadePlan | ReportedError[]> {
-    const { clock, random } = this.#options
+  async #plan(request: ConfigurationRequest, scope: PlanScope): Promise<MadePlan | ReportedError[]> {
+    const { isMasked = false, isImport = false } = scope
     // Files that plugins read are not checked in an import, which may run on a machine that lacks them, nor
     // for a token that can only read.
     const model = isMasked || isImport ? this.#options.model.withoutFileChecks() : this.#options.model
     const files = request.files.map(({ name, text }) => ({ name, bytes: Buffer.from(text) }))
-    const { environment, env, skip_unknown: skipsUnknown } = request
+    const { environment, env } = request
     const limits = isImport ? importLimits : undefined
     const reading = { model, environment, fillsAll: env, limits, isPlanned: true }
     const read = await readGateway(files, reading).catch((error) => {
@@ -338,8 +335,24 @@ export class GatewayConfiguration {
       throw error
     })
     if (read instanceof FileInvalid) return [errorOf(read.toJSON())]
+    const made = await this.#planFiles(request, read, model, scope)
+    const secrets = request.show_secrets ? undefined : read.secrets
+    const maskFault = (fault: ReportedError) => secrets?.maskFault(fault) ?? fault
+    if (Array.isArray(made)) return made.map(maskFault)
+    // The rows of a token that can only read are masked already.
+    const masking = { showsValues: isMasked || !secrets, files: secrets }
+    return { ...made, warnings: made.warnings.map(maskFault), masking }
+  }
+
+  async #planFiles(
+    request: ConfigurationRequest,
+    read: GatewayFiles,
+    model: GatewayModel,
+    { created, isMasked = false, at, isImport = false }: PlanScope,
+  ): Promise<MadePlan | ReportedError[]> {
+    const { clock, random } = this.#options
     const { entries, otherRows } = read
-    const isSkipped = (error: FileFault) => skipsUnknown && error instanceof NotSupported
+    const isSkipped = (error: FileFault) => request.skip_unknown && error instanceof NotSupported
     const errors = read.errors.filter((error) => !isSkipped(error))
     if (errors.length > 0) return errors.map((error) => errorOf(error.toJSON()))
     // Two warnings do not apply: the plan looks up outside references in the datastore, and an import writes
@@ -347,7 +360,7 @@ export class GatewayConfiguration {
     const found = read.warnings.filter(
       (warning) => !(warning instanceof NotInFile || (isImport && warning instanceof RowsLeftOut)),
     )
-    const [first] = files
+    const [first] = request.files
     const isEmpty = entries.length === 0 && !(isImport && otherRows.size > 0)
     if (isEmpty && isImport) return [noEntities(first?.name)]
 
@@ -465,7 +478,6 @@ export class GatewayConfiguration {
 
   #report(plan: ReportedPlan): ConfigurationReport {
     const { entities } = this.#options.model
-    const { describe = reportChange } = plan
     const count = (action: string) => plan.changes.filter((change) => change.action === action).length
     return {
       outcome: 'planned',
@@ -479,7 +491,7 @@ export class GatewayConfiguration {
       keep: plan.kept,
       changes: plan.changes.flatMap((change) => {
         const entity = entities.get(change.kind)
-        return entity ? [describe(change, entity, plan.nameOf)] : []
+        return entity ? [reportChange(change, entity, plan.nameOf, plan.masking)] : []
       }),
       errors: [],
       warnings: plan.warnings,

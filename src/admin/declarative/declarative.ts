@@ -12,6 +12,7 @@ import { type FileFault, FileInvalid, FileWarning } from './errors.ts'
 import { refuseOmissions } from './planning/omissions.ts'
 import { Completion } from './reading/completion.ts'
 import { EntryCollector, otherKinds } from './reading/entries.ts'
+import { FileSecrets } from './reading/file-secrets.ts'
 import { headerFields, readHeader } from './reading/header.ts'
 import { withoutRepeatedLinks } from './reading/links.ts'
 import { type OtherRows, readOtherRows } from './reading/other-rows.ts'
@@ -53,6 +54,7 @@ export interface GatewayFiles {
    */
   readonly omissions: readonly Omission[]
   readonly otherRows: OtherRows
+  readonly secrets: FileSecrets
 }
 
 /** Reads the files as one configuration, so an entity can refer to an entity in another file. */
@@ -97,6 +99,7 @@ export async function readGateway(
     otherRows,
     entries,
     omissions,
+    secrets: new FileSecrets(placeholders, entries),
     errors: faults.filter((fault) => !(fault instanceof FileWarning)),
     warnings: faults.filter((fault) => fault instanceof FileWarning),
   }

@@ -8,7 +8,7 @@ import { maskRow } from '../../model/secrets/masked-row.ts'
 import { tableOf } from '../../model/stored.ts'
 import type { ReportedChange } from '../../reports/configuration-change.ts'
 import { foreignFields } from '../declarative/entry.ts'
-import { reportMaskedChange } from '../declarative/planning/change-report.ts'
+import { reportChange } from '../declarative/planning/change-report.ts'
 import { differingFields } from '../declarative/planning/comparison.ts'
 import { RowLabels } from '../declarative/planning/row-labels.ts'
 import { findDeletions } from './change-search.ts'
@@ -54,7 +54,7 @@ function reportStep(
     ...(next && { after: next }),
     fields: old && next ? differingFields(entity, old, next) : [],
   } as const
-  return reportMaskedChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id, isReader)
+  return reportChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id, { isReader })
 }
 
 /** Returns the masked rows that labels mention, by kind. A route without a name is called by its service. */

@@ -53,6 +53,7 @@ export interface ApplyOptions {
   readonly message?: string | undefined
   readonly timeout: number
   readonly json: boolean
+  readonly 'show-secrets'?: boolean
   readonly 'planned-at'?: number | undefined
   readonly shadow?: number | undefined
   readonly 'allow-guard-changes'?: boolean
@@ -76,7 +77,12 @@ export abstract class ApplyingCommand extends TroopCommand {
     subject: string,
     flags: ApplyOptions,
   ): Promise<void> {
-    const request = { ...files, message: flags.message, timeout_ms: flags.timeout }
+    const request = {
+      ...files,
+      message: flags.message,
+      timeout_ms: flags.timeout,
+      show_secrets: flags['show-secrets'],
+    }
     // The node plans again when it applies, which takes seconds for a large file. So it is asked for a plan
     // only if someone decides by it.
     const isReviewed = !flags.yes || flags['dry-run'] || flags.shadow !== undefined

@@ -1,12 +1,19 @@
 // Tells what a plan changes, a complete line for each field, and what came of it.
 
 import type { Json } from '../../base/json.ts'
-import type { ConfigurationReport, ReportedChange } from '../../reports/configuration-change.ts'
+import type {
+  ConfigurationReport,
+  ReportedChange,
+  ReportedField,
+} from '../../reports/configuration-change.ts'
 import { describeStreamConditions } from '../../reports/stream-conditions.ts'
 import type { Paint } from '../printer.ts'
 import { pairLines } from '../table.ts'
 
 const textMax = 60
+
+/** As in a URL whose host, port and path come from a variable. */
+const adjacentMasks = /(\*{6})(?::?\*{6})+/g
 
 /** Deletes apart, after the others. */
 export function planLines({ changes }: Pick<ConfigurationReport, 'changes'>, paint: Paint): string[] {
@@ -48,14 +55,19 @@ function createdPair({ label, entity, fields }: ReportedChange): [string, string
     services: `${value('protocol') || 'http'}://${value('host')}${port}${value('path')}`,
     routes: `${describeStreamConditions(row) ?? taken}${target}`.trim(),
   }
-  return [`+ ${label}`, texts[entity] ?? '']
+  return [`+ ${label}`, (texts[entity] ?? '').replace(adjacentMasks, '$1')]
 }
 
 function updatedPairs({ label, fields }: ReportedChange): [string, string][] {
-  return Object.entries(fields).map(([name, { old, new: next }]) => [
-    `~ ${label}`,
-    `${name} ${difference(old, next)}`,
-  ])
+  return Object.entries(fields).map(([name, field]) => [`~ ${label}`, `${name} ${describeField(field)}`])
+}
+
+/** Adds the names of headers whose masked values look the same before and after. */
+function describeField({ old, new: next, changed = [] }: ReportedField): string {
+  const shown = difference(old, next)
+  const names = changed.filter((name) => !shown.includes(` ${name}:`)).join(', ')
+  if (names === '') return shown
+  return old === next ? `changes: ${names}` : `${shown}, changes: ${names}`
 }
 
 function difference(old: Json, next: Json): string {

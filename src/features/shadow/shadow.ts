@@ -6,9 +6,13 @@ import { bodyOf, sendResult } from '../../admin/kong3/configuration-results.ts'
 import type { SendShadowed } from '../../admin/kong3/routes/configuration.ts'
 import { AdminError } from '../../admin/server/errors.ts'
 import { EventResponse } from '../../admin/server/event-response.ts'
+import { type Json, mapStrings } from '../../base/json.ts'
+import { replaceSecrets, secretCharsMin, spellingsOf } from '../../base/secret-text.ts'
+import { mask } from '../../model/tables/masks.ts'
 import { routePlugins } from '../../node/host/plugins.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
-import type { ShadowReport } from '../../reports/shadow-report.ts'
+import type { ConfigurationRequest } from '../../reports/configuration-change.ts'
+import { type ShadowReport, shadowChoices } from '../../reports/shadow-report.ts'
 import { takesTraffic } from '../../settings/roles.ts'
 import { ClusterShadow } from './cluster-shadow.ts'
 import { NodeShadow, patchCharactersMax, shadowMethod } from './node-shadow.ts'
@@ -16,11 +20,14 @@ import { summaryOf } from './shadow-summary.ts'
 
 export const shadow = defineFeature(({ agent, workers, setup, services: { clock, random } }) => {
   const own = new NodeShadow({ workers, clock, position: () => agent.position })
-  const sendShadowed: SendShadowed = (ctx, streams, result, durationMs, choices) => {
+  const sendShadowed: SendShadowed = (ctx, streams, result, durationMs, request) => {
     const { report } = result
     const plan = result.shadow as ShadowPlan
-    const judged = { plan, choices, plugins: routePlugins(setup.plugins) }
-    const withShadow = (shadow: ShadowReport) => ({ ...result, report: { ...report, shadow } })
+    const judged = { plan, choices: shadowChoices.parse(request), plugins: routePlugins(setup.plugins) }
+    const withShadow = (shadow: ShadowReport) => ({
+      ...result,
+      report: { ...report, shadow: withoutVariables(shadow, request) },
+    })
     if (report.create + report.update + report.delete === 0)
       return sendResult(
         ctx,
@@ -50,6 +57,18 @@ export const shadow = defineFeature(({ agent, workers, setup, services: { clock,
     takesTraffic(setup.config) ? own.answer(params) : { state: 'no-proxy' }
   return { answers: { [shadowMethod]: answer }, sendShadowed }
 })
+
+/** A variable can fill a name, or the path that requests use. Short values would also match other words. */
+function withoutVariables(
+  shadow: ShadowReport,
+  { environment, show_secrets }: ConfigurationRequest,
+): ShadowReport {
+  const values = show_secrets
+    ? []
+    : Object.values(environment).filter(({ length }) => length >= secretCharsMin)
+  const spellings = spellingsOf(values)
+  return mapStrings(shadow as Json, (text) => replaceSecrets(text, spellings, mask)) as ShadowReport
+}
 
 /** Clients and proxies give up on a silent connection, so empty lines precede the JSON. */
 function lateResponse(

@@ -60,6 +60,8 @@ type Audience = 'admin' | 'reader' | 'shadow'
 export class Forecasts {
   /** The plugins with these names are not asked, and count as unknown. */
   readonly assumed = new Set<string>()
+  /** Only for an `admin`: the paths and query parameters that plugins with secrets have written. */
+  readonly secretParts = new Set<string>()
   /** Each attempt to resolve a request has its own. */
   readonly #forecasts = new WeakMap<PluginRequest, Map<string, Forecast>>()
   /**
@@ -145,7 +147,10 @@ export class Forecasts {
           unknown = outcome
         }
         try {
+          const partsBefore = this.#audience === 'admin' ? targetParts(request) : undefined
           const answer = await phases.access?.(request, config, { ...tools, explain })
+          if (partsBefore && usesSecrets(plugin, config))
+            for (const part of targetParts(request).difference(partsBefore)) this.secretParts.add(part)
           if (this.#missedBodies > missedBefore) return giveUp()
           if (!answer && authenticates) reason ??= ownerOf(request, authenticates)
           if (unknown) giveUp()
@@ -174,6 +179,10 @@ export function roleOf({ plugin, config }: Pick<PluginStep, 'plugin' | 'config'>
 function assumeStandIn(request: NotedRequest, plugin: ShippedPlugin): void {
   const kind = plugin[traitsKey]?.standIn
   if (kind && !isSourceFinal(request)) request.standIn = { kind, plugin: plugin.name } as StandIn
+}
+
+function targetParts({ path, query }: PluginRequest): Set<string> {
+  return new Set([path, ...(query?.split('&') ?? [])])
 }
 
 function readsCaller(plugin: ShippedPlugin, config: JsonObject): boolean {

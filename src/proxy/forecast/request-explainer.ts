@@ -7,7 +7,7 @@ import { isObject, type Json, type Row, tryParseJson } from '../../base/json.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { withoutSecrets } from '../../base/secret-text.ts'
 import type { NamedRow, PluginRow, Unchecked } from '../../model/entity-rows.ts'
-import { maskUrl } from '../../model/tables/masks.ts'
+import { mask, maskStraySecrets, maskUrl } from '../../model/tables/masks.ts'
 import { referenceTo } from '../../reports/reference.ts'
 import type {
   Asker,
@@ -15,9 +15,11 @@ import type {
   RequestExplanation,
   RequestQuestion,
 } from '../../reports/request-explanation.ts'
+import { SecretParameters } from '../access-log/secret-parameters.ts'
 import { unusableRowOf } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
 import { type GatewayResponse, http2Version, type IncomingRequest } from '../http/request.ts'
+import type { UpstreamUrl } from '../http/upstream.ts'
 import { parseTarget, type Target, upstreamTarget } from '../http/url.ts'
 import { type Admission, type FairShare, http2ConnectionOf, shareKey } from '../pipeline/fair-share.ts'
 import type { Match } from '../pipeline/match.ts'
@@ -68,13 +70,18 @@ export async function explainRequest(
   const { request, steps } = resolution
   const { route, service, consumer } = request ?? {}
   const api = request && !route && resolution.match?.subject.id ? resolution.match.subject : null
-  const outcome = outcomeOf(resolution, outbound)
+  const outcome = outcomeOf(resolution, outbound, (upstream, sent) =>
+    question.show_secrets
+      ? upstreamTarget(upstream, sent.path, sent.query)
+      : maskedTarget(upstream, sent, steps, forecasts.secretParts),
+  )
   const cache = !resolution.response && request?.standIn?.kind === 'cache' && request.standIn.plugin
   const disabled = route
     ? routing.disabledPlugins(String(route.id), service ? String(service.id) : undefined)
     : []
   return {
     ...outcome,
+    ...(!question.show_secrets && { message: maskStraySecrets(outcome.message) as string | null }),
     ...(admission.crowdedBy && { crowded_by: holderName(admission.crowdedBy) }),
     // The URL of an API can have a secret in its query.
     ...(isReader && api && outcome.url && { url: String(maskUrl(outcome.url)) }),
@@ -123,6 +130,7 @@ class AdmissionForecast implements Admission {
 function outcomeOf(
   { match, request, response: own, error }: Resolution,
   outbound: RequestExplainerDeps['outbound'],
+  targetOf: (upstream: UpstreamUrl, request: ProxyRequest) => string,
 ): Pick<RequestExplanation, 'outcome' | 'status' | 'message' | 'target' | 'url' | 'targets'> {
   const standIn = own ? undefined : request?.standIn
   const response = standIn?.kind === 'cache' ? standIn.answer() : own
@@ -146,7 +154,7 @@ function outcomeOf(
       status: null,
       message: null,
       target: formatAddress({ host, port }),
-      url: `${scheme}://${authority}${withoutSecrets(upstreamTarget(upstream, request.path, request.query), request)}`,
+      url: `${scheme}://${authority}${withoutSecrets(targetOf(upstream, request), request)}`,
       targets,
     }
   }
@@ -157,6 +165,24 @@ function outcomeOf(
   // The response does not name the row, as any client gets it.
   const message = unusableRowOf(error)?.message ?? messageOf(answer)
   return { outcome, status, message, target: null, url: null, targets }
+}
+
+/** Masks what comes from the secrets of the configuration, and the client's own credentials. */
+function maskedTarget(
+  upstream: UpstreamUrl,
+  { path, query }: ProxyRequest,
+  steps: Resolution['steps'],
+  secretParts: ReadonlySet<string>,
+): string {
+  const credentials = new SecretParameters()
+  for (const { config } of steps) credentials.addFrom(config)
+  const pairs = query
+    ?.split('&')
+    .map((pair) =>
+      secretParts.has(pair) ? pair.replace(/(?<==).*|^[^=]*$/s, mask) : credentials.mask(`?${pair}`).slice(1),
+    )
+  const own = { ...upstream, query: upstream.query && mask }
+  return upstreamTarget(own, secretParts.has(path) ? `/${mask}` : path, pairs?.join('&'))
 }
 
 function messageOf({ status, body }: GatewayResponse): string {

@@ -26,6 +26,7 @@ interface Keys {
   readonly interruptAt?: string
   /** For TROOP_ADMIN_TOKEN. */
   readonly token?: string
+  readonly variables?: Readonly<Record<string, string>>
 }
 
 const anyPort = '127.0.0.1:0'
@@ -79,6 +80,11 @@ export class CommandLine {
     return this.#spawn(process.execPath, [troopProgram, ...words], { token })
   }
 
+  /** Runs `troop` with further environment variables. */
+  runIn(variables: Readonly<Record<string, string>>, words: readonly string[]): Promise<Ran> {
+    return this.#spawn(process.execPath, [troopProgram, ...words], { variables })
+  }
+
   /** Runs `troop`, and presses Ctrl-C once its standard error has `text`. */
   interruptAt(text: string, ...words: readonly string[]): Promise<Ran> {
     return this.#spawn(process.execPath, [troopProgram, ...words], { interruptAt: text })
@@ -103,7 +109,7 @@ export class CommandLine {
   #spawn(
     file: string,
     args: readonly string[],
-    { input = '', typed, interruptAt, token }: Keys,
+    { input = '', typed, interruptAt, token, variables }: Keys,
   ): Promise<Ran> {
     const { PATH, NODE_COMPILE_CACHE } = process.env
     const env = {
@@ -113,6 +119,7 @@ export class CommandLine {
       TROOP_CONFIG: this.configPath,
       ...(token && { TROOP_ADMIN_TOKEN: token }),
       ...(NODE_COMPILE_CACHE && { NODE_COMPILE_CACHE }),
+      ...variables,
     }
     const child = spawn(file, args, { env })
     let stdout = ''

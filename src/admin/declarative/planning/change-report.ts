@@ -1,12 +1,14 @@
-// Reports the changes of a plan field by field, with secrets masked.
+// Reports a change field by field, with secrets masked. Plans, undos and the history share this report.
 
-import { isObject, type Json, type Row } from '../../../base/json.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { isObject, type Json, mapStrings, type Row, stringsIn } from '../../../base/json.ts'
 import { isSealed } from '../../../base/sealed-row.ts'
 import type { Entity, Field } from '../../../model/schema.ts'
 import { maskField, maskRow } from '../../../model/secrets/masked-row.ts'
-import { mask } from '../../../model/tables/masks.ts'
-import type { ReportedChange } from '../../../reports/configuration-change.ts'
+import { mask, maskWithNames } from '../../../model/tables/masks.ts'
+import type { ReportedChange, ReportedField } from '../../../reports/configuration-change.ts'
 import { withoutRandomValues } from '../entry.ts'
+import type { FileSecrets } from '../reading/file-secrets.ts'
 import { fieldsOf, isSameValue, withoutDefaults } from './comparison.ts'
 import type { Change, Plan } from './plan.ts'
 
@@ -15,7 +17,40 @@ type Difference = readonly [path: string, old: Json, next: Json]
 /** The report of a new row omits these fields: the gateway sets them, or the label already shows them. */
 const impliedFields = ['id', 'created_at', 'updated_at', 'name', 'expires_at']
 
-export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {
+export interface Masking {
+  /** True if the token can only read; see `maskRow`. */
+  readonly isReader?: boolean
+  /** Shows the values that `maskRow` hides, except those of fields that are declared as secrets. */
+  readonly showsValues?: boolean
+  /** Masks the fields that variables have filled. */
+  readonly files?: FileSecrets | undefined
+}
+
+/** The real rows decide which fields differ, because two masked values would always look equal. */
+export function reportChange(
+  change: Change,
+  entity: Entity,
+  nameOf: Plan['nameOf'],
+  { isReader = false, showsValues = false, files }: Masking = {},
+): ReportedChange {
+  const real = reportRows(change, entity, nameOf)
+  const hide = (row: Row | undefined) => (showsValues ? row : row && maskRow(entity, row, isReader))
+  const [before, after] = [hide(change.before), hide(change.after)]
+  const isPlain = isDeepStrictEqual([before, after], [change.before, change.after])
+  const masked = { ...change, ...(before && { before }), ...(after && { after }) }
+  const shown = isPlain ? real : reportRows(masked, entity, nameOf)
+  const fields = Object.entries(real.fields).map(([realPath, field]) => {
+    const path = pathIn(after, pathIn(before, realPath))
+    const isFilled = files?.isFilled(change.entry, realPath, field.new) && !entity.fields[realPath]?.reference
+    const values = (isFilled ? undefined : shown.fields[path]) ?? hidden(field)
+    const changed = isPairList(after, path) || isPairList(before, path) ? changedNames(field) : []
+    return [path, changed.length > 0 ? { ...values, changed } : values] as const
+  })
+  const report = { ...shown, fields: Object.fromEntries(fields) }
+  return files ? withoutFilledNames(report, entity, files) : report
+}
+
+function reportRows(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {
   const { action, kind, label, before, after, entry } = change
   const row = (entry && after && !before ? withoutRandomValues(entry, after) : (after ?? before)) as Row
   const name = row[entity.key ?? entity.keyWithin ?? 'name'] ?? null
@@ -31,30 +66,40 @@ export function reportChange(change: Change, entity: Entity, nameOf: Plan['nameO
   }
 }
 
-/**
- * Like `reportChange`, but also masks values that may hold a secret, such as header values. The real rows
- * decide which fields differ, because two masked values would always look equal.
- * @param isReader  true if the token can only read; see `maskRow`
- */
-export function reportMaskedChange(
-  change: Change,
-  entity: Entity,
-  nameOf: Plan['nameOf'],
-  isReader = false,
-): ReportedChange {
-  const { before, after } = change
-  const masked = {
-    ...change,
-    ...(before && { before: maskRow(entity, before, isReader) }),
-    ...(after && { after: maskRow(entity, after, isReader) }),
+/** A new value keeps its form, from which commands build the summary of a new entity. */
+function hidden({ old, new: next }: ReportedField): ReportedField {
+  return old === null ? { old, new: maskWithNames(next) } : { old: mask, new: next === null ? null : mask }
+}
+
+/** Returns true for a list of `name:value` whose names stay visible, such as the headers of a transformer. */
+function isPairList(masked: Row | undefined, path: string): boolean {
+  const list = path
+    .split('.')
+    .reduce<Json | undefined>((at, name) => (isObject(at) ? at[name] : null), masked)
+  return Array.isArray(list) && list.some((pair) => String(pair).endsWith(`:${mask}`))
+}
+
+function changedNames({ old, new: next }: ReportedField): string[] {
+  const pairs = old === null ? [] : new Set(stringsIn(old)).symmetricDifference(new Set(stringsIn(next)))
+  return [...new Set([...pairs].flatMap((pair) => /^([^:]*):/.exec(pair)?.[1] ?? []))]
+}
+
+/** Variables can also fill the names of entities, of headers, and of the members of a map. */
+function withoutFilledNames(report: ReportedChange, entity: Entity, files: FileSecrets): ReportedChange {
+  const maskName = (name: string) => files.maskLabel(name)
+  const fields = Object.entries(report.fields).map(([path, field]) => [
+    path.replace(/(?<=\.).*/s, (inner) => files.maskText(inner)),
+    entity.fields[path]?.reference
+      ? mapStrings(field, maskName)
+      : { ...field, ...(field.changed && { changed: field.changed.map((name) => files.maskText(name)) }) },
+  ])
+  const { label, name } = report
+  return {
+    ...report,
+    label: maskName(label),
+    name: name && maskName(name),
+    fields: Object.fromEntries(fields),
   }
-  const shown = reportChange(masked, entity, nameOf)
-  const fields = Object.entries(reportChange(change, entity, nameOf).fields).map(([realPath, real]) => {
-    const path = pathIn(masked.after, pathIn(masked.before, realPath))
-    const hidden = { old: real.old === null ? null : mask, new: real.new === null ? null : mask }
-    return [path, shown.fields[path] ?? hidden] as const
-  })
-  return { ...shown, fields: Object.fromEntries(fields) }
 }
 
 /**

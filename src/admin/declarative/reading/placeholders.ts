@@ -23,6 +23,10 @@ function patternOf(fillsAll: boolean): RegExp {
 }
 
 export class Placeholders {
+  /** The values that `fill` has inserted. */
+  readonly usedValues = new Set<string>()
+  /** The texts that `fill` has changed, as it returned them. */
+  readonly filledTexts = new Set<string>()
   readonly #environment: Environment
   readonly #pattern: RegExp
   readonly #found: string[] = []
@@ -49,7 +53,7 @@ export class Placeholders {
    */
   fill(text: string, refuse: (reason: string, hint?: string) => void): string {
     if (this.#found.length === 0) return text
-    return text.replace(marks, (mark) => {
+    const filled = text.replace(marks, (mark) => {
       const placeholder = this.#found[(mark.codePointAt(0) as number) - firstMark]
       if (placeholder === undefined) return mark
       const name = nameIn(placeholder)
@@ -57,8 +61,11 @@ export class Placeholders {
       // biome-ignore lint/suspicious/noTemplateCurlyInString: this is decK's syntax
       if (name === undefined) refuse(`${placeholder} is no placeholder`, 'write ${{ env "DECK_NAME" }}')
       else if (value === undefined) refuse(`the environment variable ${name} is not set`)
+      else this.usedValues.add(value)
       return value ?? placeholder
     })
+    if (filled !== text) this.filledTexts.add(filled)
+    return filled
   }
 }
 

@@ -27,7 +27,7 @@ const messageCharactersMax = 500
  * The fields that `url` is split into. Their faults are reported at `url`, which is the key that the file
  * has.
  */
-const urlParts: readonly (string | number | undefined)[] = ['protocol', 'host', 'port', 'path']
+export const urlParts: readonly (string | number | undefined)[] = ['protocol', 'host', 'port', 'path']
 
 export class Report {
   readonly #faults: FileFault[] = []

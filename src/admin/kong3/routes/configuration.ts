@@ -12,7 +12,6 @@ import {
   reportedError,
 } from '../../../reports/configuration-change.ts'
 import { anyObject, listOf, text } from '../../../reports/member-types.ts'
-import { type ShadowChoices, shadowChoices } from '../../../reports/shadow-report.ts'
 import type { CopiedFile, ExportedFile } from '../../declarative/configuration.ts'
 import {
   type Ask,
@@ -63,7 +62,7 @@ export type SendShadowed = (
   streams: EventStreams,
   plan: ConfigurationResult,
   ms: number,
-  choices: ShadowChoices,
+  request: ConfigurationRequest,
 ) => void
 
 export interface ShadowOptions {
@@ -94,7 +93,7 @@ export function configurationRoutes(
     if (shadowMs && at !== undefined) throw badRequest('shadow_ms: a plan for the past cannot be shadowed')
     const plan = await runRequest(asked, (service) => service[shadowMs ? 'planShadow' : 'plan'](asked))
     if (shadowMs && plan.shadow && options.sendShadowed)
-      options.sendShadowed(ctx, options.streams, plan, shadowMs, shadowChoices.parse(asked))
+      options.sendShadowed(ctx, options.streams, plan, shadowMs, asked)
     else sendResult(ctx, plan)
   }
 

@@ -8,7 +8,7 @@ import type {
 } from '../../../reports/configuration-change.ts'
 import { DiffLines } from '../parts/diff.tsx'
 import { Section } from '../parts/reading.tsx'
-import { differenceOf } from '../words/differences.ts'
+import { reportedDifference } from '../words/differences.ts'
 import { capitalized, listed, whole } from '../words/numbers.ts'
 
 /** A plan can have 20,000 rows. */
@@ -67,8 +67,8 @@ function changeCells({ action, label, fields }: ReportedChange) {
         {/^plugin \S+$/.test(label) && ' for all requests'}
       </th>
       <td>
-        {Object.entries(fields).map(([path, { old, new: next }]) => {
-          const difference = differenceOf(path, old, next)
+        {Object.entries(fields).map(([path, field]) => {
+          const difference = reportedDifference(path, field)
           return (
             <span key={path} class="field">
               <span class="soft">{difference.label}</span> <DiffLines difference={difference} />

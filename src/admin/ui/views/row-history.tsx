@@ -10,7 +10,7 @@ import { revision } from '../state/cluster.ts'
 import { useLoad } from '../state/loading.ts'
 import { href } from '../state/page-location.ts'
 import { authorOf, verbs } from '../words/change-summary.ts'
-import { differenceOf } from '../words/differences.ts'
+import { reportedDifference } from '../words/differences.ts'
 import { momentOf, whole } from '../words/numbers.ts'
 
 const firstSize = 5
@@ -74,9 +74,7 @@ function PastRow({ change: { action, label, fields } }: { readonly change: Repor
         <b>{label}</b> <span class="soft">{verbs[action]}</span>
       </p>
       {differences.length > 0 && (
-        <DiffTable
-          differences={differences.map(([path, field]) => differenceOf(path, field.old, field.new))}
-        />
+        <DiffTable differences={differences.map(([path, field]) => reportedDifference(path, field))} />
       )}
     </>
   )

@@ -1,5 +1,6 @@
 // What differs between two rows, field by field.
 import { isObject, type Json, type Row } from '../../../base/json.ts'
+import type { ReportedField } from '../../../reports/configuration-change.ts'
 import { referencedKinds } from '../kinds.ts'
 import { nameOf } from '../state/names.ts'
 import { capitalized } from './numbers.ts'
@@ -67,6 +68,14 @@ export function differenceOf(path: string, before: Json = null, after: Json = nu
   // A list in another order, or a secret.
   const looksEqual = removed.length + added.length === 0
   return { label: labelOf(path), removed: looksEqual ? old : removed, added: looksEqual ? next : added }
+}
+
+/** Lists the headers that differ, even if their masked values look equal. */
+export function reportedDifference(path: string, { old, new: next, changed }: ReportedField): Difference {
+  if (!changed) return differenceOf(path, old, next)
+  const pairs = changed.map((name) => `${name}:${mask}`)
+  const pairsIn = (list: Json) => pairs.filter((pair) => !Array.isArray(list) || list.includes(pair))
+  return { label: labelOf(path), removed: pairsIn(old), added: pairsIn(next) }
 }
 
 /** @param changed  columns that count as different, although their masks are equal */

@@ -1,0 +1,93 @@
+// Keeps the secrets of configuration files out of plans and messages. Any variable may hold a secret,
+// whatever field it fills.
+import { isObject, type Json, stringsIn } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
+import { replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
+import { maskRow } from '../../../model/secrets/masked-row.ts'
+import { mask } from '../../../model/tables/masks.ts'
+import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
+import type { ReportedError } from '../../../reports/configuration-change.ts'
+import { type Entry, labelOf } from '../entry.ts'
+import { findMember, membersOf, textOf } from '../yaml/source-locations.ts'
+import type { Placeholders } from './placeholders.ts'
+import { urlParts } from './report.ts'
+import { parsePlain } from './texts.ts'
+
+export class FileSecrets {
+  readonly #entries: readonly Entry[]
+  readonly #filledTexts: ReadonlySet<string>
+  readonly #spellings: readonly string[]
+  readonly #spellingsInNames: readonly string[]
+  #entriesByLabel: ReadonlyMap<string | null, readonly Entry[]> | undefined
+
+  constructor({ filledTexts, usedValues }: Placeholders, entries: readonly Entry[]) {
+    this.#entries = entries
+    this.#filledTexts = filledTexts
+    // Messages contain short numbers and booleans for many other reasons.
+    const values = [...usedValues].filter(
+      (value) => value.length >= secretCharsMin || typeof parsePlain(value) === 'string',
+    )
+    const names = values.length > 0 ? entries.flatMap(filledNameOf) : []
+    this.#spellings = spellingsOf(values)
+    this.#spellingsInNames = spellingsOf(values.filter((value) => names.some((name) => name.includes(value))))
+  }
+
+  /**
+   * Returns true if a variable may have filled a field, even with an empty value.
+   * @param path  with dots between records
+   */
+  isFilled(entry: Entry | undefined, path: string, value: Json): boolean {
+    if (!entry || this.#filledTexts.size === 0) return false
+    const url = urlParts.includes(path) ? membersOf(entry.source).get('url') : undefined
+    return (url ?? findMember(entry.source, path.split('.')))?.isFilled === true || this.#hasVariable(value)
+  }
+
+  /** Finds variables inside lists and maps, and in values that the file has under another name. */
+  #hasVariable(value: Json): boolean {
+    if (value === null) return false
+    if (typeof value === 'object')
+      return Object.entries(value).some(
+        ([name, member]) => (isObject(value) && this.#hasVariable(name)) || this.#hasVariable(member as Json),
+      )
+    const text = String(value)
+    return this.#filledTexts.has(text) || this.maskText(text) !== text
+  }
+
+  maskText(text: string): string {
+    return replaceSecrets(text, this.#spellings, mask)
+  }
+
+  /** Masks only variables that fill a name, since a service often has the name of its host. */
+  maskLabel(label: string): string {
+    return replaceSecrets(label, this.#spellingsInNames, mask)
+  }
+
+  /** A message can also quote a secret that is written in the file. */
+  maskFault(fault: ReportedError): ReportedError {
+    const { message, hint, entity, field } = fault
+    this.#entriesByLabel ??= Map.groupBy(this.#entries, labelOf)
+    const written = spellingsOf(this.#entriesByLabel.get(entity)?.flatMap(secretsOf) ?? [])
+    const maskAny = (text: string) => this.maskText(replaceSecrets(text, written, mask))
+    return {
+      ...fault,
+      message: maskAny(message),
+      hint: hint && maskAny(hint),
+      entity: entity && this.maskLabel(entity),
+      field: field && this.maskText(field),
+    }
+  }
+}
+
+function filledNameOf({ entity, source }: Entry): string[] {
+  const name = membersOf(source).get(entity.key ?? entity.keyWithin ?? 'id')
+  return name?.isFilled && !entity.secrets?.includes(entity.key ?? '') ? [textOf(name) ?? ''] : []
+}
+
+/** Returns the texts that the history would mask, and their values if they are `name:value`. */
+const secretsOf = memoize(({ entity, fields }: Entry): string[] => {
+  const shown = new Set(stringsIn(maskRow(entity, fields, false)))
+  return stringsIn(fields)
+    .filter((text) => !shown.has(text))
+    .flatMap((text) => [text, text.slice(text.indexOf(':') + 1).trim()])
+    .filter((text) => text.length >= secretCharsMin && !isMeantAsReference(text))
+})
