@@ -48,14 +48,17 @@ export function describeUntaggedChildren(rows: TaggedRows, use: 'plan' | 'export
 }
 
 function findChildren({ rowsOf, tags, nowMs }: TaggedRows, entity: Entity) {
+  const untagged = rowsOf(entity.name).filter((row) => {
+    const isExpired = row.expires_at != null && Number(row.expires_at) <= nowMs
+    return !hasAllTags(row, tags) && !isIssuedRow(entity, row) && !isExpired
+  })
+  if (untagged.length === 0) return []
   const parents = parentFieldsOf(entity).map((field) => {
     const kind = entity.fields[field]?.reference as string
     const tagged = rowsOf(kind).filter((row) => hasAllTags(row, tags))
     return { field, kind, byId: new Map<Json | undefined, Row>(tagged.map((row) => [row.id, row])) }
   })
-  return rowsOf(entity.name).flatMap((row) => {
-    const isExpired = row.expires_at != null && Number(row.expires_at) <= nowMs
-    if (hasAllTags(row, tags) || isIssuedRow(entity, row) || isExpired) return []
+  return untagged.flatMap((row) => {
     const found = parents.find(({ field, byId }) => byId.has(row[field]))
     return found
       ? { entity, row, parent: [found.kind, found.byId.get(row[found.field]) as Row] as const }
