@@ -3,7 +3,7 @@
 /** A shorter value, such as `eu` or `none`, also occurs by chance inside other words. */
 export const secretCharsMin = 8
 
-/** Returns each secret as it is, and as JSON and URLs encode it. The longest comes first. */
+/** Returns each secret as it is, and as JSON and URLs encode it. */
 export function spellingsOf(secrets: readonly string[]): string[] {
   const spellings = secrets.flatMap((secret) => {
     const inJson = JSON.stringify(secret).slice(1, -1)
@@ -12,7 +12,12 @@ export function spellingsOf(secrets: readonly string[]): string[] {
     const inNginx = inUrl.replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
     return [secret, inJson, inJson.replaceAll('/', '\\/'), inForm, inUrl, inNginx]
   })
-  return [...new Set(spellings)].filter((spelling) => spelling !== '').sort((a, b) => b.length - a.length)
+  return longestFirst(spellings.filter((spelling) => spelling !== ''))
+}
+
+/** One secret can be a part of another, whose rest would otherwise remain. */
+export function longestFirst(spellings: readonly string[]): string[] {
+  return [...new Set(spellings)].sort((a, b) => b.length - a.length)
 }
 
 /** Replaces each of `spellings`. One that is shorter than `secretCharsMin` must be a whole word. */
@@ -22,8 +27,12 @@ export function replaceSecrets(text: string, spellings: readonly string[], mask:
   return spellings.reduce((cleaned, spelling) => cleaned.replaceAll(spelling, replace), text)
 }
 
+export interface WithSecrets {
+  readonly secrets?: readonly string[] | undefined
+}
+
 /** Replaces the vault values that plugins have read for a request. */
-export function withoutSecrets(text: string, { secrets }: { readonly secrets?: readonly string[] }): string {
+export function withoutSecrets(text: string, { secrets }: WithSecrets): string {
   return secrets ? replaceSecrets(text, secrets, 'REDACTED') : text
 }
 

@@ -1,6 +1,6 @@
 // Keeps the vault values that a request carries to its service out of log records, spans and explanations.
 import { type Json, type JsonObject, mapStrings } from '../../base/json.ts'
-import { withoutSecrets } from '../../base/secret-text.ts'
+import { longestFirst, withoutSecrets } from '../../base/secret-text.ts'
 import type { LogRecord } from '../api/request.ts'
 import type { NotedRequest } from '../api/shipped.ts'
 
@@ -9,7 +9,7 @@ export function noteSecrets(request: NotedRequest, spellings: readonly string[])
   // This edit comes first, since Lua's edits may remove members, or add a vault's value on purpose.
   if (!request.secrets)
     request.recordEdits = [(record) => redactRecord(record, request), ...(request.recordEdits ?? [])]
-  request.secrets = request.secrets ? [...new Set([...request.secrets, ...spellings])] : spellings
+  request.secrets = request.secrets ? longestFirst([...request.secrets, ...spellings]) : spellings
 }
 
 /** A service can repeat a secret in its response, as in the `Location` of a redirect. */

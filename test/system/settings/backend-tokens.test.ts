@@ -9,6 +9,8 @@ import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { eventually, until } from '../../support/wait.ts'
 
+const variables = { EMPTY: '', LINES: 'hush\r\nEvil: 1', KEY_ID: 'key-0001', KEY: 'key-0001.hush' }
+
 describe("a service's token from a vault @slow", () => {
   const resources = new AsyncDisposableStack()
   let dir: string
@@ -23,7 +25,7 @@ describe("a service's token from a vault @slow", () => {
       await put(index, 'token', 'hush-1\n')
       await put(index, 'odd', 'hush $(headers.host) {vault://fs/token} a&b=ü/+!')
       const settings = { vault_fs_prefix: join(dir, `vault-${index}`), log_level: 'debug' }
-      await group.start(settings, { env: { POD_NAME: `pod-${index}`, EMPTY: '', LINES: 'hush\r\nEvil: 1' } })
+      await group.start(settings, { env: { ...variables, POD_NAME: `pod-${index}` } })
     }
     node = group.nodes[0] as NodeProcess
     await node.askGateway('POST', '/services', { name: 'shop', url: group.upstream.url })
@@ -133,6 +135,26 @@ describe("a service's token from a vault @slow", () => {
     }
     expect(reports[0]).to.include('?key=REDACTED')
     expect([...(await records()), ...reports, node.output].join()).to.not.include('hush')
+  })
+
+  it('is redacted in the message of a Lua error', async () => {
+    const access = ['kong.service.request.set_method(kong.vault.get("{vault://fs/token}"))']
+    await addRoute('failing', { 'pre-function': { access } })
+    expect((await node.call('/failing')).status).to.equal(500)
+    await node.logged(/invalid method/)
+    expect(node.output).to.include('invalid method: REDACTED').and.not.include('hush')
+  })
+
+  it('is redacted whole if an earlier plugin has read a part of it', async () => {
+    const path = join(dir, 'parts.log')
+    await writeFile(path, '')
+    await addRoute('parts', {
+      'pre-function': { access: ['kong.vault.get("{vault://env/key-id}")'] },
+      'request-transformer': { add: { headers: ['X-Key:{vault://env/key}'] } },
+      'file-log': { path },
+    })
+    expect((await seenAt('/parts')).headers['x-key']).to.equal('key-0001.hush')
+    await eventually(async () => expect(await readFile(path, 'utf8')).to.include('"x-key":"REDACTED"'))
   })
 
   it('is rotated on three nodes under traffic, with no failed request', async () => {

@@ -92,6 +92,11 @@ export class PdkContext implements ModuleContext {
     return this.owner.modules
   }
 
+  /** The runtime keeps these out of its errors. */
+  get secrets(): readonly string[] | undefined {
+    return this.state?.request.secrets
+  }
+
   /** `response` can wait for every response but a switch of protocols, whose head goes out at once. */
   get mayWait(): boolean {
     if (this.timer) return !this.timer.isOver()

@@ -2,6 +2,7 @@
 // fails, it waits for a promise, or it is ended from outside. The last two yield, so that `pcall` cannot
 // intercept them.
 
+import { type WithSecrets, withoutSecrets } from '../../../base/secret-text.ts'
 import { toBytes, toText } from '../strings.ts'
 import { BoundReached, Budget, instructionsPerCheck, type LuaBounds } from './budget.ts'
 import { LuaInstance, longJump, panic, Status, type Thread, Type, typeNames } from './c-api.ts'
@@ -255,7 +256,9 @@ export class Machine<Context> {
     const type = this.instance.api.lua_type(L, -1)
     if (type !== Type.string) return new LuaError(`the error is a ${typeNames[type]} value`, place)
     // A line of Troop's own Lua would tell the user nothing.
-    return new LuaError(toText(this.instance.readString(L, -1)).replace(/^\[[\w.-]+\]:\d+: /, ''), place)
+    const message = toText(this.instance.readString(L, -1)).replace(/^\[[\w.-]+\]:\d+: /, '')
+    // A function that rejects an argument often quotes it.
+    return new LuaError(withoutSecrets(message, (this.#call.context ?? {}) as WithSecrets), place)
   }
 
   #memoryError(place?: LuaPlace): LuaError {
