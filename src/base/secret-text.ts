@@ -27,6 +27,30 @@ export function replaceSecrets(text: string, spellings: readonly string[], mask:
   return spellings.reduce((cleaned, spelling) => cleaned.replaceAll(spelling, replace), text)
 }
 
+/** A shorter piece of a secret can also be a word of a message, such as `https://` or `certificate`. */
+const pieceChars = 12
+/** Each character costs a piece in memory, and messages quote a long value from its start. */
+const piecedCharsMax = 4096
+
+/** Returns a function that replaces pieces of secrets, as in a quotation that was cut short or split. */
+export function pieceReplacer(spellings: readonly string[], mask: string): (text: string) => string {
+  const pieces = new Set(spellings.flatMap((spelling) => piecesOf(spelling.slice(0, piecedCharsMax))))
+  return (text) => {
+    let replaced = ''
+    let end = -1
+    for (const [at, piece] of piecesOf(text).entries()) {
+      if (!pieces.has(piece)) continue
+      if (at > end) replaced += text.slice(Math.max(end, 0), at) + mask
+      end = at + pieceChars
+    }
+    return replaced + text.slice(Math.max(end, 0))
+  }
+}
+
+function piecesOf(text: string): string[] {
+  return Array.from({ length: text.length - pieceChars + 1 }, (_, at) => text.slice(at, at + pieceChars))
+}
+
 export interface WithSecrets {
   readonly secrets?: readonly string[] | undefined
 }

@@ -2,7 +2,7 @@
 // whatever field it fills.
 import { isObject, type Json, stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
-import { replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
+import { pieceReplacer, replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
 import { maskRow } from '../../../model/secrets/masked-row.ts'
 import { mask } from '../../../model/tables/masks.ts'
 import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
@@ -19,6 +19,7 @@ export class FileSecrets {
   readonly #spellings: readonly string[]
   readonly #spellingsInNames: readonly string[]
   #entriesByLabel: ReadonlyMap<string | null, readonly Entry[]> | undefined
+  #maskPieces: ((text: string) => string) | undefined
 
   constructor({ filledTexts, usedValues }: Placeholders, entries: readonly Entry[]) {
     this.#entries = entries
@@ -28,7 +29,8 @@ export class FileSecrets {
       (value) => value.length >= secretCharsMin || typeof parsePlain(value) === 'string',
     )
     const names = values.length > 0 ? entries.flatMap(filledNameOf) : []
-    this.#spellings = spellingsOf(values)
+    // A value that comes from a file often ends with a newline, which messages drop.
+    this.#spellings = spellingsOf([...values, ...values.map((value) => value.trim())])
     this.#spellingsInNames = spellingsOf(values.filter((value) => names.some((name) => name.includes(value))))
   }
 
@@ -67,7 +69,13 @@ export class FileSecrets {
     const { message, hint, entity, field } = fault
     this.#entriesByLabel ??= Map.groupBy(this.#entries, labelOf)
     const written = spellingsOf(this.#entriesByLabel.get(entity)?.flatMap(secretsOf) ?? [])
-    const maskAny = (text: string) => this.maskText(replaceSecrets(text, written, mask))
+    this.#maskPieces ??= pieceReplacer(this.#spellings, mask)
+    const maskPieces = this.#maskPieces
+    const maskAny = (text: string) => {
+      const masked = maskPieces(this.maskText(replaceSecrets(text, written, mask)))
+      // Other messages keep pieces of the written secrets, such as the name of a function in Lua code.
+      return masked.endsWith('…') ? pieceReplacer(written, mask)(masked) : masked
+    }
     return {
       ...fault,
       message: maskAny(message),

@@ -6,6 +6,7 @@ import { printPath, type Warning } from '../../../model/checks/warnings.ts'
 import { faultText } from '../../../model/errors.ts'
 import { Fault, type FaultRule, type Faults, RecordFaults } from '../../../model/fault.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
+import { mask } from '../../../model/tables/masks.ts'
 import { type FileFault, FileInvalid, ValueDoubtful } from '../errors.ts'
 import { findMember, type Member, placeOf } from '../yaml/source-locations.ts'
 import { parsePlain } from './texts.ts'
@@ -77,7 +78,7 @@ export class Report {
       const url = urlParts.includes(path[0]) && findMember(source, ['url'])
       if (url) {
         const place = { ...placeOf(url), ...(entity && { entity }), field: 'url' }
-        const hint = hintFor(fault, path, url.value, [])
+        const hint = hintFor(fault, path, valueForHints(url, url.value), [])
         this.addFault(new FileInvalid('must be like http://host:port/path', place, hint))
         continue
       }
@@ -89,12 +90,16 @@ export class Report {
         path.length === 1 ? [...Object.keys(fields), ...names] : fieldNames(fields, path.slice(0, -1))
       const place = { ...placeOf(member), ...(entity && { entity }), field: printPath(path) }
       const secret = member.isFilled && typeof member.value === 'string' ? member.value : ''
-      const [message = '', hint] = [text, hintFor(fault, path, value, known)].map((told) =>
-        secret === '' ? told : told?.replaceAll(secret, '******'),
-      )
+      const message = secret === '' ? text : text.replaceAll(secret, mask)
+      const hint = hintFor(fault, path, valueForHints(member, value), known)
       this.addFault(new FileInvalid(shorten(message), place, hint && shorten(hint)))
     }
   }
+}
+
+/** Hints repeat parts of a value. A number or a boolean is needed for the hint about quotes. */
+function valueForHints({ isFilled }: Member, value: Json | undefined): Json | undefined {
+  return isFilled && typeof value === 'string' && typeof parsePlain(value) === 'string' ? mask : value
 }
 
 function hintFor(
