@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, mapStrings, type Row, stringsIn } from '../../../base/json.ts'
 import { isSealed } from '../../../base/sealed-row.ts'
+import { replaceSecrets } from '../../../base/secret-text.ts'
 import type { Entity, Field } from '../../../model/schema.ts'
 import { maskField, maskRow } from '../../../model/secrets/masked-row.ts'
 import { mask, maskWithNames } from '../../../model/tables/masks.ts'
@@ -47,7 +48,13 @@ export function reportChange(
     return [path, changed.length > 0 ? { ...values, changed } : values] as const
   })
   const report = { ...shown, fields: Object.fromEntries(fields) }
-  return files ? withoutFilledNames(report, entity, files) : report
+  if (!files) return report
+  // The label of a renamed entity has its old name.
+  const key = entity.key ?? entity.keyWithin ?? 'name'
+  const renamed = real.fields[key]
+  const isOldFilled = renamed?.old && files.isFilled(change.entry, key, renamed.new)
+  const label = isOldFilled ? replaceSecrets(report.label, [String(renamed.old)], mask) : report.label
+  return withoutFilledNames({ ...report, label }, entity, files)
 }
 
 function reportRows(change: Change, entity: Entity, nameOf: Plan['nameOf']): ReportedChange {

@@ -67,6 +67,13 @@ describe('the masked plan of a file', () => {
     }
   })
 
+  it('hides the old name of an entity that a variable renames', async () => {
+    const file = { consumers: [{ username: 'ann', jwt_secrets: [{ key: '$V', secret: 'same' }] }] }
+    expect(await linesOf([file, 'old-key'], [file, 'new-key'])).to.deep.equal([
+      '~ jwt secret ****** key changes',
+    ])
+  })
+
   it('shows a name that only equals a variable, and hides one that a variable fills', async () => {
     const routes = [{ name: 'all', paths: ['/'] }]
     expect(await linesOf([{ services: [{ name: 'shop', host: '$V', routes }] }, 'shop'])).to.deep.equal([
