@@ -13,6 +13,13 @@ import type { Placeholders } from './placeholders.ts'
 import { urlParts } from './report.ts'
 import { parsePlain } from './texts.ts'
 
+/**
+ * Text that a parser quotes because its own quotes are missing. YAML takes a password that starts with `*`,
+ * `!`, `|` or `>` for an alias, a tag or the header of a block.
+ */
+const unquoted =
+  /(?<=^\*(?!\.)|^the tag !|(?:characters|resolve tag): [!|>])\S{7,}|(?<=unfinished string near '["']).+(?='$)/
+
 export class FileSecrets {
   readonly #entries: readonly Entry[]
   readonly #filledTexts: ReadonlySet<string>
@@ -78,7 +85,7 @@ export class FileSecrets {
     }
     return {
       ...fault,
-      message: maskAny(message),
+      message: maskAny(message.replace(unquoted, mask)),
       hint: hint && maskAny(hint),
       entity: entity && this.maskLabel(entity),
       field: field && this.maskText(field),
