@@ -316,6 +316,22 @@ describe('traces', () => {
       expect([server.traceState, passed().tracestate]).deep.equal([undefined, `a=${long}`])
     })
 
+    it('do not have a vault value that a snippet has put into the path', async () => {
+      process.env.TRACES_TEST_TOKEN = 'token-of-the-shop'
+      try {
+        await addOtel()
+        const setPath =
+          'kong.service.request.set_path("/" .. kong.vault.get("{vault://env/traces-test-token}"))'
+        await add('pre-function', { access: [setPath] })
+        await send('/orders', sampled)
+        const [, client] = await spansOf(traceId, 2)
+        expect(upstream.seen[0]?.url).equal('/token-of-the-shop')
+        expect(client.attributes['url.full']).equal(`${upstream.url}/REDACTED`)
+      } finally {
+        delete process.env.TRACES_TEST_TOKEN
+      }
+    })
+
     it("have the client's User-Agent, and not the one that a plugin gives the service", async () => {
       await addOtel()
       await add('request-transformer', { replace: { headers: ['user-agent:secret'] } })
