@@ -254,13 +254,14 @@ export class Balancer {
     memory.addOpen(this.#options.worker, -1)
   }
 
-  /** Records the status of a response. */
-  onStatus(address: TargetAddress, status: number, startedAt?: number): void {
+  /** Records the status of a response. `isBlamed` and the result are those of `report`. */
+  onStatus(address: TargetAddress, status: number, startedAt?: number, isBlamed = false): boolean {
     const outcome = outcomeOf(status, this.#state.settings.passive)
     if (isServed(status, outcome)) this.onServed(address, startedAt)
     else this.onUnserved(address, startedAt)
-    if (outcome) this.report(address, outcome)
-    else if (status >= 500) this.#tell(address, { outcome: statusFailure(status), isNewVerdict: false })
+    if (outcome) return this.report(address, outcome, isBlamed)
+    if (status >= 500) this.#tell(address, { outcome: statusFailure(status), isNewVerdict: false })
+    return false
   }
 
   isGood(status: number): boolean {
@@ -297,11 +298,17 @@ export class Balancer {
     memory.times.onFailure(now - startedAt, now)
   }
 
-  report(address: TargetAddress, outcome: Outcome): void {
+  /**
+   * Returns true if the passive checks have counted a failure.
+   * @param isBlamed  true if they have already counted a failure of the same request at this address
+   */
+  report(address: TargetAddress, outcome: Outcome, isBlamed = false): boolean {
     const { report } = outcome
-    const isNewVerdict = address.memory.report(report, this.#state.settings.passive.limits[report])
+    const limit = isBlamed && report !== 'success' ? 0 : this.#state.settings.passive.limits[report]
+    const isNewVerdict = address.memory.report(report, limit)
     if (isNewVerdict) Atomics.add(this.#epoch, 0, 1)
     if (isNewVerdict || report !== 'success') this.#tell(address, { outcome, isNewVerdict })
+    return limit > 0 && report !== 'success'
   }
 
   #tell(address: TargetAddress, news: RequestNews): void {

@@ -21,8 +21,6 @@ export class TargetAddress implements RingEntry {
   toldAt = Number.NEGATIVE_INFINITY
   /** The value of `Balancer.served` after the last request that this address has served. */
   servedAt = 0
-  /** True if its last response had a status that `proxy.retry_on` lists. */
-  isRejected = false
 
   constructor({ id, host, address, port, weight, target, memory }: AddressState) {
     this.id = id

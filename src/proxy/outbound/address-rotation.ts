@@ -134,6 +134,10 @@ export class AddressRotation {
     return this.served > before && (this.#servedAt.get(address) ?? 0) <= before
   }
 
+  countUntried(tried: readonly (string | undefined)[]): number {
+    return this.#inTurn.filter(({ address }) => !tried.includes(address)).length
+  }
+
   async #lookUpAgain(): Promise<readonly string[]> {
     this.#resolver.askAgain(this.#host)
     await this.refresh()

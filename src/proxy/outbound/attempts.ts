@@ -15,6 +15,7 @@ import { isResumableUpload } from './resumable-upload.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import { fallbackRules, listsFailure, type RetryRules, usualRetryRules } from './retry-rules.ts'
 import { addressGoneCode } from './stalled-connections.ts'
+import { StatusRetries } from './status-retries.ts'
 import type { Timeouts } from './timeouts.ts'
 import {
   type AttemptFailure,
@@ -112,8 +113,12 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #leaves = 0
   /** Undefined unless the rules limit the time for retries. */
   #retriesEndAt: number | undefined
-  /** True if the newest attempt was taken from the budget for retries. */
+  /** True if the newest attempt was taken from the budget for retries after a timeout. */
   #isBudgeted = false
+  /** Exists from the first status that needs a budgeted retry until the request's outcome is known. */
+  #statusRetries: StatusRetries | undefined
+  /** True after a 429. The server has asked for fewer requests, so retries go only to untried ones. */
+  #isThrottled = false
   /** Undefined if the upstream's host is a plain one. */
   #balanced: BalancedRequest | undefined
   /** Undefined unless the first attempt has had to wait for the body. */
@@ -210,6 +215,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #giveUp(error: UpstreamFailed): void {
     this.#attempt = undefined
     this.#balanced?.release()
+    this.#endStatusRetries(false)
     // The receiver must not be called before `send` has returned.
     queueMicrotask(() => {
       this.body?.discard()
@@ -261,6 +267,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       this.#send()
     } else {
       this.#hasFailed = true
+      this.#endStatusRetries(false)
       this.body?.discard()
       this.receiver.onFailure(error)
     }
@@ -280,6 +287,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   #grantRetry(failure: AttemptFailure): boolean {
+    if (this.#isThrottled && this.#untriedServers === 0) return false
     return this.#takeRetry(failure) && this.#fitsBudget(failure.error)
   }
 
@@ -289,9 +297,23 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     this.#isBudgeted = false
     if (!retryBudget || key === undefined || !budgeted.has(reason) || this.#evadesDeadServer(reason))
       return true
-    this.#isBudgeted = retryBudget.take(key)
+    if (reason === 'status') {
+      this.#statusRetries ??= new StatusRetries(retryBudget, key)
+      // `#retries` already includes this retry.
+      const reachable = Math.min(this.#untriedServers, this.#retriesMax - this.#retries + 1)
+      if (this.#statusRetries.take(reachable)) return true
+    } else this.#isBudgeted = retryBudget.take(key)
     if (!this.#isBudgeted) counters.add('retriesDenied', 1)
     return this.#isBudgeted
+  }
+
+  #endStatusRetries(isSuccess: boolean): void {
+    this.#statusRetries?.end(isSuccess)
+    this.#statusRetries = undefined
+  }
+
+  get #untriedServers(): number {
+    return this.#balanced?.untriedTargets ?? this.#attempt?.untriedAddresses ?? 0
   }
 
   /**
@@ -300,11 +322,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
    */
   #evadesDeadServer(reason: UpstreamFailureReason): boolean {
     const balanced = this.#balanced
+    if (balanced?.isTrial) return balanced.hasOtherTarget
+    if (reason === 'status') return false
     const isUnsent = reason === 'connect-timeout'
-    if (balanced) {
-      const isAlone = reason === 'status' ? balanced.isTargetRejectedAlone : balanced.isTargetSilentAlone
-      return (isUnsent || balanced.isTrial || isAlone) && balanced.hasOtherTarget
-    }
+    if (balanced) return (isUnsent || balanced.isTargetSilentAlone) && balanced.hasOtherTarget
     // A name may have more addresses, until an attempt returns to one that has failed.
     if (isIP(this.request.upstream.host) !== 0 || this.#failuresAtAddress() > 1) return false
     return isUnsent || this.#attempt?.isSilentAlone === true
@@ -356,28 +377,24 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     const { afterStatuses } = this.retryRules
     const balanced = this.#balanced
     const isListed = afterStatuses.size > 0 && afterStatuses.has(status)
-    // Such a response does not show that another address of the name is healthy.
-    if (isListed && !balanced) return this.#reject(status)
     this.onStatus(status)
-    if (afterStatuses.size > 0) balanced?.recordRejection(isListed)
     if (!isListed && !balanced?.failsTrial(status)) return undefined
-    if (this.request.hasFallback) return isListed ? this.#reject(status) : undefined
+    if (this.request.hasFallback) return isListed ? new StatusRejected(status) : undefined
     // The status may have taken the last target out, and the client then gets this response.
-    return (balanced?.isTrial ? balanced.hasOtherTarget : balanced?.hasAnyTarget)
-      ? this.#reject(status)
-      : undefined
-  }
-
-  #reject(status: number): StatusRejected | undefined {
+    const hasTarget = !balanced || (balanced.isTrial ? balanced.hasOtherTarget : balanced.hasAnyTarget)
+    this.#isThrottled ||= status === 429
     const error = new StatusRejected(status)
-    if (this.request.hasFallback) return error
-    return this.#grantRetry({ error, repeatable: 'idempotent', isHarmless: false }) ? error : undefined
+    if (hasTarget && this.#grantRetry({ error, repeatable: 'idempotent', isHarmless: false })) return error
+    this.#endStatusRetries(false)
+    return undefined
   }
 
   onStatus(status: number): void {
-    if (this.#balanced) this.#balanced.onStatus(status)
+    this.#balanced?.onStatus(status)
+    if (!this.failed || this.retryRules.afterStatuses.has(status)) return
+    this.#endStatusRetries(status < 500)
     // Another address of the name has answered, so the failure was the fault of one server.
-    else if (this.#isBudgeted && this.#failuresAtAddress() === 0)
+    if (!this.#balanced && this.#isBudgeted && this.#failuresAtAddress() === 0)
       this.#context.retryBudget?.giveBack(this.request.upstream.service?.key as number)
   }
 
@@ -488,6 +505,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   abort(): void {
     this.#hasFailed ||= !this.#attempt
+    this.#endStatusRetries(false)
     this.#readAhead?.stop()
     if (this.#attempt) this.#attempt.abort()
     else this.body?.discard()

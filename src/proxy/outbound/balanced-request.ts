@@ -74,6 +74,8 @@ export class BalancedRequest {
   #tried: readonly TargetAddress[] = none
   /** The targets whose last attempt failed only after they had accepted the connection. */
   #reached: readonly TargetAddress[] = none
+  /** The targets whose passive checks have counted a failure of this request. Each counts at most one. */
+  #blamed: readonly TargetAddress[] = none
   #target: TargetAddress | undefined
   #isOpen = false
   #expectsTargets = false
@@ -150,22 +152,11 @@ export class BalancedRequest {
     return this.#balancer.hasUntried(none)
   }
 
-  /** Records whether the rules for retries list the status of the target's response. */
-  recordRejection(isRejected: boolean): void {
-    if (this.#judgedTarget) this.#judgedTarget.isRejected = isRejected
-  }
-
-  /**
-   * True if this is the request's first target, and three quarters of the others have last given a response
-   * that needed no retry. Standbys count only for a target that has no peer.
-   */
-  get isTargetRejectedAlone(): boolean {
-    const target = this.#judgedTarget
-    if (!target || this.#tried.length > 0) return false
-    const available = this.#balancer.addresses.filter((other) => other !== target && other.memory.isAvailable)
-    const peers = available.filter(({ tier }) => tier === target.tier)
-    const others = peers.length > 0 ? peers : available
-    return 4 * others.filter(({ isRejected }) => isRejected).length <= others.length
+  /** The number of available targets that this request has not tried, or 0 if a retry would reach none. */
+  get untriedTargets(): number {
+    if (!this.hasOtherTarget) return 0
+    const isUntried = (target: TargetAddress) => target !== this.#target && !this.#tried.includes(target)
+    return this.#balancer.addresses.filter((target) => target.memory.isAvailable && isUntried(target)).length
   }
 
   failsTrial(status: number): boolean {
@@ -285,7 +276,8 @@ export class BalancedRequest {
     this.#status = status
     this.#compare(status)
     if (!this.#isTrial || !this.#balancer.isGood(status)) {
-      this.#balancer.onStatus(target, status, this.#startedAt)
+      if (this.#balancer.onStatus(target, status, this.#startedAt, this.#blamed.includes(target)))
+        this.#blamed = [...this.#blamed, target]
       return
     }
     this.#balancer.onServed(target, this.#startedAt)
@@ -313,8 +305,9 @@ export class BalancedRequest {
     const others = this.#reached.filter((reached) => reached !== target)
     this.#reached = target && !beforeStandby.has(error.reason) ? [...others, target] : others
     const failure = targetFailure(error)
-    if (!failure || !this.#judgedTarget) return
-    this.#balancer.report(this.#judgedTarget, failure)
+    if (!failure || !target || !this.#judgedTarget) return
+    if (this.#balancer.report(target, failure, this.#blamed.includes(target)))
+      this.#blamed = [...this.#blamed, target]
     if (this.#status === undefined) this.#compare(statusOf(error))
   }
 

@@ -116,6 +116,11 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     return address !== undefined && this.#pool.rotation?.isSilentAlone(address, this.#servedBefore) === true
   }
 
+  get untriedAddresses(): number {
+    const tried = [this.address, ...(this.failed ?? []).map(({ address }) => address)]
+    return this.#pool.rotation?.countUntried(tried) ?? 0
+  }
+
   get isUpgrade(): boolean {
     return this.#request.upgrade !== null
   }

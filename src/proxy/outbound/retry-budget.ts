@@ -8,6 +8,12 @@ const share = 0.2
 /** Retries that are always allowed, for services with few requests. */
 const retriesMin = 10
 
+/**
+ * Successes count only up to this lead over failures, so that overdrafts end soon after the last healthy
+ * server has failed.
+ */
+const leadMax = 5
+
 /** Counts are kept for the last 10 s, in five periods. */
 const periodMs = 2000
 const periods = 5
@@ -30,8 +36,14 @@ const entryWords = 1 + periods * periodWords
 
 const noEntry = -1
 
+/**
+ * After the entries, each has one more word. Of the requests that needed a retry after a status, it holds
+ * the lead of successes over failures or, once that is used up, the negated period of the last failure.
+ */
+const leadsStart = entries * entryWords
+
 export function retryBudgetBuffer(): SharedArrayBuffer {
-  return new SharedArrayBuffer(entries * entryWords * Int32Array.BYTES_PER_ELEMENT)
+  return new SharedArrayBuffer((leadsStart + entries) * Int32Array.BYTES_PER_ELEMENT)
 }
 
 /** Each method takes the `key` of a `ServiceConnection`. */
@@ -50,18 +62,41 @@ export class RetryBudget {
     if (entry !== noEntry) this.#add(entry, period, word.requests)
   }
 
-  /** Counts a retry, or returns false if the budget is used up. */
-  take(key: number): boolean {
+  /** Counts retries, or returns false if the budget has no room for them. An unused budget fits any count. */
+  take(key: number, count = 1): boolean {
     const period = this.#period()
     const entry = this.#findEntry(key, period)
     if (entry === noEntry) return true
-    const allowed = Math.max(retriesMin, this.#sum(entry, period, word.requests) * share)
-    if (this.#sum(entry, period, word.retries) + 1 > allowed) return false
+    const allowed = Math.max(retriesMin, count, this.#sum(entry, period, word.requests) * share)
+    if (this.#sum(entry, period, word.retries) + count > allowed) return false
+    this.#add(entry, period, word.retries, count)
+    return true
+  }
+
+  /**
+   * Counts a retry even beyond the budget, or returns false if retries after a status have mostly failed
+   * lately. In a burst, all requests need their retries before the first refund arrives.
+   */
+  overdraw(key: number): boolean {
+    const period = this.#period()
+    const entry = this.#findEntry(key, period)
+    if (entry === noEntry) return true
+    if (-this.#at(leadOf(entry)) > period - periods) return false
     this.#add(entry, period, word.retries)
     return true
   }
 
-  /** Undoes a `take`. */
+  /** Records the outcome of a request that needed a retry after a status, whether or not it got one. */
+  countOutcome(key: number, isSuccess: boolean): void {
+    const period = this.#period()
+    const entry = this.#findEntry(key, period)
+    if (entry === noEntry) return
+    const lead = this.#at(leadOf(entry))
+    if (isSuccess) this.#words[leadOf(entry)] = lead < 0 ? 0 : Math.min(leadMax, lead + 1)
+    else this.#words[leadOf(entry)] = lead > 0 ? lead - 1 : -period
+  }
+
+  /** Refunds one retry. */
   giveBack(key: number): void {
     const period = this.#period()
     const entry = this.#findEntry(key, period)
@@ -89,17 +124,18 @@ export class RetryBudget {
       if (owner === key) return entry
       if (this.#sum(entry, period, word.period) > 0) continue
       const found = Atomics.compareExchange(this.#words, entry, owner, key)
+      if (found === owner) this.#words[leadOf(entry)] = 0
       if (found === owner || found === key) return entry
     }
     return noEntry
   }
 
-  #add(entry: number, period: number, counter: number): void {
+  #add(entry: number, period: number, counter: number, count = 1): void {
     const at = placeOf(entry, period)
     const before = this.#at(at + word.period)
     if (before < period && Atomics.compareExchange(this.#words, at + word.period, before, period) === before)
       this.#words.fill(0, at + word.requests, at + periodWords)
-    Atomics.add(this.#words, at + counter, 1)
+    Atomics.add(this.#words, at + counter, count)
   }
 
   /** Adds up one word of the periods that still count. */
@@ -117,6 +153,10 @@ export class RetryBudget {
 
 function entryOf(place: number): number {
   return (place & (entries - 1)) * entryWords
+}
+
+function leadOf(entry: number): number {
+  return leadsStart + entry / entryWords
 }
 
 function placeOf(entry: number, period: number): number {

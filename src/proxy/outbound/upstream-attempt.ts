@@ -13,6 +13,8 @@ export interface UpstreamAttempt extends Omit<Exchange, 'attempts' | 'cookie'> {
    * True if the address has served nothing since the attempt began, while other addresses of its name have.
    */
   readonly isSilentAlone?: boolean
+  /** The number of working addresses of the name that neither this attempt nor an earlier one has tried. */
+  readonly untriedAddresses?: number
   start(): void
 }
 

@@ -215,6 +215,7 @@ export class TimedService {
     let timer: Timer | undefined
     return {
       address,
+      untriedAddresses: Math.max(0, this.servers.length - 1 - (owner.failed?.length ?? 0)),
       bodyBytes: 0,
       resume() {},
       start: () => {

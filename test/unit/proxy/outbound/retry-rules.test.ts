@@ -46,6 +46,84 @@ describe('the rules for retries', () => {
     expect(total).within(1000, 900 * 1.25)
   })
 
+  for (const algorithm of ['round-robin', 'least-connections', 'latency'])
+    it(`avoid two failing targets of three with ${algorithm}`, () => {
+      const servers = [unavailable, unavailable, healthy]
+      expect(run(servers, { upstream: { algorithm } }, { requests: 900, clients: 50 }).results).deep.equal({
+        200: 900,
+      })
+    })
+
+  it('leave a near zone whose targets all fail', () => {
+    const options = { upstream: { tags: ['prefer-same-zone'] }, near: 2 }
+    const servers = [unavailable, unavailable, healthy, healthy]
+    expect(run(servers, options, { requests: 900, clients: 50 }).results).deep.equal({ 200: 900 })
+  })
+
+  describe('when the servers change', () => {
+    let service: TimedService
+    const attempts = () => service.attempts.reduce((sum, count) => sum + count)
+
+    beforeEach(() => {
+      const options = { upstream: {}, retryRules: retryRules(on503) }
+      service = new TimedService([unavailable, unavailable, healthy], options)
+    })
+    afterEach(() => service.monitor.stop())
+
+    it('return to the budget as soon as the last healthy target fails', () => {
+      service.run(50, 1000)
+      service.servers[2] = unavailable
+      const before = attempts()
+      service.run(50, 2000)
+      // The budget is a fifth of all 3,000 requests.
+      expect(attempts() - before).most(2000 + 600)
+    })
+
+    it('find a target that recovers while the budget is used up', () => {
+      service.servers[2] = unavailable
+      service.run(50, 1000)
+      service.servers[2] = healthy
+      service.run(1, 50)
+      const failures = service.results[503]
+      service.run(50, 1000)
+      expect(service.results[503]).equal(failures)
+    })
+
+    it('forget failures after ten seconds', () => {
+      service.servers[2] = unavailable
+      service.run(1, 10)
+      service.servers[2] = healthy
+      service.clock.advance(10_000)
+      service.run(50, 1000)
+      expect(service.results).deep.equal({ 200: 1000, 503: 10 })
+    })
+
+    it('keep to the budget if clients give up on the only target that does not return 503', () => {
+      service.servers[2] = 'hangs'
+      service.run(10, 1000, { patienceMs: 50 })
+      expect(attempts()).most(1200)
+    })
+
+    it('serve other requests while one in twenty fails at every target', () => {
+      service.servers[1] = service.servers[2] = (route) => (route === 'broken' ? unavailable : healthy)
+      for (let i = 0; i < 30; i++) {
+        service.run(1, 1, { route: 'broken' })
+        service.run(1, 19)
+      }
+      expect(service.results).deep.equal({ 200: 570, 503: 30 })
+    })
+  })
+
+  it('count one passive failure for a request that times out repeatedly at a target', () => {
+    const upstream = { healthchecks: { passive: { unhealthy: { timeouts: 2 } } } }
+    const service = new TimedService(['hangs'], { upstream })
+    service.run(1, 1)
+    expect([service.attempts, service.results]).deep.equal([[6], { 'read-timeout': 1 }])
+    service.run(1, 1)
+    expect(service.attempts).deep.equal([7])
+    service.monitor.stop()
+  })
+
   it('pass on a status that they do not list', () => {
     expect(run([{ ms: 10, status: 502 }], {})).deep.equal({ results: { 502: 1 }, total: 1 })
   })
