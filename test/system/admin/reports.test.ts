@@ -124,6 +124,16 @@ describe('the reports in /openapi.json', () => {
     await check(`GET /config/diff?from=${position}`)
   })
 
+  it('describe the plan of a changed secret header', async () => {
+    const withToken = (token: string) => {
+      const plugins = [{ name: 'request-transformer', config: { add: { headers: [`X-Token:${token}`] } } }]
+      return filesOf({ services: [{ name: 'backend', host: 'backend.test', plugins }] })
+    }
+    await check('POST /config/apply', withToken('old'))
+    const { changes } = await check('POST /config/plan', withToken('new'))
+    expect(changes[0].fields['config.add.headers'].changed).to.deep.equal(['X-Token'])
+  })
+
   it('describe undos, the history and the log', async () => {
     const { headers } = await ask('POST /routes/orders/plugins', { name: 'key-auth' })
     const position = Number(headers.get('x-troop-position'))
