@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { skipWithout } from '../programs/program.ts'
-import { eventually } from '../wait.ts'
+import { until } from '../wait.ts'
 
 const groups = '/sys/fs/cgroup'
 
@@ -17,8 +17,7 @@ export async function limitMemory(
   try {
     const group = join(isVersion2 ? groups : await ownMemoryGroup(), `troop-${randomUUID()}`)
     await mkdir(group)
-    // A command returns a moment before the process that it has stopped is gone.
-    releases.defer(() => eventually(() => rmdir(group)))
+    releases.defer(() => until(() => tryRemove(group)))
     await writeFile(join(group, isVersion2 ? 'memory.max' : 'memory.limit_in_bytes'), String(bytes))
     return ['sh', '-c', 'echo $$ > "$0" && exec "$@"', join(group, 'cgroup.procs')]
   } catch {
@@ -30,6 +29,17 @@ export async function limitMemory(
 export function requireMemoryLimits(context: Mocha.Context): void {
   if (process.getuid?.() !== 0 || !existsSync(groups))
     skipWithout(context, 'the right to make control groups')
+}
+
+/** Returns false while the group is in use, since `troop stop` returns just before the node is gone. */
+async function tryRemove(group: string): Promise<boolean> {
+  try {
+    await rmdir(group)
+    return true
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EBUSY') throw error
+    return false
+  }
 }
 
 async function ownMemoryGroup(): Promise<string> {
