@@ -160,14 +160,77 @@ describe('policy redis', () => {
       }
     })
 
-    it('grants no limit twice after Redis has lost its counts', async () => {
-      await add('rate-limiting', { hour: 2, fault_tolerant: true })
-      await get(0)
-      await redis.flushall()
-      expect([told(await get(0)), told(await get(0))]).deep.equal([
-        [200, '1'],
-        [429, '0'],
-      ])
+    describe('with fault_tolerant', () => {
+      const limit = (config: JsonObject) => add('rate-limiting', { fault_tolerant: true, ...config })
+      const passedOf = async (length: number, node: number) =>
+        (await Promise.all(Array.from({ length }, () => get(node)))).filter(({ status }) => status === 200)
+          .length
+      const startRedis = () =>
+        ServerProcess.start(program, (port) => ['--port', `${port}`, '--save', '', '--bind', '127.0.0.1'])
+
+      it('grants what its headers promise after a limit has got a longer period', async () => {
+        const [row] = await limit({ second: 1000 })
+        expect(await passedOf(30, 0)).equal(30)
+        nodes[0]?.setup.remove('plugins', row as Row)
+        await limit({ month: 33 })
+        for (let left = 32; left >= 0; left--) {
+          const { status, headers } = await get(0)
+          expect([status, headers['ratelimit-remaining']]).deep.equal([200, `${left}`])
+        }
+        expect((await get(0)).status).equal(429)
+      })
+
+      for (const sync_rate of [-1, 0.1])
+        it(`frees a client whose keys are deleted, with sync_rate ${sync_rate}`, async () => {
+          await limit({ hour: 3, sync_rate })
+          expect(await passedOf(5, 0)).equal(3)
+          await redis.del(await redis.keys('*'))
+          clock.advance(1000)
+          expect(await passedOf(5, 0)).equal(3)
+        })
+
+      it('takes deleted keys for a reset after it has closed an idle connection', async () => {
+        await limit({ hour: 3 })
+        expect(await passedOf(5, 0)).equal(3)
+        clock.advance(120_000)
+        await redis.flushall()
+        expect(await passedOf(5, 0)).equal(3)
+      })
+
+      it("continues from the last count of Redis during an outage, which includes other nodes' requests", async () => {
+        const proxy = await TcpProxy.to('127.0.0.1', server.port)
+        await limit({ hour: 10, redis: { port: proxy.port } })
+        expect([await passedOf(6, 1), await passedOf(1, 0)]).deep.equal([6, 1])
+        await proxy.stop()
+        expect(await passedOf(10, 0)).equal(3)
+      })
+
+      it('grants no limit twice after Redis has restarted empty', async () => {
+        await using servers = new AsyncDisposableStack()
+        const first = servers.adopt(await startRedis(), (made) => made.stop())
+        await limit({ hour: 10, limit_by: 'header', header_name: 'X-Who', redis: { port: first.port } })
+        expect([await passedOf(6, 1), await passedOf(1, 0)]).deep.equal([6, 1])
+        await first.stop()
+        const args = ['--port', `${first.port}`, '--save', '', '--bind', '127.0.0.1']
+        servers.adopt(await ServerProcess.start(program, () => args, first.port), (made) => made.stop())
+        const restarted = servers.adopt(new Redis(first.port), (made) => made.disconnect())
+        // The request of any caller makes a node restore all counts that it knows.
+        await get(0, 'X-Who', 'bob')
+        await eventually(async () =>
+          expect(await restarted.mget(await restarted.keys('*'))).members(['1', '7']),
+        )
+        expect([await passedOf(10, 1), await passedOf(10, 0)]).deep.equal([3, 0])
+      })
+
+      it('raises the counts after a lost connection, also for a user who may not run INFO', async () => {
+        await redis.call('ACL', 'SETUSER', 'counter', 'on', '>secret', '~*', '+@all', '-info')
+        await limit({ hour: 10, redis: { username: 'counter', password: 'secret' } })
+        expect([await passedOf(6, 1), await passedOf(1, 0)]).deep.equal([6, 1])
+        await redis.multi().flushall().call('CLIENT', 'KILL', 'USER', 'counter').exec()
+        await until(() => !clock.hasTimerIn(60_000))
+        expect(await passedOf(10, 0)).equal(3)
+        await redis.call('ACL', 'DELUSER', 'counter')
+      })
     })
   })
 
@@ -201,6 +264,22 @@ describe('policy redis', () => {
     } finally {
       upstream.answer = undefined
     }
+  })
+
+  it('frees a client of response-ratelimiting whose keys are deleted', async () => {
+    await add('response-ratelimiting', {
+      limits: { video: { hour: 2 } },
+      fault_tolerant: true,
+      block_on_first_violation: true,
+    })
+    upstream.answer = (_, response) => response.setHeader('X-Kong-Limit', 'video=2').end()
+    await get(0).finally(() => {
+      upstream.answer = undefined
+    })
+    await eventually(async () => expect(await redis.mget(await redis.keys('*'))).deep.equal(['2']))
+    expect((await get(0)).status).equal(429)
+    await redis.flushall()
+    expect((await get(0)).status).equal(200)
   })
 
   it('takes a timeout of 0 for the default', async () => {

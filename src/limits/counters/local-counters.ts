@@ -17,7 +17,7 @@ import {
   withEarlier,
 } from '../../base/window-count.ts'
 import type { Ask, Counting, Tally } from '../../plugins/api/host.ts'
-import type { LocalWindowCounting, WindowAsk, WindowTally } from '../../plugins/api/shipped.ts'
+import type { KnownCount, LocalWindowCounting, WindowAsk, WindowTally } from '../../plugins/api/shipped.ts'
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 
 /** Clients that can be counted at once, in 8.5 MB. The system allocates memory when it is first used. */
@@ -49,6 +49,9 @@ const sized = {
   marks: 7,
   sum: entryWords - 1,
 } as const
+
+/** An entry for a `KnownCount` has these doubles from the word `windows` on, and its count in `sized.sum`. */
+const knownFields = ['passed', 'sent', 'stored', 'storedAt', 'serverId'] as const
 
 /** Counts stop here, so a higher limit is never reached. */
 const countMax = 2 ** 32 - 1
@@ -86,6 +89,7 @@ export interface LocalCountersOptions {
 export class LocalCounters implements Counting, LocalWindowCounting {
   readonly #locks: Int32Array
   readonly #words: Uint32Array
+  readonly #bytes: DataView
   readonly #keys = new QuickLRU<string, Key>({ maxSize: keysMax })
   /** Cached windows of `#second`. */
   #windows: readonly number[] = []
@@ -99,6 +103,7 @@ export class LocalCounters implements Counting, LocalWindowCounting {
     const { locks, words } = viewsOf(buffer)
     this.#locks = locks
     this.#words = words
+    this.#bytes = new DataView(buffer, words.byteOffset)
     this.#owner = owner
     this.#clock = clock
     this.#logger = logger
@@ -156,6 +161,22 @@ export class LocalCounters implements Counting, LocalWindowCounting {
 
   readWindows(ask: WindowAsk): readonly WindowCount[] {
     return ask.windows.map(({ seconds }) => this.#withWindow(ask, seconds))
+  }
+
+  changeKnown(name: string, expiresAt: number, change: (record: KnownCount) => void): KnownCount {
+    const record = { passed: 0, sent: 0, stored: 0, storedAt: 0, serverId: 0 }
+    const isChanged = this.#withEntry(name, (entry) => {
+      const first = (entry + word.windows) * Uint32Array.BYTES_PER_ELEMENT
+      const offsetOf = (i: number) => first + i * Float64Array.BYTES_PER_ELEMENT
+      for (const [i, field] of knownFields.entries()) record[field] = this.#bytes.getFloat64(offsetOf(i))
+      change(record)
+      for (const [i, field] of knownFields.entries()) this.#bytes.setFloat64(offsetOf(i), record[field])
+      this.#words[entry + sized.sum] = Math.min(Math.max(0, record.passed, record.stored), countMax)
+      this.#words[entry + word.expires] = expiresAt / 1000
+      return true
+    })
+    if (!isChanged) this.#logger.warn('requests could not be counted', { error: lockTimeout() })
+    return record
   }
 
   /**

@@ -18,9 +18,14 @@ export class ServerProcess {
   /**
    * Resolves once the server accepts connections.
    * @param args  its arguments, made for the port on which it is to listen on 127.0.0.1
+   * @param formerPort  the port of a stopped server that this one replaces
    */
-  static async start(program: string, args: (port: number) => readonly string[]): Promise<ServerProcess> {
-    const port = await freePort()
+  static async start(
+    program: string,
+    args: (port: number) => readonly string[],
+    formerPort?: number,
+  ): Promise<ServerProcess> {
+    const port = formerPort ?? (await freePort())
     const child = spawn(program, args(port), { stdio: ['ignore', 'pipe', 'pipe'] })
     let output = ''
     for (const stream of [child.stdout, child.stderr]) {

@@ -24,6 +24,8 @@ export interface CountRequest extends Counter {
   readonly wanted: number
   /** Calls to count first, regardless of limits. A negative number gives calls back. */
   readonly forced: number
+  /** By period: a count below its floor is raised to it first. Only Redis reads this. */
+  readonly floors?: readonly number[]
 }
 
 export interface CountResult {

@@ -2,10 +2,11 @@
 // since.
 import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import { type WindowCount, windowAfter, withAdded } from '../../../base/window-count.ts'
-import type { CountRequest, CountResult } from './batch.ts'
+import type { Counter, CountRequest, CountResult } from './batch.ts'
 import { windowCountsOf } from './window-batch.ts'
 
 export class CachedCounts {
+  readonly counter: Counter
   readonly requestedAtMs: number
   readonly #leftMs: readonly number[]
   readonly #used: readonly number[]
@@ -16,7 +17,8 @@ export class CachedCounts {
    *   response, so that they may seem to end too early but never too late.
    * @param since      calls that have passed and are not part of the result
    */
-  constructor({ used, leftMs }: CountResult, requestedAtMs: number, since: number) {
+  constructor(counter: Counter, { used, leftMs }: CountResult, requestedAtMs: number, since: number) {
+    this.counter = counter
     this.requestedAtMs = requestedAtMs
     this.#leftMs = leftMs
     this.#used = used

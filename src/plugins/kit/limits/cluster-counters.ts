@@ -27,8 +27,11 @@ const defaultTimeoutMs = 6000
 /** Cached results, at about 500 bytes each. */
 const cachedMax = 10_000
 
+/** Counters per batch of `readAgain`. Calls of requests wait for one such batch at most. */
+const rereadsMax = 100
+
 export interface ClusterCountersOptions
-  extends Pick<CountSenderOptions, 'count' | 'clock' | 'logger' | 'pluginCounters'> {
+  extends Pick<CountSenderOptions, 'count' | 'onLost' | 'clock' | 'logger' | 'pluginCounters'> {
   /** Default: a call waits for 6 s. */
   readonly startTimeout?: CountSenderOptions['startTimeout']
   /**
@@ -54,10 +57,10 @@ export class ClusterCounters implements Counting, WindowCounting {
         clock.after(defaultTimeoutMs, () => onTimeout(`no result within ${defaultTimeoutMs} ms`)),
       ...options,
       collectMs,
-      onResult: (key, result, sentMs, owed) => {
+      onResult: (key, counter, result, sentMs, owed) => {
         // The result of a late batch can follow that of a newer one.
         if (sentMs >= (this.#cached.get(key)?.requestedAtMs ?? sentMs))
-          this.#cached.set(key, new CachedCounts(result, sentMs, owed))
+          this.#cached.set(key, new CachedCounts(counter, result, sentMs, owed))
       },
     })
   }
@@ -129,6 +132,17 @@ export class ClusterCounters implements Counting, WindowCounting {
     this.#add(windowCounterOf(ask), ask, times, at)
   }
 
+  /** Reads all recent counters from the store, the latest first, until the store fails. */
+  async readAgain(): Promise<void> {
+    const recent = [...this.#cached.entriesDescending()]
+    while (recent.length > 0) {
+      const reads = recent
+        .splice(0, rereadsMax)
+        .map(([key, { counter }]) => this.#sender.ask(key, counter, { wants: false }))
+      if ((await Promise.allSettled(reads)).some(({ status }) => status === 'rejected')) return
+    }
+  }
+
   /** Resolves once all passed calls are counted, or could not be. */
   stop(): Promise<void> {
     return this.#sender.stop()
@@ -155,6 +169,6 @@ export class ClusterCounters implements Counting, WindowCounting {
   }
 }
 
-function counterOf({ table, api, identifier, limits }: Ask): Counter {
+export function counterOf({ table, api, identifier, limits }: Ask): Counter {
   return { table, api, identifier, limits: periods.map((period) => limits[period] ?? null) }
 }

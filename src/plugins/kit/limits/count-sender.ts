@@ -40,7 +40,15 @@ export interface CountSenderOptions {
   /** Time to collect debts. */
   readonly collectMs: number
   /** @param owed  the calls that have passed since, and are not part of the result */
-  readonly onResult: (key: string, result: CountResult, sentMs: number, owed: number) => void
+  readonly onResult: (
+    key: string,
+    counter: Counter,
+    result: CountResult,
+    sentMs: number,
+    owed: number,
+  ) => void
+  /** Gets the calls that have passed, and that the store may or may not have counted. */
+  readonly onLost?: (counter: Counter, at: number, times: number) => void
   readonly clock: Clock
   readonly logger: Logger
   readonly pluginCounters?: PluginCounters | undefined
@@ -245,14 +253,15 @@ export class CountSender {
     }
     this.#addDebt(key, counter, { at, times: -spare, unreported: 0 })
     if (spare > 0) this.paySoon()
-    this.#options.onResult(key, result, sent.ms, this.#debts.timesSince(key, at))
+    this.#options.onResult(key, counter, result, sent.ms, this.#debts.timesSince(key, at))
   }
 
   #settleFailure({ key, counter, at, times, unreported, calls }: Entry, failure: CountFailure): void {
     for (const call of calls) this.#fail(call, failure)
     if (unreported > 0) this.#report(failure.message, unreported)
-    if (failure.isRepeatable)
-      this.#addDebt(key, counter, { at, times: times + passedOf(calls), unreported: 0 })
+    const passed = times + passedOf(calls)
+    if (failure.isRepeatable) this.#addDebt(key, counter, { at, times: passed, unreported: 0 })
+    else if (passed !== 0) this.#options.onLost?.(counter, at, passed)
   }
 
   /** Ends the wait of a call without a result of the store. */

@@ -1,5 +1,6 @@
 // A node keeps its own count beside that in Postgres or Redis. The own count takes a request first, so a
-// store that has lost counts grants no limit twice, and it decides alone while the store is away.
+// store that has lost counts grants no limit twice, and it decides alone while the store is away. Calendar
+// periods in Redis follow known-counts.ts instead.
 import { type PerPeriod, periods, perPeriod, windowEndsAt } from '../../../base/calendar.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
 import { andThen } from '../../api/plugin.ts'

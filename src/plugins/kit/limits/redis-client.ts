@@ -88,6 +88,16 @@ export function timeoutOf({ timeout }: RedisSettings): number {
   return timeout || defaultTimeoutMs
 }
 
+/** Returns a number that differs after a restart or a failover, or 0 if the server hides its `run_id`. */
+export async function serverIdOf(client: Redis): Promise<number> {
+  const info = await client.info('server').catch((error) => {
+    if (isReplyError(error)) return ''
+    throw error
+  })
+  const digits = /^run_id:([\da-f]{12})/m.exec(info)?.[1]
+  return digits ? Number.parseInt(digits, 16) : 0
+}
+
 /** True if the server has sent the error as its reply to a command. */
 export function isReplyError(error: unknown): boolean {
   return error instanceof Error && error.name === 'ReplyError'

@@ -5,7 +5,8 @@ import type { Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
 import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import { isReplyError, loadLibrary, openClient, timeoutOf } from './redis-client.ts'
+import type { StoreSession } from './known-counts.ts'
+import { isReplyError, loadLibrary, openClient, replyInTime, serverIdOf, timeoutOf } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
 /** Time between attempts to reach a server that is away. No request waits for them. */
@@ -33,6 +34,9 @@ export class RedisConnection {
   readonly #host: Host
   readonly #silent: SilentAddresses
   #client: Promise<Redis> | undefined
+  readonly #serverIds = new WeakMap<Redis, Promise<number>>()
+  /** When a connection last ended without being closed here, in ms since 1970. */
+  #lostAt = Number.NEGATIVE_INFINITY
   /** The connections that are given up, with the timers that end them. */
   readonly #lingering = new Map<Redis, Timer>()
   /** This is set while the server is known to be away. */
@@ -87,6 +91,25 @@ export class RedisConnection {
   }
 
   /**
+   * Returns the connection that the next script will use.
+   * @throws {ScriptNotRun}
+   */
+  async session(): Promise<StoreSession> {
+    this.#usedAtMs = this.#host.clock.monotonic()
+    if (this.#outage) throw this.#outage
+    this.#client ??= this.#connect()
+    const opened = this.#client
+    const client = await opened
+    const asked = this.#serverIds.get(client) ?? this.#identify(client)
+    this.#serverIds.set(client, asked)
+    try {
+      return { serverId: await asked, lostAt: this.#lostAt, isOpen: () => opened === this.#client }
+    } catch (error) {
+      throw new ScriptNotRun(this.#describe(this.#cause ?? error))
+    }
+  }
+
+  /**
    * Bounds the whole wait of a request. The batch before its own, the connection, the login and the script
    * could each take the timeout.
    */
@@ -114,6 +137,14 @@ export class RedisConnection {
     for (const client of this.#lingering.keys()) client.stream.destroy()
   }
 
+  async #identify(client: Redis): Promise<number> {
+    const { clock } = this.#host
+    const serverId = await replyInTime(serverIdOf(client), client, this.#settings, clock)
+    // A server without an id may have restarted while no connection was open.
+    if (serverId === 0) this.#lostAt = clock.now()
+    return serverId
+  }
+
   #afterTimeout(act: (message: string) => void): Timer {
     const limitMs = timeoutOf(this.#settings)
     return this.#host.clock.after(limitMs, () =>
@@ -130,7 +161,10 @@ export class RedisConnection {
         this.#outage = undefined
         // A server may close connections that work. The next request then opens another one, and waits for
         // it.
-        client.once('end', () => this.#forget(opened))
+        client.once('end', () => {
+          if (opened === this.#client) this.#lostAt = this.#host.clock.now()
+          this.#forget(opened)
+        })
         this.#closeWhenIdle(opened, client)
         return client
       },

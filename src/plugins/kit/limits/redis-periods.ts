@@ -16,21 +16,21 @@ const windowSeconds = perPeriod([1, 60, 3600, 86_400, 31 * 86_400, 366 * 86_400]
 const graceSeconds = 2
 
 /**
- * Counts `forced` calls, then as many of the wanted ones as the limits allow. Each key has a limit and a
- * lifetime. Returns the number of wanted calls that were counted, and the count of each key.
+ * Counts `forced` calls, then as many of the wanted ones as the limits allow. Each key has a limit, a
+ * lifetime and a floor. Returns the number of wanted calls that were counted, and the count of each key.
  */
 const script = `
 local granted, forced, held, used = tonumber(ARGV[1]), tonumber(ARGV[2]), {}, {}
 for i, key in ipairs(KEYS) do
   held[i] = tonumber(redis.call('GET', key) or 0)
-  used[i] = math.max(0, held[i] + forced)
-  granted = math.min(granted, math.max(0, tonumber(ARGV[2 * i + 1]) - used[i]))
+  used[i] = math.max(0, math.max(held[i], tonumber(ARGV[3 * i + 2])) + forced)
+  granted = math.min(granted, math.max(0, tonumber(ARGV[3 * i]) - used[i]))
 end
 for i, key in ipairs(KEYS) do
   used[i] = used[i] + granted
   if used[i] ~= held[i] then
     redis.call('INCRBY', key, used[i] - held[i])
-    if held[i] == 0 then redis.call('EXPIRE', key, ARGV[2 * i + 2]) end
+    if held[i] == 0 then redis.call('EXPIRE', key, ARGV[3 * i + 1]) end
   end
 end
 return {granted, unpack(used)}`
@@ -43,6 +43,7 @@ interface Counter {
   readonly key: string
   readonly period: Period
   readonly limit: number
+  readonly floor: number
 }
 
 type Calls = Pick<CountRequest, 'wanted' | 'forced'>
@@ -71,10 +72,16 @@ export function countPeriodsInRedis(keyOf: RedisKey, clock: Clock): CountInRedis
   }
   return async (run, request) => {
     const nowMs = clock.now()
-    const { at = nowMs, limits } = request
+    const { at = nowMs, limits, floors } = request
     const counters = periods.flatMap((period, i) => {
       const limit = limits[i]
-      return limit == null ? [] : [{ key: keyOf(request, windowStartsAt(period, at), period), period, limit }]
+      if (limit == null) return []
+      return {
+        key: keyOf(request, windowStartsAt(period, at), period),
+        period,
+        limit,
+        floor: floors?.[i] ?? 0,
+      }
     })
     const { granted, counts } = await count(run, counters, request)
     const used = new Map(counters.map(({ period }, i) => [period, counts[i]]))
@@ -97,7 +104,7 @@ async function countAtOnce(
     [
       wanted,
       forced,
-      ...counters.flatMap(({ period, limit }) => [limit, windowSeconds[period] + graceSeconds]),
+      ...counters.flatMap(({ period, limit, floor }) => [limit, windowSeconds[period] + graceSeconds, floor]),
     ],
   )
   return { granted, counts }
