@@ -43,12 +43,7 @@ const parts: Readonly<Record<string, Part>> = {
     ],
   },
   keys: {
-    files: [
-      'system/keyring/*',
-      'system/cluster/cluster-keys',
-      'system/cli/secrets',
-      'clients/{keyring,page-secrets}',
-    ],
+    files: ['system/keyring/*', 'system/cluster/cluster-keys', 'system/cli/secrets', 'clients/keyring'],
     except: ['system/keyring/{activation,released-data}'],
   },
   load: {
