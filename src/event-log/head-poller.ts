@@ -3,7 +3,7 @@
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
-import { DatastoreUnusable } from '../datastore/postgres/errors.ts'
+import { DatastoreUnusable, LoginRefused } from '../datastore/postgres/errors.ts'
 import type { EventLog } from './event-log.ts'
 import type { Follower } from './follower.ts'
 
@@ -110,6 +110,8 @@ export class HeadPoller {
     const { clock, logger } = this.#deps
     const before = this.#failure
     const hasChanged = reachable !== this.#reachability.reachable
+    // An outage often begins with a reset, and a rejected login then needs another remedy.
+    const isNewRefusal = error instanceof LoginRefused && !(before instanceof LoginRefused)
     this.#failure = error
     if (hasChanged) this.#reachability = { reachable, sinceMs: clock.monotonic() }
     if (reachable) {
@@ -119,7 +121,7 @@ export class HeadPoller {
       !(before instanceof Error && before.message === error.message)
     ) {
       logger.warn('the datastore cannot be used', { error, hint: error.hint })
-    } else if (hasChanged) logger.warn('the datastore does not answer', { error })
+    } else if (hasChanged || isNewRefusal) logger.warn('the datastore does not answer', { error })
     else logger.debug('the datastore still does not answer', { error })
   }
 }
