@@ -61,7 +61,7 @@ async function findSameAddress({ agent, services }: FeatureNode): Promise<string
   return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
 }
 
-/** An idle node logs in rarely, and a person who has just changed the password wants to know now. */
+/** Tries a Postgres login, since an idle node would take minutes to notice a changed password. */
 export async function checkLogin({
   life,
   agent,

@@ -254,7 +254,7 @@ export class Balancer {
     memory.addOpen(this.#options.worker, -1)
   }
 
-  /** Records the status of a response. `isBlamed` and the result are those of `report`. */
+  /** Returns true if the passive health checks count the HTTP status as a failure; see `report`. */
   onStatus(address: TargetAddress, status: number, startedAt?: number, isBlamed = false): boolean {
     const outcome = outcomeOf(status, this.#state.settings.passive)
     if (isServed(status, outcome)) this.onServed(address, startedAt)

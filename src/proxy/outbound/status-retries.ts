@@ -33,7 +33,7 @@ export class StatusRetries {
     return this.#budget.take(this.#key, count) ? count : 0
   }
 
-  /** Must be called at most once. */
+  /** Refunds the retry budget. Call it at most once per request. */
   end(isSuccess: boolean): void {
     const refund = isSuccess ? this.#charged : this.#charged - this.#used
     for (let i = 0; i < refund; i++) this.#budget.giveBack(this.#key)

@@ -78,7 +78,7 @@ function hidden({ old, new: next }: ReportedField): ReportedField {
   return old === null ? { old, new: maskWithNames(next) } : { old: mask, new: next === null ? null : mask }
 }
 
-/** Returns true for a list of `name:value` whose names stay visible, such as the headers of a transformer. */
+/** Returns true if the field holds masked `name:value` pairs, such as request-transformer's headers. */
 function isPairList(masked: Row | undefined, path: string): boolean {
   const list = path
     .split('.')

@@ -10,7 +10,7 @@ export class KeyFilter {
   readonly #spellings: readonly string[]
 
   constructor(providers: readonly Provider[]) {
-    // A short key is a stand-in such as `none` for a server without keys, and answers have it as a word.
+    // A short API key is a placeholder, such as `none`, and can occur as a word in the model's response.
     this.#spellings = spellingsOf(providers.flatMap(keysOf).filter((key) => key.length >= secretCharsMin))
   }
 

@@ -1,4 +1,4 @@
-// Decides about requests by the counts in Redis and by what the node knows of them (known-counts.ts).
+// Applies rate limits using the Redis counters and the node's records of them (known-counts.ts).
 import { type PerPeriod, periods, perPeriod, windowEndsAt } from '../../../base/calendar.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
 import type { KnownCount, NodeHost } from '../../api/shipped.ts'

@@ -1,4 +1,4 @@
-// What a node knows about each count of a calendar period in Redis. All of its workers share it.
+// A node's records of the rate-limit counters in Redis, one per calendar period. Its workers share them.
 //
 // - A healthy Redis decides. The node adds only the calls that it has passed and not yet written.
 // - During an outage, the node continues from the last count that Redis reported.
