@@ -26,7 +26,7 @@ jobs:
           - release browser identity guides
           - release languages plugin-servers functions ai tracing monitoring storage node-26
           - release upgrades postgres keys
-          - release outages autoscaling zones
+          - release outages memory autoscaling zones
           - release load
           - release models benchmarks
     runs-on: ubuntu-24.04

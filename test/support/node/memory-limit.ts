@@ -1,6 +1,6 @@
 // A control group that limits memory as a container does (cgroups(7)). It needs root.
 import { randomUUID } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { skipWithout } from '../programs/program.ts'
@@ -8,21 +8,66 @@ import { until } from '../wait.ts'
 
 const groups = '/sys/fs/cgroup'
 
+/** In bytes. Pages of files count only for the group that has read them first. */
+export interface GroupUse {
+  readonly anonymous: number
+  readonly file: number
+  /** Version 1 of control groups counts socket buffers beside the limit, and version 2 within it. */
+  readonly socket: number
+  /** All that counts against the limit. Version 1 reports the highest value so far. */
+  readonly charged: number
+}
+
+export class MemoryGroup {
+  readonly dir: string
+
+  private constructor(dir: string) {
+    this.dir = dir
+  }
+
+  static async make(bytes: number, releases: AsyncDisposableStack): Promise<MemoryGroup> {
+    const dir = join(isVersion2() ? groups : await ownMemoryGroup(), `troop-${randomUUID()}`)
+    await mkdir(dir)
+    releases.defer(() => until(() => tryRemove(dir)))
+    await writeFile(join(dir, isVersion2() ? 'memory.max' : 'memory.limit_in_bytes'), String(bytes))
+    return new MemoryGroup(dir)
+  }
+
+  /** A command that executes a program in the group. */
+  get through(): readonly string[] {
+    return ['sh', '-c', 'echo $$ > "$0" && exec "$@"', join(this.dir, 'cgroup.procs')]
+  }
+
+  /** Processes that the kernel has killed for lack of memory. */
+  get kills(): number {
+    return numberIn(read(this.dir, isVersion2() ? 'events' : 'oom_control'), 'oom_kill')
+  }
+
+  /** Version 1 counts socket buffers only once they have a limit, so this sets one that is out of reach. */
+  async countSockets(): Promise<void> {
+    if (!isVersion2()) await writeFile(join(this.dir, 'memory.kmem.tcp.limit_in_bytes'), String(2 ** 40))
+  }
+}
+
+export function useOf(dir: string): GroupUse {
+  const stat = read(dir, 'stat')
+  return {
+    anonymous: numberIn(stat, isVersion2() ? 'anon' : 'rss'),
+    file: numberIn(stat, isVersion2() ? 'file' : 'cache'),
+    socket: isVersion2() ? numberIn(stat, 'sock') : Number(read(dir, 'kmem.tcp.usage_in_bytes')),
+    charged: Number(read(dir, isVersion2() ? 'current' : 'max_usage_in_bytes')),
+  }
+}
+
 /** Returns a command that executes a program within the limit, or undefined if this user cannot set one. */
-export async function limitMemory(
+export function limitMemory(
   bytes: number,
   releases: AsyncDisposableStack,
 ): Promise<readonly string[] | undefined> {
-  const isVersion2 = existsSync(join(groups, 'cgroup.controllers'))
-  try {
-    const group = join(isVersion2 ? groups : await ownMemoryGroup(), `troop-${randomUUID()}`)
-    await mkdir(group)
-    releases.defer(() => until(() => tryRemove(group)))
-    await writeFile(join(group, isVersion2 ? 'memory.max' : 'memory.limit_in_bytes'), String(bytes))
-    return ['sh', '-c', 'echo $$ > "$0" && exec "$@"', join(group, 'cgroup.procs')]
-  } catch {
-    return undefined
-  }
+  return MemoryGroup.make(bytes, releases).then(
+    (group) => group.through,
+    () => undefined,
+  )
 }
 
 /** Skips the tests of `context` unless this user can set limits. */
@@ -45,4 +90,16 @@ async function tryRemove(group: string): Promise<boolean> {
 async function ownMemoryGroup(): Promise<string> {
   const [, path = '/'] = /^\d+:memory:(.*)$/m.exec(await readFile('/proc/self/cgroup', 'utf8')) ?? []
   return join(groups, 'memory', path)
+}
+
+function isVersion2(): boolean {
+  return existsSync(join(groups, 'cgroup.controllers'))
+}
+
+function read(dir: string, name: string): string {
+  return readFileSync(join(dir, `memory.${name}`), 'utf8')
+}
+
+function numberIn(text: string, name: string): number {
+  return Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(text)?.[1])
 }

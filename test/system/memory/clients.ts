@@ -1,0 +1,124 @@
+// Opens requests to a node, in the same shape for each version of HTTP.
+import { Agent, type IncomingHttpHeaders, request } from 'node:http'
+import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
+import type { Socket } from 'node:net'
+import type { Readable, Writable } from 'node:stream'
+import { connect as connectTls, createSecureContext } from 'node:tls'
+import { WebSocket } from 'ws'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { connectNarrowly } from './narrow-sockets.ts'
+
+/** With `http` and `https`, each request has a connection of its own. */
+export type Protocol = 'http' | 'keep-alive' | 'https' | 'http2'
+
+export interface Head {
+  readonly protocol: Protocol
+  readonly method: string
+  readonly path: string
+  readonly headers: Readonly<Record<string, string>>
+}
+
+export interface Reply {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Readable
+}
+
+export interface Call {
+  readonly body: Writable
+  readonly reply: Promise<Reply>
+}
+
+interface Session {
+  readonly http2: ClientHttp2Session
+  started: number
+  ended: number
+}
+
+const streamsPerSession = 50
+
+export class Clients implements Disposable {
+  /** The flow-control window of each HTTP/2 stream. The default is Chrome's. */
+  windowBytes = 6 * 2 ** 20
+  readonly #port: number
+  readonly #tlsPort: number
+  readonly #secureContext = createSecureContext()
+  readonly #sockets = new Set<Socket>()
+  readonly #agent = new Agent({ keepAlive: true })
+  #session: Session | undefined
+
+  constructor(node: NodeProcess) {
+    this.#port = Number(new URL(node.proxy).port)
+    this.#tlsPort = node.tlsPort
+    this.#agent.createConnection = () => this.connect()
+  }
+
+  connect(port = this.#port): Socket {
+    const socket = connectNarrowly(port)
+    this.#sockets.add(socket)
+    return socket.on('close', () => this.#sockets.delete(socket))
+  }
+
+  open(head: Head): Call {
+    return head.protocol === 'http2' ? this.#openStream(head) : this.#openRequest(head)
+  }
+
+  openWebSocket(path: string): WebSocket {
+    const createConnection = () => this.connect()
+    return new WebSocket(`ws://localhost${path}`, { createConnection, perMessageDeflate: false })
+  }
+
+  [Symbol.dispose](): void {
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  #connectSecurely(protocol: string): Socket {
+    return connectTls({
+      socket: this.connect(this.#tlsPort),
+      secureContext: this.#secureContext,
+      rejectUnauthorized: false,
+      ALPNProtocols: [protocol],
+    })
+  }
+
+  #openRequest({ protocol, method, path, headers }: Head): Call {
+    const createConnection = () => (protocol === 'https' ? this.#connectSecurely('http/1.1') : this.connect())
+    const transport = protocol === 'keep-alive' ? { agent: this.#agent } : { createConnection }
+    const body = request({ method, path, headers, ...transport })
+    const reply = new Promise<Reply>((resolve, reject) => {
+      body.on('error', reject).on('response', (response) => {
+        resolve({ status: response.statusCode as number, headers: response.headers, body: response })
+      })
+    })
+    return { body, reply }
+  }
+
+  #openStream({ method, path, headers }: Head): Call {
+    const session = this.#sessionWithRoom()
+    const body = session.http2.request({ ':method': method, ':path': path, ...headers })
+    session.started++
+    const reply = new Promise<Reply>((resolve, reject) => {
+      body.on('response', (headers) => resolve({ status: Number(headers[':status']), headers, body }))
+      body.on('error', reject).on('close', () => {
+        if (++session.ended === streamsPerSession) session.http2.close()
+        reject(new Error(`the stream was closed with code ${body.rstCode}`))
+      })
+    })
+    return { body, reply }
+  }
+
+  #sessionWithRoom(): Session {
+    const last = this.#session
+    if (last && last.started < streamsPerSession && !last.http2.closed && !last.http2.destroyed) return last
+    const http2 = connectHttp2('https://localhost', {
+      createConnection: () => this.#connectSecurely('h2'),
+      settings: { initialWindowSize: this.windowBytes },
+      maxSessionMemory: 1000,
+    })
+    // The streams of a session report its failure.
+    http2.on('error', () => {})
+    http2.on('connect', () => http2.destroyed || http2.setLocalWindowSize(15 * 2 ** 20))
+    this.#session = { http2, started: 0, ended: 0 }
+    return this.#session
+  }
+}

@@ -1,0 +1,108 @@
+// A node with default settings under a memory limit, and what the kernel and its metrics report about it.
+import { once } from 'node:events'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir, totalmem } from 'node:os'
+import { join, resolve } from 'node:path'
+import { Worker } from 'node:worker_threads'
+import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { testDatabase } from '../../support/datastore/postgres.ts'
+import { bundleProgram, sourceProgram, troopProgram } from '../../support/node/bundle.ts'
+import { Exposition } from '../../support/node/exposition.ts'
+import { type GroupUse, MemoryGroup } from '../../support/node/memory-limit.ts'
+import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
+import { checkOutRelease } from '../../support/node/released-checkout.ts'
+import { root } from '../../support/sources.ts'
+
+export interface Size {
+  readonly limitMb: number
+  readonly workers: number
+}
+
+export const isLimited = !process.env.TEST_UNLIMITED
+
+/** Scales the number of clients and requests. */
+export const loadShare = Number(process.env.TEST_LOAD ?? 1)
+
+/**
+ * Returns the program of TEST_RELEASE, TEST_CHECKOUT or this checkout. It is a bundle, as in the package,
+ * since a node that runs the sources needs more memory.
+ */
+export async function programUnderTest(
+  context: Mocha.Context,
+  releases: AsyncDisposableStack,
+): Promise<Launch> {
+  const { TEST_RELEASE: commit, TEST_CHECKOUT: checkout } = process.env
+  if (commit)
+    return { checkout: releases.adopt(await checkOutRelease(context, commit), (one) => one.remove()).dir }
+  if (!checkout && troopProgram !== sourceProgram) return {}
+  const dir = await mkdtemp(join(tmpdir(), 'troop-bundle-'))
+  releases.defer(() => rm(dir, { recursive: true, force: true }))
+  await bundleProgram(dir, resolve(checkout ?? root))
+  return { checkout: dir }
+}
+
+export class LimitedNode {
+  readonly process: NodeProcess
+  readonly #group: MemoryGroup
+  readonly #sampler: Worker
+
+  private constructor(process: NodeProcess, group: MemoryGroup, sampler: Worker) {
+    this.process = process
+    this.#group = group
+    this.#sampler = sampler
+  }
+
+  static async start(
+    program: Launch,
+    { limitMb, workers }: Size,
+    releases: AsyncDisposableStack,
+    settings: JsonObject = {},
+  ): Promise<LimitedNode> {
+    const database = releases.adopt(await testDatabase(), (one) => one.drop())
+    // Another version has other migrations.
+    await database.query('drop schema public cascade; create schema public')
+    // A node ignores a limit above the memory of its machine.
+    const group = await MemoryGroup.make(isLimited ? limitMb * 2 ** 20 : 2 * totalmem(), releases)
+    await group.countSockets()
+    const how = { ...program, through: group.through }
+    const process = await NodeProcess.start(database, { workers, ...settings }, how)
+    releases.defer(() => process.remove())
+    const sampler = new Worker(join(import.meta.dirname, 'peak-sampler.ts'), { workerData: group.dir })
+    return new LimitedNode(process, group, releases.use(sampler))
+  }
+
+  get isKilled(): boolean {
+    return this.#group.kills > 0
+  }
+
+  /** Returns the highest sample of each kind. They need not be of the same moment. */
+  async peak(): Promise<string> {
+    this.#sampler.postMessage('peak')
+    const [peak] = (await once(this.#sampler, 'message')) as [GroupUse]
+    const kinds = Object.entries(peak).map(([kind, bytes]) => `${kind} ${Math.round(bytes / 2 ** 20)}`)
+    return `peak MB: ${kinds.join(', ')}`
+  }
+
+  /** Adds a service with one route, which both have the name of the path. */
+  async addRoute(name: string, url: string, fields: JsonObject = {}): Promise<void> {
+    await this.add('/services', { name, url })
+    await this.add(`/services/${name}/routes`, { name, paths: [`/${name}/`], ...fields })
+  }
+
+  async add(path: string, entity: JsonObject): Promise<void> {
+    const { status, text } = await this.process.askGateway('POST', path, entity)
+    expect(status, `POST ${path}: ${text}`).to.equal(201)
+  }
+
+  async metrics(): Promise<Exposition> {
+    return new Exposition((await this.process.ask('GET', '/metrics')).text)
+  }
+
+  async expectUnharmed(): Promise<void> {
+    expect(this.#group.kills, 'processes killed for lack of memory').to.equal(0)
+    const metrics = await this.metrics()
+    for (const name of ['troop_worker_deaths_total', 'troop_worker_hangs_total'])
+      expect(metrics.value(name), name).to.equal(0)
+  }
+}

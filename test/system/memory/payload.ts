@@ -1,0 +1,122 @@
+// Bodies that can be checked as they stream, even after a plugin has rewritten the JSON around them. A
+// payload is `<order|text>`. The order tells the service what to do, and which part of a long text to expect.
+import { createHash } from 'node:crypto'
+
+export interface Order {
+  /** Start of both payloads in the long text. */
+  readonly offset: number
+  readonly requestBytes: number
+  readonly responseBytes: number
+  /** True if the response has a `Content-Length`. */
+  readonly hasLength: boolean
+  /** The service pauses for `pauseMs` in the request, before the response, in it, or between its pieces. */
+  readonly pause: 'none' | 'request' | 'head' | 'response' | 'drip'
+  readonly pauseMs: number
+}
+
+export const offsetMax = 2 ** 20
+export const payloadBytesMax = 6 * 2 ** 20
+
+/** Letters and digits, which JSON does not escape. */
+const text = Buffer.from(
+  createHash('shake128', { outputLength: (offsetMax + payloadBytesMax) / 2 }).digest('hex'),
+)
+
+/** Returns an order for a service that does not pause. */
+export function orderOf(fields: Partial<Order>): Order {
+  return {
+    offset: 0,
+    requestBytes: 0,
+    responseBytes: 0,
+    hasLength: true,
+    pause: 'none',
+    pauseMs: 0,
+    ...fields,
+  }
+}
+
+export function labelOf({ offset, requestBytes, responseBytes, hasLength, pause, pauseMs }: Order): string {
+  return [offset, requestBytes, responseBytes, Number(hasLength), pause, pauseMs].join('.')
+}
+
+export function parseOrder(label: string): Order {
+  const parts = label.split('.')
+  return {
+    offset: Number(parts[0]),
+    requestBytes: Number(parts[1]),
+    responseBytes: Number(parts[2]),
+    hasLength: parts[3] === '1',
+    pause: parts[4] as Order['pause'],
+    pauseMs: Number(parts[5]),
+  }
+}
+
+export function textOf(offset: number, bytes: number): Buffer {
+  return text.subarray(offset, offset + bytes)
+}
+
+type Side = 'requestBytes' | 'responseBytes'
+
+/** Returns the pieces of a body, without copying the text. `$` in `template` stands for the payload. */
+export function bodyOf(order: Order, side: Side, template: string): Buffer[] {
+  const [before, after] = template.split('$')
+  const pieceBytes = Math.max(16_384, Math.ceil(order[side] / 8))
+  const pieces: Buffer[] = [Buffer.from(`${before}<${labelOf(order)}|`)]
+  for (let at = 0; at < order[side]; at += pieceBytes)
+    pieces.push(textOf(order.offset + at, Math.min(pieceBytes, order[side] - at)))
+  return [...pieces, Buffer.from(`>${after}`)]
+}
+
+export function lengthOf(pieces: readonly Buffer[]): number {
+  return pieces.reduce((sum, piece) => sum + piece.length, 0)
+}
+
+/** Compares each byte of the first payload in a body, and keeps none. */
+export class PayloadCheck {
+  order: Order | undefined
+  readonly #side: Side
+  #state: 'before' | 'label' | 'text' | 'intact' | 'wrong' = 'before'
+  #label = ''
+  #bytes = 0
+
+  constructor(side: Side) {
+    this.#side = side
+  }
+
+  get isIntact(): boolean {
+    return this.#state === 'intact'
+  }
+
+  get isWrong(): boolean {
+    return this.#state === 'wrong'
+  }
+
+  write(chunk: Buffer): void {
+    if (this.#state === 'before') this.#findStart(chunk)
+    else if (this.#state === 'label') this.#readLabel(chunk)
+    else if (this.#state === 'text') this.#compare(chunk, this.order as Order)
+  }
+
+  #findStart(chunk: Buffer): void {
+    const start = chunk.indexOf('<')
+    if (start < 0) return
+    this.#state = 'label'
+    this.write(chunk.subarray(start + 1))
+  }
+
+  #readLabel(chunk: Buffer): void {
+    const end = chunk.indexOf('|')
+    this.#label += chunk.toString('latin1', 0, end < 0 ? chunk.length : end)
+    if (end < 0) return
+    this.order = parseOrder(this.#label)
+    this.#state = 'text'
+    this.write(chunk.subarray(end + 1))
+  }
+
+  #compare(chunk: Buffer, order: Order): void {
+    const part = chunk.subarray(0, order[this.#side] - this.#bytes)
+    if (!part.equals(textOf(order.offset + this.#bytes, part.length))) this.#state = 'wrong'
+    else if (part.length < chunk.length) this.#state = chunk[part.length] === 0x3e ? 'intact' : 'wrong'
+    this.#bytes += part.length
+  }
+}
