@@ -19,12 +19,22 @@ const awayMs = 60_000
 /** A refresh calls the issuer for its document, the tokens, its keys and the user info. */
 const callsMax = 4
 const lookAgainMs = 50
+/** The pause before a failed write of a refresh's result is repeated. */
+const rewriteMs = 250
+/** Such a write is repeated for this long. That outlasts a failover, and bounds the tokens in memory. */
+const rewritingMs = 300_000
+/** Requests wait at least this long for another worker's result, which allows for a repeated write. */
+const waitMinMs = 1000
+
+type Write = () => Promise<Stored | undefined>
 
 export class Refresher {
   readonly #host: PluginHost
   readonly #store: SessionStore
   readonly #issuers: Issuers
   readonly #flights = new Map<string, Promise<Stored | undefined>>()
+  /** The results of refreshes that are not stored yet, by session id. */
+  readonly #unsaved = new Map<string, Write>()
 
   constructor(host: PluginHost, store: SessionStore, issuers: Issuers) {
     this.#host = host
@@ -33,8 +43,8 @@ export class Refresher {
   }
 
   /**
-   * Returns the session with valid tokens, or with its old ones while the issuer is away; undefined if it has
-   * ended.
+   * Returns the session with valid tokens, or with its old ones while the issuer or the lease's holder is
+   * away; undefined if it has ended.
    */
   current(stored: Stored, settings: Settings): Stored | undefined | Promise<Stored | undefined> {
     const { session } = stored
@@ -57,31 +67,55 @@ export class Refresher {
 
   async #renew(known: Stored, settings: Settings): Promise<Stored | undefined> {
     const { clock } = this.#host
+    const leaseMs = callsMax * settings.timeout + retryMs
+    const startedAt = clock.now()
     for (;;) {
       const stored = await this.#store.read(known)
       const now = clock.now()
       if (!stored || stored.session.grantedAt !== known.session.grantedAt || !isDue(stored.session, now))
         return stored
-      const lease = { ...stored.session, leasedUntil: now + callsMax * settings.timeout + retryMs }
-      const leased = !isLeased(stored.session, now) && (await this.#store.replace(stored, lease))
-      if (leased) return this.#refresh(leased, settings)
+      const unsaved = this.#unsaved.get(stored.id)
+      if (unsaved) await unsaved()
+      else if (!isLeased(stored.session, now)) {
+        const leased = await this.#store.replace(stored, { ...stored.session, leasedUntil: now + leaseMs })
+        if (leased) return this.#save(leased.id, await this.#refresh(leased, settings))
+      } else {
+        // The holder may have died. Its lease must still run out, since it may also just be slow.
+        const overdueAt = (stored.session.leasedUntil ?? 0) - leaseMs + settings.timeout
+        if (now >= Math.max(overdueAt, startedAt + waitMinMs)) return stored
+      }
       await clock.sleep(lookAgainMs)
     }
   }
 
-  async #refresh(leased: Stored, settings: Settings): Promise<Stored | undefined> {
+  /** Returns the write that stores the result and ends the lease. */
+  async #refresh(leased: Stored, settings: Settings): Promise<Write> {
     const { clock, logger } = this.#host
-    const session = { ...leased.session, leasedUntil: undefined, failedAt: undefined }
+    const replace = (changes: Partial<OpenidSession>) => () =>
+      this.#store.replace(leased, { ...leased.session, leasedUntil: undefined, ...changes })
     try {
-      const grant = await new IssuerClient(this.#issuers, settings).refresh(session.grant)
-      return await this.#store.replace(leased, { ...session, grant, grantedAt: clock.now() })
+      const grant = await new IssuerClient(this.#issuers, settings).refresh(leased.session.grant)
+      return replace({ grant, grantedAt: clock.now(), failedAt: undefined })
     } catch (error) {
-      if (error instanceof IssuerAway)
-        return this.#store.replace(leased, { ...session, failedAt: clock.now() })
+      if (error instanceof IssuerAway) return replace({ failedAt: clock.now() })
       if (!(error instanceof GrantRefused)) throw error
       logger.info('a session has ended, since its tokens could not be renewed', { reason: error.message })
-      await this.#store.remove(leased)
-      return undefined
+      return () => this.#store.remove(leased).then(() => undefined)
+    }
+  }
+
+  /** Repeats a failed write in the background. A repeat never overwrites another worker's tokens. */
+  async #save(id: string, write: Write, until = this.#host.clock.now() + rewritingMs): ReturnType<Write> {
+    const { clock } = this.#host
+    this.#unsaved.set(id, write)
+    try {
+      const stored = await write()
+      this.#unsaved.delete(id)
+      return stored
+    } catch (error) {
+      if (clock.now() >= until) this.#unsaved.delete(id)
+      else clock.after(rewriteMs, () => this.#store.inBackground(this.#save(id, write, until)))
+      throw error
     }
   }
 }

@@ -1,5 +1,6 @@
 import { type AddressInfo, connect } from 'node:net'
 import { pipeline } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 import { createServer } from 'node:tls'
 import { expect } from 'chai'
 import { type JsonObject, tryParseExact } from '../../../../src/base/json.ts'
@@ -920,6 +921,78 @@ describe('sign-in by OpenID Connect', () => {
       expect([await statusOf(cookie), (await callBack()).status]).deep.equal([503, 503])
       writer.onWrite = () => {}
       expect(await statusOf(cookie)).equal(200)
+    })
+
+    describe('if the result of a refresh cannot be written', () => {
+      let cookie: string[]
+
+      /** Lets the write of the lease pass, and fails all later ones. */
+      beforeEach(async () => {
+        await configure()
+        cookie = await signIn()
+        clock.advance(300_000)
+        let writes = 0
+        writer.onWrite = () => {
+          if (writes++ > 0) throw Object.assign(new Error('locked'), { code: 'write-failed' })
+        }
+      })
+
+      /** Lets time pass while the request waits for another one's refresh. */
+      async function send() {
+        const startedAt = clock.now()
+        let isDone = false
+        const sent = plugin.send('/', cookie).finally(() => {
+          isDone = true
+        })
+        const pause = () => setImmediate().then(() => clock.hasTimerIn(50) && clock.advance(50))
+        await until(() => isDone, { pause })
+        const response = await sent
+        const result = response.status === 200 ? seenBy(response).authorization : response.status
+        return { result, waitedMs: clock.now() - startedAt }
+      }
+
+      for (const outageMs of [8000, 120_000])
+        it(`keeps the new tokens through an outage of ${outageMs} ms`, async () => {
+          expect(await statusOf(cookie)).equal(503)
+          clock.advance(outageMs)
+          expect(await statusOf(cookie)).equal(503)
+          writer.onWrite = () => {}
+          expect(await send()).deep.equal({ result: 'Bearer access-3', waitedMs: 50 })
+          expect(issuer.count('token')).equal(2)
+        })
+
+      it('ends the session later if the issuer has refused', async () => {
+        issuer.refreshTokens.clear()
+        expect(await statusOf(cookie)).equal(503)
+        writer.onWrite = () => {}
+        expect([await send(), rows()]).deep.equal([{ result: 302, waitedMs: 50 }, []])
+      })
+
+      it('stores the new tokens for other nodes without a further request', async () => {
+        expect(await statusOf(cookie)).equal(503)
+        const [leased] = rows()
+        writer.onWrite = () => {}
+        clock.advance(250)
+        await until(() => rows()[0]?.data !== leased?.data)
+        expect(await send()).deep.equal({ result: 'Bearer access-3', waitedMs: 0 })
+      })
+
+      it('uses the old tokens if the holder of the lease is gone', async () => {
+        // The lease is stored, but its holder never learns that.
+        writer.onWrite = () => {}
+        const update = writer.update.bind(writer)
+        writer.update = async (...values) => {
+          writer.update = update
+          await update(...values)
+          throw Object.assign(new Error('away'), { code: 'write-failed' })
+        }
+        expect(await statusOf(cookie)).equal(503)
+        clock.advance(10_000)
+        expect(await send()).deep.equal({ result: 'Bearer access-2', waitedMs: 1000 })
+        expect(issuer.count('token')).equal(1)
+        clock.advance(40_000)
+        expect(await send()).deep.equal({ result: 'Bearer access-3', waitedMs: 0 })
+      })
     })
 
     it('keeps its sessions beside those of the session plugin', async () => {
