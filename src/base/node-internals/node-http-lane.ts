@@ -1,5 +1,6 @@
 // Gives connections to node:http, and replaces its parser after an error. HttpInbound decides when.
 // An error has only the last read, and no public event tells whether its request began in that read.
+import { EventEmitter } from 'node:events'
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { type Accept, takeNodeListener } from './server-listeners.ts'
@@ -9,26 +10,35 @@ type Listener = (...args: unknown[]) => void
 /** The events to which node:http listens for as long as it has a connection. */
 const events = ['data', 'end', 'close', 'drain', 'error', 'timeout', 'pause', 'resume'] as const
 
-interface Parser extends Record<number, () => void> {
-  readonly constructor: { readonly kOnMessageBegin: number }
+interface Parser extends Record<number, (result?: unknown) => void> {
+  readonly constructor: { readonly kOnMessageBegin: number; readonly kOnExecute: number }
+  onIncoming(request: unknown, keepsAlive: boolean): unknown
+  /** Returns a copy of the read, during `kOnExecute`. */
+  getCurrentBuffer(): Buffer
 }
 
 /** A read is named by the number of bytes that the connection has delivered at its end. */
 interface Reading {
   /** The listeners that node:http has added to the socket. */
-  readonly listeners: readonly (readonly [event: string, listener: Listener])[]
+  listeners: readonly (readonly [event: string, listener: Listener])[]
   /** The read in which the newest request began. */
   begunIn: number
   /** The last request was complete after this read. */
   idleAfter: number
+  /** The earlier reads of an incomplete head. Undefined between heads, and beyond the size limit. */
+  head: Buffer | undefined
 }
+
+const noBytes = Buffer.alloc(0)
 
 export class NodeHttpLane {
   readonly #accept: Accept
+  readonly #headBytesMax: number
   readonly #readings = new WeakMap<Socket, Reading>()
 
   /** @param connected  the event by which the server would take every connection itself */
-  constructor(server: Server, connected: 'connection' | 'secureConnection') {
+  constructor(server: Server, connected: 'connection' | 'secureConnection', headBytesMax: number) {
+    this.#headBytesMax = headBytesMax
     this.#accept = takeNodeListener(server, connected)
   }
 
@@ -36,13 +46,40 @@ export class NodeHttpLane {
   add(socket: Socket): void {
     const others = new Set(listenersOf(socket).map(([, listener]) => listener))
     this.#accept(socket)
-    const listeners = listenersOf(socket).filter(([, listener]) => !others.has(listener))
-    const reading = { listeners, begunIn: -1, idleAfter: -1 }
+    const reading: Reading = { listeners: [], begunIn: -1, idleAfter: -1, head: undefined }
     this.#readings.set(socket, reading)
-    const { parser } = socket as Socket & { parser: Parser }
-    parser[parser.constructor.kOnMessageBegin] = () => {
-      reading.begunIn = lastReadOf(socket)
+    this.#followHeads(socket as Socket & { parser: Parser }, reading)
+    reading.listeners = listenersOf(socket).filter(([, listener]) => !others.has(listener))
+  }
+
+  /** Keeps the reads of a head until it is complete. A head that arrives in one read is not copied. */
+  #followHeads(socket: Socket & { parser: Parser }, reading: Reading): void {
+    const { parser } = socket
+    const { kOnMessageBegin, kOnExecute } = parser.constructor
+    const { onIncoming, [kOnExecute]: onExecute } = parser
+    const afterRead = (read?: Buffer) => {
+      // An upgrade or a restart has released the parser.
+      if (!socket.parser || this.#readings.get(socket) !== reading) socket.off('data', afterRead)
+      else if (reading.head) {
+        const head = Buffer.concat([reading.head, read ?? parser.getCurrentBuffer()])
+        reading.head = head.length <= this.#headBytesMax ? head : undefined
+      }
     }
+    parser[kOnMessageBegin] = () => {
+      reading.begunIn = lastReadOf(socket)
+      reading.head = noBytes
+    }
+    parser.onIncoming = (request, keepsAlive) => {
+      reading.head = undefined
+      return onIncoming(request, keepsAlive)
+    }
+    // The parser reads from the socket's handle, and gets only bytes that were put back as events.
+    parser[kOnExecute] = (result) => {
+      onExecute?.(result)
+      afterRead()
+    }
+    // The socket's own `on` would make node:http leave the handle, which is slower.
+    EventEmitter.prototype.on.call(socket, 'data', afterRead)
   }
 
   /** Must be called when a request and its response are complete. */
@@ -52,12 +89,13 @@ export class NodeHttpLane {
   }
 
   /**
-   * True if the last read begins with the request that the parser is in. Otherwise a new parser could take a
-   * header or a body for a request line. No request may be open on the connection.
+   * Returns the part of the current head that came before the last read. Returns undefined unless the head
+   * began at the start of a read: a new parser could otherwise take a header or a body for a request line. No
+   * request may be open on the connection.
    */
-  beginsRequest(socket: Socket): boolean {
+  earlierReads(socket: Socket): Buffer | undefined {
     const reading = this.#readings.get(socket)
-    return reading?.begunIn === lastReadOf(socket) && reading.idleAfter < reading.begunIn
+    return reading && reading.idleAfter < reading.begunIn ? reading.head : undefined
   }
 
   /** Lets a new parser read `bytes`, and then the rest of the connection. No request may be open on it. */

@@ -54,6 +54,8 @@ export class ClientConnection extends SocketOccupant {
   refusedHeaders: readonly string[] | undefined
   /** The `Accept` header of the refused request, if it could be read. */
   refusedAccept: string | undefined
+  /** The first error in a head that may be mended once it is complete. */
+  headFault: Error | undefined
   /** True while the fast lane reads the connection. */
   isFast = false
   readonly #upload = new UploadMonitor()

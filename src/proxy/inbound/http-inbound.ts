@@ -42,13 +42,13 @@ import { HttpReply } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, Reply, RequestHandler } from './inbound.ts'
 import { backlog, type ClientLimits, defaultLimits } from './limits.ts'
-import { withMendedHead } from './odd-head.ts'
+import { mendHead } from './odd-head.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
 import { RefusalReply } from './refusal-reply.ts'
 import { refusedRequest } from './refused-request.ts'
 import type { ReplyContext } from './socket-reply.ts'
 import { createTlsServer, setCertificate, type TlsOptions } from './tls-server.ts'
-import { type ParserError, withEncodedTarget } from './unencoded-target.ts'
+import type { ParserError } from './unencoded-target.ts'
 import { UpgradeReply } from './upgrade-reply.ts'
 
 /** A TLS socket writes one buffer at a time, so the statuses of interrupted calls need time to leave. */
@@ -161,7 +161,11 @@ export class HttpInbound implements Inbound {
     this.#server = this.#tlsServer ?? http.createServer(serverOptions)
     // By default, node:http silently drops fields after the 2,000th.
     this.#server.maxHeadersCount = 0
-    this.#nodeHttp = new NodeHttpLane(this.#server, tls ? 'secureConnection' : 'connection')
+    this.#nodeHttp = new NodeHttpLane(
+      this.#server,
+      tls ? 'secureConnection' : 'connection',
+      serverOptions.maxHeaderSize as number,
+    )
     this.#fastLane = options.fastLane === false ? undefined : this.#createFastLane()
     this.#http2Connections = this.#createHttp2Connections()
     if (tls) this.#admitBeforeHandshakes()
@@ -472,28 +476,22 @@ export class HttpInbound implements Inbound {
   /** Handles requests that node:http rejects. */
   #onClientError(error: Error, socket: Socket): void {
     const connection = this.#connections.get(socket)
-    const reason = refusalOf(error)
+    const reason = refusalOf(connection?.headFault ?? error)
     if (!connection || codeOf(error) === 'ECONNRESET') socket.destroy()
     else if (this.#beginsHttp2(connection, error)) this.#switchToHttp2(socket, error as ParserError)
-    else if (reason) {
-      const mended = this.#mend(connection, reason, error as ParserError)
-      if (mended) this.#nodeHttp.restart(socket, mended)
-      else this.#refuse(connection, reason, error)
-    }
+    else if (reason) this.#mendOrRefuse(connection, reason, error as ParserError)
   }
 
   /**
-   * Returns the bytes for a new parser, if the request has a fault that nginx accepts. An open request still
-   * needs the old parser, so a request that is sent ahead of its turn is refused.
+   * Gives the head to a new parser, if it has a fault that nginx accepts. An open request still needs the old
+   * parser, so a request that is sent ahead of its turn is refused.
    */
-  #mend(
-    { reply, refusal, socket }: ClientConnection,
-    reason: RefusalReason,
-    error: ParserError,
-  ): Buffer | undefined {
-    if (reply || refusal) return undefined
-    if (reason === 'unencoded') return withEncodedTarget(error)
-    return this.#nodeHttp.beginsRequest(socket) ? withMendedHead(error) : undefined
+  #mendOrRefuse(connection: ClientConnection, reason: RefusalReason, last: ParserError): void {
+    const { reply, refusal, socket, headFault: first = last } = connection
+    const mended = reply || refusal ? undefined : mendHead(first, last, this.#nodeHttp.earlierReads(socket))
+    connection.headFault = mended === 'incomplete' ? first : undefined
+    if (!mended) this.#refuse(connection, reason, first)
+    else if (mended !== 'incomplete') this.#nodeHttp.restart(socket, mended)
   }
 
   /**

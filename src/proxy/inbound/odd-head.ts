@@ -6,18 +6,34 @@
 import { codeOf } from '../../base/errors.ts'
 import { headerNameOf } from '../http/field-names.ts'
 import { encodeControls, isDroppable } from '../http/odd-lines.ts'
-import type { ParserError } from './unencoded-target.ts'
+import { isUnencodedTarget, type ParserError, withEncodedTarget } from './unencoded-target.ts'
 
 /** A whole line with the end of the line before it. A folded line is left for node:http to refuse. */
 const fieldLine = /\r\n([^:\r\n]+):[^\0\r\n]*(?=\r\n(?![ \t]))/g
 
 /**
- * Returns the read with its first head mended. Returns undefined if the error has another cause.
- * @param error  its read must begin with the head
+ * Returns the bytes for a new parser, or undefined if the head cannot be mended. A head is mended once it is
+ * complete, so that it is not parsed again for each read.
+ * @param first    the parser's first error
+ * @param last     its newest error, since a parser that has failed reports each further read as one
+ * @param earlier  the head's bytes before that read; undefined if they are unknown
  */
-export function withMendedHead(error: ParserError): Buffer | undefined {
-  if (codeOf(error) !== 'HPE_INVALID_HEADER_TOKEN') return undefined
-  const text = error.rawPacket.toString('latin1')
+export function mendHead(
+  first: Error,
+  last: ParserError,
+  earlier: Buffer | undefined,
+): Buffer | 'incomplete' | undefined {
+  const isTarget = isUnencodedTarget(first)
+  if (!isTarget && codeOf(first) !== 'HPE_INVALID_HEADER_TOKEN') return undefined
+  if (!earlier)
+    return isTarget && last === first ? withEncodedTarget(last.rawPacket, last.bytesParsed) : undefined
+  const bytes = Buffer.concat([earlier, last.rawPacket])
+  if (!/\n\r?\n/.test(bytes.toString('latin1', Math.max(0, earlier.length - 2)))) return 'incomplete'
+  return isTarget ? withEncodedTarget(bytes, '\r\n'.length) : withMendedLines(bytes)
+}
+
+function withMendedLines(bytes: Buffer): Buffer | undefined {
+  const text = bytes.toString('latin1')
   const head = text.slice(0, text.search(/(?<=[^\r\n]\r\n)\r\n|$/))
   // The lines that frame or address the request stay as they are, so they are refused again.
   const mended = head.replace(fieldLine, (line, name: string) => {

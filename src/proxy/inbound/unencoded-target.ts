@@ -24,13 +24,13 @@ export function isUnencodedTarget(error: Error): boolean {
 }
 
 /**
- * Returns the read with its first line encoded. Returns undefined unless the error is in that line, and the
- * line is a whole request line: node:http does not give back what it has parsed of earlier reads.
+ * Returns the bytes with their first line encoded, or undefined unless that is a whole request line.
+ * @param from  an index in the line that has the error
  */
-export function withEncodedTarget({ rawPacket, bytesParsed }: ParserError): Buffer | undefined {
-  const line = rawPacket.toString('latin1', 0, rawPacket.indexOf('\n', bytesParsed) + 1)
+export function withEncodedTarget(bytes: Buffer, from: number): Buffer | undefined {
+  const line = bytes.toString('latin1', 0, bytes.indexOf('\n', from) + 1)
   if (!requestLine.test(line)) return undefined
-  return Buffer.concat([Buffer.from(encodeHighBytes(line)), rawPacket.subarray(line.length)])
+  return Buffer.concat([Buffer.from(encodeHighBytes(line)), bytes.subarray(line.length)])
 }
 
 /** Some clients send an empty line after a body (RFC 9112, 2.2). */

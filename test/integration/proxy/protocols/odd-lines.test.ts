@@ -48,15 +48,50 @@ inEachLaneAndModel('odd header lines', (lane, model) => {
       for (const { fields } of arrived) expect(fields).include('Cookie: a=%01').and.not.include('X/A: b')
     })
 
+  /** Sends each piece in a read of its own, and returns the response's status. */
+  async function statusOfPieces(socket: Socket, pieces: readonly string[]): Promise<string> {
+    for (const piece of pieces.slice(0, -1)) {
+      await new Promise((resolve) => socket.write(piece, 'latin1', resolve))
+      // The gateway has read that piece before it has answered a later request.
+      await exchange(gateway.port, 'GET / HTTP/1.1\r\n\r\n')
+    }
+    return statusOf(socket, pieces.at(-1) as string)
+  }
+
+  for (const scheme of ['http', 'https'])
+    it(`are mended wherever the head is split: ${scheme} @slow`, async () => {
+      const open = () => (scheme === 'http' ? connect(gateway.port) : connectTls(gateway.tlsPort))
+      const post = `${head('POST /\xe9', 'A[0]: b', 'Cookie: a=\x01\x02', 'Content-Length: 1')}\x01`
+      const splits = ['\xe9', 'HTTP', '[', 'Cookie', '\x02', '\r\n\r\n']
+        .map((text) => post.indexOf(text))
+        .map((at) => [post.slice(0, at), post.slice(at)])
+      const socket = await open()
+      for (const pieces of [[...post.slice(0, -2), post.slice(-2)], ...splits])
+        expect(await statusOfPieces(socket, pieces)).equal('200')
+      socket.destroy()
+      const arrived = await upstream.take()
+      expect(arrived).length(splits.length + 1)
+      for (const { line, fields, body } of arrived) {
+        expect([line, body]).deep.equal(['POST /%E9', '\x01'])
+        expect(fields).include('Cookie: a=%01%02').and.not.include('A[0]: b')
+      }
+    })
+
+  it('get 400 if their head outgrows the limit without ending', async () => {
+    const pieces = ['GET / HTTP/1.1\r\nCookie: \x01', 'a'.repeat(200_000)]
+    const socket = await connect(gateway.port)
+    expect(await statusOfPieces(socket, pieces)).equal('400')
+    socket.destroy()
+  })
+
   it('takes no part of a head for a request', async () => {
     const socket = await connect(gateway.port)
     // node:http keeps the connection from here on.
     expect(await statusOf(socket, head('GET /first', 'A[0]: b'))).equal('200')
-    await new Promise((resolve) => socket.write('GET /second HTTP/1.1\r\nX: ', resolve))
-    // The gateway has read that piece before it has answered a later request.
-    await exchange(gateway.port, head('GET /other', 'Connection: close'))
-    expect(await statusOf(socket, smuggled)).equal('400')
-    expect((await upstream.take()).map(({ line }) => line)).deep.equal(['GET /first', 'GET /other'])
+    expect(await statusOfPieces(socket, ['GET /second HTTP/1.1\r\nX: ', smuggled])).equal('200')
+    const unencoded = head('GET /smuggled\xe9')
+    expect(await statusOfPieces(socket, ['GET /third', unencoded])).equal('400')
+    expect((await upstream.take()).map(({ line }) => line)).deep.equal(['GET /first', 'GET /second'])
   })
 
   it('takes no part of a body for a request', async () => {
