@@ -27,6 +27,8 @@ const unreachableMs = 10_000
  * costs a request.
  */
 const faultyMs = 60_000
+/** Time for which an address comes first after it has overtaken a stalled one, so that the retry finds it. */
+const winnerMs = 2000
 
 export class AddressRotation {
   /**
@@ -47,6 +49,7 @@ export class AddressRotation {
   #hasChoice = false
   /** Failed addresses, and when they get a turn again. */
   readonly #pausedUntil = new Map<string, number>()
+  #winner: { readonly address: string; readonly until: number } | undefined
   #answeredAt = 0
   #expiresAt = 0
   #requestCount = 0
@@ -57,7 +60,7 @@ export class AddressRotation {
     this.#host = host
     this.#resolver = resolver
     this.#clock = clock
-    this.stalled = new StalledConnections(clock, () => this.#lookUpAgain())
+    this.stalled = new StalledConnections(clock, () => this.#lookUpAgain(), this.#onOvertaken)
   }
 
   /** For `net.connect`. Gives the address whose turn it is first, and failed addresses last. */
@@ -70,8 +73,15 @@ export class AddressRotation {
     const inTurn = working.length > 0 ? working : preferredAddresses(all)
     const first = this.#connectionCount++ % inTurn.length
     const others = found.filter((one) => !inTurn.includes(one))
-    return [...inTurn.slice(first), ...inTurn.slice(0, first), ...others]
+    const ordered = [...inTurn.slice(first), ...inTurn.slice(0, first), ...others]
+    const winner = this.#winner && this.#clock.monotonic() < this.#winner.until && this.#winner.address
+    return ordered.sort((a, b) => Number(b.address === winner) - Number(a.address === winner))
   })
+
+  readonly #onOvertaken = (stalled: string, address: string): void => {
+    this.onUnreachable(stalled)
+    this.#winner = { address, until: this.#clock.monotonic() + winnerMs }
+  }
 
   /**
    * Returns the address for the next request. Undefined if there is no choice, so that any connection will

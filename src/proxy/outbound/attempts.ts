@@ -1,6 +1,7 @@
 // Sends one request, or opens one connection of a stream route: chooses a target, sends, and after a failure
 // decides whether to try again (Kong 3's `retries`).
 import { isIP } from 'node:net'
+import type { Timer } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
 import { StatusRejected, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
@@ -14,8 +15,8 @@ import { RequestBody } from './request-body.ts'
 import { isResumableUpload } from './resumable-upload.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import { fallbackRules, listsFailure, type RetryRules, usualRetryRules } from './retry-rules.ts'
-import { addressGoneCode } from './stalled-connections.ts'
-import { StatusRetries } from './status-retries.ts'
+import { addressGoneCode, overtakenCode } from './stalled-connections.ts'
+import { budgetPollMs, StatusRetries } from './status-retries.ts'
 import type { Timeouts } from './timeouts.ts'
 import {
   type AttemptFailure,
@@ -117,6 +118,8 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #isBudgeted = false
   /** Exists from the first status that needs a budgeted retry until the request's outcome is known. */
   #statusRetries: StatusRetries | undefined
+  /** Runs while a response is held until the budget decides about its retry. */
+  #budgetPoll: Timer | undefined
   /** True after a 429. The server has asked for fewer requests, so retries go only to untried ones. */
   #isThrottled = false
   /** Undefined if the upstream's host is a plain one. */
@@ -181,7 +184,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #findTarget(staysIfPossible: boolean): boolean {
     this.#balanced ??= this.#balance()
     const balanced = this.#balanced
-    return !balanced || balanced.chooseTarget(staysIfPossible) || balanced.expectsTargets
+    return !balanced || balanced.chooseTarget(staysIfPossible, this.#isThrottled) || balanced.expectsTargets
   }
 
   #balance(): BalancedRequest | undefined {
@@ -239,6 +242,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   onFailure(failure: AttemptFailure): void {
     const { error, isHarmless } = failure
+    this.#budgetPoll?.cancel()
     if (this.#hasTargetLeft(failure)) {
       this.body?.pause()
       this.#send()
@@ -286,12 +290,13 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return true
   }
 
-  #grantRetry(failure: AttemptFailure): boolean {
+  /** Only a retry after a status can be `pending`. */
+  #grantRetry(failure: AttemptFailure): boolean | 'pending' {
     if (this.#isThrottled && this.#untriedServers === 0) return false
     return this.#takeRetry(failure) && this.#fitsBudget(failure.error)
   }
 
-  #fitsBudget({ reason }: UpstreamFailed): boolean {
+  #fitsBudget({ reason }: UpstreamFailed): boolean | 'pending' {
     const { retryBudget, counters } = this.#context
     const key = this.request.upstream.service?.key
     this.#isBudgeted = false
@@ -301,13 +306,16 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       this.#statusRetries ??= new StatusRetries(retryBudget, key)
       // `#retries` already includes this retry.
       const reachable = Math.min(this.#untriedServers, this.#retriesMax - this.#retries + 1)
-      if (this.#statusRetries.take(reachable)) return true
+      const verdict = this.#statusRetries.take(reachable)
+      if (verdict === 'pending') this.#retries--
+      if (verdict) return verdict
     } else this.#isBudgeted = retryBudget.take(key)
     if (!this.#isBudgeted) counters.add('retriesDenied', 1)
     return this.#isBudgeted
   }
 
   #endStatusRetries(isSuccess: boolean): void {
+    this.#budgetPoll?.cancel()
     this.#statusRetries?.end(isSuccess)
     this.#statusRetries = undefined
   }
@@ -338,9 +346,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   /** Returns undefined unless the host of a service could not be reached, and SRV records would count. */
-  #lookUpRecords({ error: { reason }, repeatable }: AttemptFailure): Promise<void> | undefined {
+  #lookUpRecords({ error: { reason, cause }, repeatable }: AttemptFailure): Promise<void> | undefined {
     const { upstream } = this.request
     if (this.#balanced || !upstream.service || isIP(upstream.host) !== 0) return undefined
+    if (codeOf(cause) === overtakenCode) return undefined
     if (repeatable !== 'all' || !unreached.has(reason) || this.body?.canBeSent === false) return undefined
     return this.#balancing.lookUpRecords(upstream, reason !== 'unresolved')
   }
@@ -373,20 +382,29 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#balanced?.isTargetOut === true
   }
 
-  onHead(status: number): StatusRejected | undefined {
+  onHead(status: number): StatusRejected | 'pending' | undefined {
     const { afterStatuses } = this.retryRules
     const balanced = this.#balanced
     const isListed = afterStatuses.size > 0 && afterStatuses.has(status)
     this.onStatus(status)
     if (!isListed && !balanced?.failsTrial(status)) return undefined
     if (this.request.hasFallback) return isListed ? new StatusRejected(status) : undefined
+    this.#isThrottled ||= status === 429
+    return this.#judge(new StatusRejected(status))
+  }
+
+  #judge(error: StatusRejected): StatusRejected | 'pending' | undefined {
+    const balanced = this.#balanced
     // The status may have taken the last target out, and the client then gets this response.
     const hasTarget = !balanced || (balanced.isTrial ? balanced.hasOtherTarget : balanced.hasAnyTarget)
-    this.#isThrottled ||= status === 429
-    const error = new StatusRejected(status)
-    if (hasTarget && this.#grantRetry({ error, repeatable: 'idempotent', isHarmless: false })) return error
-    this.#endStatusRetries(false)
-    return undefined
+    const verdict = hasTarget && this.#grantRetry({ error, repeatable: 'idempotent', isHarmless: false })
+    if (verdict === true) return error
+    if (verdict === false) return void this.#endStatusRetries(false)
+    this.#budgetPoll = this.#balancing.clock.after(budgetPollMs, () => {
+      const next = this.#judge(error)
+      if (next !== 'pending') this.#attempt?.onVerdict?.(next)
+    })
+    return verdict
   }
 
   onStatus(status: number): void {
@@ -424,7 +442,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (repeatable === 'idempotent' && !this.#mayArriveTwice) return false
     // The retry is free if the upstream need not be at fault, or if the gateway gave up the connection before
     // its time-out.
-    const isAbandoned = codeOf(error.cause) === addressGoneCode
+    const isAbandoned = [addressGoneCode, overtakenCode].includes(codeOf(error.cause) ?? '')
     if ((isHarmless || isAbandoned) && this.#freeRetries++ < freeRetriesMax) return true
     // An API of Kong 0.8 has no `retries`, but follows a server that has moved.
     if (!upstream.service && error.reason === 'refused' && this.failed?.length === 1)

@@ -166,15 +166,16 @@ export class BalancedRequest {
   /**
    * Chooses a target for the request. Returns false if too few are available.
    * @param staysIfPossible  true to try the same one again
+   * @param needsUntried  true to fail rather than return to an earlier target
    */
-  chooseTarget(staysIfPossible: boolean): boolean {
+  chooseTarget(staysIfPossible: boolean, needsUntried = false): boolean {
     const { upstreams } = this.#context
     const before = this.#target
     const stays = staysIfPossible && before !== undefined && !this.isTargetOut
     if (before && !stays) this.#tried = [...this.#tried, before]
     const leavesZone = !before && this.#zones?.sendsFar(this.#context.clock.monotonic())
     const target = stays ? before : this.#chooseOfNewest(leavesZone)
-    if (!target) return false
+    if (!target || (needsUntried && this.#tried.includes(target))) return false
     this.#target = target
     // Counted before the last look at its health: a write that removes the target sees either the count, or
     // no request.

@@ -3,6 +3,8 @@
 import type { LookupAddress } from 'node:dns'
 import { isIP, type LookupFunction, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { type ConnectionOptions, checkServerIdentity, type DetailedPeerCertificate } from 'node:tls'
+import { timerMsMax } from '../../base/clock.ts'
+import { StatusRejected } from '../http/errors.ts'
 import type { AttemptRecord, Upstream } from '../http/upstream.ts'
 import type { AddressRotation } from './address-rotation.ts'
 import { lookupBy } from './host-resolver.ts'
@@ -29,17 +31,27 @@ export function siteOf({ upstream, tlsHost }: OutboundRequest): string | undefin
   return name === '' || isIP(name) !== 0 || name === withoutDot(upstream.host) ? undefined : name
 }
 
-/** Returns an endpoint whose lookups give the addresses of failed attempts last. */
+/**
+ * Returns an endpoint whose lookups give the addresses of failed attempts last, and leave out those that have
+ * returned 429.
+ */
 export function avoidAddresses(endpoint: Endpoint, failed: readonly AttemptRecord[] = []): Endpoint {
   if (failed.length === 0) return endpoint
-  const failuresOf = ({ address }: LookupAddress) =>
-    failed.filter((attempt) => attempt.address === address).length
+  const failuresOf = ({ address }: LookupAddress) => failed.filter((attempt) => attempt.address === address)
   const lookup: LookupFunction = (host, options, done) =>
     endpoint.lookup(host, options, (error, found, family) => {
-      const sorted = Array.isArray(found) && found.toSorted((a, b) => failuresOf(a) - failuresOf(b))
-      done(error, sorted || found, family)
+      if (!Array.isArray(found)) return done(error, found, family)
+      const open = found.filter((one) => !failuresOf(one).some(isThrottled))
+      const sorted = (open.length > 0 ? open : found).toSorted(
+        (a, b) => failuresOf(a).length - failuresOf(b).length,
+      )
+      done(error, sorted, family)
     })
   return { ...endpoint, lookup }
+}
+
+function isThrottled({ failure }: AttemptRecord): boolean {
+  return failure?.error instanceof StatusRejected && failure.error.status === 429
 }
 
 /** Returns an endpoint whose connections go to one address of its name. */
@@ -60,7 +72,6 @@ export function followAttempts(
   rotation.stalled.watch(socket)
   socket.on('connectionAttempt', onAttempt)
   socket.on('connectionAttemptFailed', rotation.onUnreachable)
-  socket.on('connectionAttemptTimeout', rotation.onUnreachable)
   // Node reports no failed attempt if the only address fails at once, as one without a route does.
   socket.prependOnceListener(
     'error',
@@ -78,8 +89,8 @@ export function tcpOptions({ upstream: { host, port, target }, lookup }: Endpoin
     noDelay: true,
     keepAlive: true,
     keepAliveInitialDelay: 30_000,
-    // By default, node tries the next address after 250 ms, which is one round trip to distant upstreams.
-    autoSelectFamilyAttemptTimeout: 1000,
+    // Node would end a slow handshake to try the next address. stalled-connections.ts tries both at once.
+    autoSelectFamilyAttemptTimeout: timerMsMax,
   }
 }
 

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { copyBytes } from '../../base/spare-bytes.ts'
 import type { Flushable, WriteBatch } from '../../base/write-batch.ts'
-import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
+import { type StatusRejected, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
@@ -43,10 +43,11 @@ export interface ExchangeContext {
  * - `send`: the upstream, to take more of the body
  * - `client`: the client, to send more of the body
  * - `read`: the upstream, to send more of the response
+ * - `verdict`: the retry budget, to decide whether the response is given up
  * - `drain`: the client, to take more of the response
  * - `tunnel`: either side, after a protocol switch
  */
-type Waiting = 'pool' | 'connect' | 'send' | 'client' | 'read' | 'drain' | 'tunnel' | 'none'
+type Waiting = 'pool' | 'connect' | 'send' | 'client' | 'read' | 'verdict' | 'drain' | 'tunnel' | 'none'
 
 /**
  * Time for which a body without a length is buffered while the upstream's version is unknown. Longer finds
@@ -79,6 +80,8 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   #sentBytes = 0
   #informationalCount = 0
   #hasHead = false
+  /** The events of a response that waits for its verdict. The connection is paused, so they are few. */
+  #held: (() => void)[] | undefined
   #tunnel: Tunnel | undefined
   #isCountedInUse = false
   /** The value of `AddressRotation.served` when the attempt began. */
@@ -287,10 +290,25 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     }
     if (status < 400 && !this.#learnVersion()) return
     const rejected = this.#owner.onHead(status)
-    if (rejected) {
-      this.#failWith(rejected, 'idempotent')
-      return
+    if (!rejected) this.#passHead(status, reason, headers)
+    else if (rejected !== 'pending') this.#failWith(rejected, 'idempotent')
+    else {
+      this.#held = [this.#passHead.bind(this, status, reason, headers)]
+      this.#wait('verdict')
+      this.#connection?.pause()
     }
+  }
+
+  onVerdict(rejected: StatusRejected | undefined): void {
+    const held = this.#held ?? []
+    this.#held = undefined
+    if (rejected) this.#failWith(rejected, 'idempotent')
+    if (this.#waiting === 'none') return
+    this.#connection?.resume()
+    for (const replay of held) replay()
+  }
+
+  #passHead(status: number, reason: string, headers: Headers): void {
     this.#hasHead = true
     this.#wait('read')
     this.#body?.release()
@@ -312,6 +330,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   onData(bytes: Buffer, from: number, to: number): void {
     if (this.#waiting === 'none') return
     const chunk = bytes.subarray(from, to)
+    if (this.#held?.push(this.onData.bind(this, Buffer.from(chunk), 0, chunk.length))) return
     const isLent = this.#connection?.sharesBuffer !== false
     const needsCopy = isLent && !this.#receiver.copiesChunk?.(chunk.length)
     if (this.#receiver.onData(needsCopy ? copyBytes(chunk) : chunk, needsCopy || !isLent)) {
@@ -325,6 +344,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   onEnd(trailers: readonly string[], isReusable: boolean): void {
+    if (this.#held?.push(this.onEnd.bind(this, trailers, isReusable))) return
     if (!this.#settle()) return
     // After an early response, the rest of the body is not sent, so the connection can't be reused.
     const connection = this.#connection
@@ -350,6 +370,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   onMalformed(error: MalformedResponse): void {
+    if (this.#held?.push(this.onMalformed.bind(this, error))) return
     const connection = this.#connection
     const hasBegun = connection?.parser.hasStatus || this.#informationalCount > 0
     // A body that the response before must not have, such as one to HEAD, arrives in place of this response.
@@ -360,6 +381,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   onClose(cause: Error | undefined): void {
+    if (this.#held?.push(this.onClose.bind(this, cause))) return
     if (this.#tunnel) {
       this.#settle()
       return

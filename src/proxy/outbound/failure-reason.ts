@@ -1,13 +1,14 @@
 // Maps errors of upstream connections to reasons.
 import { codeOf } from '../../base/errors.ts'
 import type { UpstreamFailureReason } from '../http/errors.ts'
-import { addressGoneCode } from './stalled-connections.ts'
+import { addressGoneCode, overtakenCode } from './stalled-connections.ts'
 
 const byCode: Readonly<Record<string, UpstreamFailureReason>> = {
   ECONNREFUSED: 'refused',
   EHOSTUNREACH: 'refused',
   ENETUNREACH: 'refused',
   [addressGoneCode]: 'refused',
+  [overtakenCode]: 'refused',
   ENOTFOUND: 'unresolved',
   ETIMEDOUT: 'connect-timeout',
   EMFILE: 'exhausted',

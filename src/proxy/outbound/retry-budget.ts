@@ -12,7 +12,7 @@ const retriesMin = 10
  * Successes count only up to this lead over failures, so that overdrafts end soon after the last healthy
  * server has failed.
  */
-const leadMax = 5
+const leadMax = 6
 
 /** Counts are kept for the last 10 s, in five periods. */
 const periodMs = 2000
@@ -37,13 +37,13 @@ const entryWords = 1 + periods * periodWords
 const noEntry = -1
 
 /**
- * After the entries, each has one more word. Of the requests that needed a retry after a status, it holds
- * the lead of successes over failures or, once that is used up, the negated period of the last failure.
+ * After the entries, each has two more words about the requests that were retried after a status: the lead
+ * of successes over failures, and the period of the last outcome.
  */
 const leadsStart = entries * entryWords
 
 export function retryBudgetBuffer(): SharedArrayBuffer {
-  return new SharedArrayBuffer((leadsStart + entries) * Int32Array.BYTES_PER_ELEMENT)
+  return new SharedArrayBuffer((leadsStart + 2 * entries) * Int32Array.BYTES_PER_ELEMENT)
 }
 
 /** Each method takes the `key` of a `ServiceConnection`. */
@@ -73,27 +73,34 @@ export class RetryBudget {
     return true
   }
 
-  /**
-   * Counts a retry even beyond the budget, or returns false if retries after a status have mostly failed
-   * lately. In a burst, all requests need their retries before the first refund arrives.
-   */
-  overdraw(key: number): boolean {
+  /** Counts a retry even beyond the budget. */
+  overdraw(key: number): void {
     const period = this.#period()
     const entry = this.#findEntry(key, period)
-    if (entry === noEntry) return true
-    if (-this.#at(leadOf(entry)) > period - periods) return false
-    this.#add(entry, period, word.retries)
-    return true
+    if (entry !== noEntry) this.#add(entry, period, word.retries)
   }
 
-  /** Records the outcome of a request that needed a retry after a status, whether or not it got one. */
+  /** Returns true if retries after a status have mostly succeeded lately, or undefined if none has ended. */
+  doRetriesSucceed(key: number): boolean | undefined {
+    const period = this.#period()
+    const entry = this.#findEntry(key, period)
+    const lead = entry === noEntry ? undefined : this.#lead(entry, period)
+    return lead === undefined ? undefined : lead > 0
+  }
+
+  /** Records the outcome of a request that was retried after a status. */
   countOutcome(key: number, isSuccess: boolean): void {
     const period = this.#period()
     const entry = this.#findEntry(key, period)
     if (entry === noEntry) return
-    const lead = this.#at(leadOf(entry))
-    if (isSuccess) this.#words[leadOf(entry)] = lead < 0 ? 0 : Math.min(leadMax, lead + 1)
-    else this.#words[leadOf(entry)] = lead > 0 ? lead - 1 : -period
+    const lead = (this.#lead(entry, period) ?? 0) + (isSuccess ? 1 : -1)
+    Atomics.store(this.#words, leadOf(entry), Math.max(0, Math.min(leadMax, lead)))
+    Atomics.store(this.#words, leadOf(entry) + 1, period)
+  }
+
+  #lead(entry: number, period: number): number | undefined {
+    const at = leadOf(entry)
+    return Atomics.load(this.#words, at + 1) > period - periods ? Atomics.load(this.#words, at) : undefined
   }
 
   /** Refunds one retry. */
@@ -124,7 +131,7 @@ export class RetryBudget {
       if (owner === key) return entry
       if (this.#sum(entry, period, word.period) > 0) continue
       const found = Atomics.compareExchange(this.#words, entry, owner, key)
-      if (found === owner) this.#words[leadOf(entry)] = 0
+      if (found === owner) this.#words[leadOf(entry) + 1] = 0
       if (found === owner || found === key) return entry
     }
     return noEntry
@@ -156,7 +163,7 @@ function entryOf(place: number): number {
 }
 
 function leadOf(entry: number): number {
-  return leadsStart + entry / entryWords
+  return leadsStart + 2 * (entry / entryWords)
 }
 
 function placeOf(entry: number, period: number): number {

@@ -1,11 +1,24 @@
 // Charges one request's retries after a status to the retry budget, and refunds them if the request succeeds.
+//
+// In a burst, all requests need their retries before the first refund arrives, so they may overdraw the
+// budget while such retries succeed. Until an outcome shows whether they do, requests beyond the budget wait.
 import type { RetryBudget } from './retry-budget.ts'
+
+/** Interval at which a waiting request asks again. The outcome can come from any worker. */
+export const budgetPollMs = 20
+
+/**
+ * After 5 s without an outcome, the request overdraws the budget. Failing servers respond sooner, so the
+ * retries have reached a slow one.
+ */
+const pollsMax = 5000 / budgetPollMs
 
 export class StatusRetries {
   readonly #budget: RetryBudget
   readonly #key: number
   #charged = 0
   #used = 0
+  #polls = 0
 
   /** @param key  of the `ServiceConnection` */
   constructor(budget: RetryBudget, key: number) {
@@ -14,29 +27,39 @@ export class StatusRetries {
   }
 
   /**
-   * Returns false if the budget denies the retry.
+   * Returns false if the budget denies the retry. After `pending`, ask again in `budgetPollMs`.
    * @param untried  the number of untried servers that the request's remaining retries can reach
    */
-  take(untried: number): boolean {
-    if (this.#used === this.#charged) this.#charged += this.#charge(untried)
-    if (this.#used === this.#charged) return false
-    this.#used++
-    return true
+  take(untried: number): boolean | 'pending' {
+    const verdict = this.#used < this.#charged || this.#charge(untried)
+    if (verdict === true) this.#used++
+    return verdict
   }
 
-  /** Returns the number of retries that were paid for. */
-  #charge(untried: number): number {
-    if (untried > 0 && this.#budget.overdraw(this.#key)) return 1
+  #charge(untried: number): boolean | 'pending' {
+    const isPromising = untried > 0 && this.#budget.doRetriesSucceed(this.#key)
+    if (isPromising ?? this.#polls >= pollsMax) {
+      this.#budget.overdraw(this.#key)
+      this.#charged++
+      return true
+    }
     // A request pays for all untried servers at once. Otherwise a tight budget would be spent on first
     // retries, and no request would reach a healthy standby behind two failing primaries.
     const count = Math.max(1, untried)
-    return this.#budget.take(this.#key, count) ? count : 0
+    if (this.#budget.take(this.#key, count)) {
+      this.#charged += count
+      return true
+    }
+    if (isPromising === false) return false
+    this.#polls++
+    return 'pending'
   }
 
   /** Refunds the retry budget. Call it at most once per request. */
   end(isSuccess: boolean): void {
     const refund = isSuccess ? this.#charged : this.#charged - this.#used
     for (let i = 0; i < refund; i++) this.#budget.giveBack(this.#key)
-    this.#budget.countOutcome(this.#key, isSuccess)
+    // A request that never got a retry proves nothing, and must not end the wait of others.
+    if (this.#used > 0) this.#budget.countOutcome(this.#key, isSuccess)
   }
 }

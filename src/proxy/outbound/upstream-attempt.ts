@@ -16,6 +16,8 @@ export interface UpstreamAttempt extends Omit<Exchange, 'attempts' | 'cookie'> {
   /** The number of working addresses of the name that neither this attempt nor an earlier one has tried. */
   readonly untriedAddresses?: number
   start(): void
+  /** Follows a `pending` from `AttemptOwner.onHead`, with the result that it would have had. */
+  onVerdict?(rejected: StatusRejected | undefined): void
 }
 
 export interface AttemptOwner<Receiver = ResponseReceiver> {
@@ -37,9 +39,10 @@ export interface AttemptOwner<Receiver = ResponseReceiver> {
   readonly failed: readonly AttemptRecord[] | undefined
   /**
    * As `onStatus`, for a response that the attempt can give up. If it returns an error, the attempt has to
-   * fail with it, and another attempt follows.
+   * fail with it, and another attempt follows. After `pending`, the attempt holds the response until
+   * `onVerdict`.
    */
-  onHead(status: number): StatusRejected | undefined
+  onHead(status: number): StatusRejected | 'pending' | undefined
   onStatus(status: number): void
   /** The attempt has ended, however it did. */
   onRelease(): void

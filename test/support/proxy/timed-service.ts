@@ -8,7 +8,11 @@ import type { ServiceRow } from '../../../src/model/entity-rows.ts'
 import { Balancing } from '../../../src/proxy/balancing/balancing.ts'
 import { HealthMonitor } from '../../../src/proxy/balancing/health-monitor.ts'
 import type { MonitoredUpstream } from '../../../src/proxy/balancing/monitored-upstream.ts'
-import { UpstreamFailed, type UpstreamFailureReason } from '../../../src/proxy/http/errors.ts'
+import {
+  type StatusRejected,
+  UpstreamFailed,
+  type UpstreamFailureReason,
+} from '../../../src/proxy/http/errors.ts'
 import { Headers } from '../../../src/proxy/http/headers.ts'
 import type { Upstream } from '../../../src/proxy/http/upstream.ts'
 import { Attempts, type AttemptsContext } from '../../../src/proxy/outbound/attempts.ts'
@@ -132,8 +136,9 @@ export class TimedService {
     })
   }
 
-  configure(row: Row): void {
-    const targets = targetRows(Object.fromEntries(this.servers.map((_, i) => [`10.0.0.${i}:80`, 100])))
+  /** @param kept  the indexes of the servers that are targets. Default: all. */
+  configure(row: Row, kept = [...this.servers.keys()]): void {
+    const targets = targetRows(Object.fromEntries(kept.map((i) => [`10.0.0.${i}:80`, 100])))
     this.monitor.update([{ upstream: upstreamRow('up', row), targets, certificate: null }], [])
   }
 
@@ -213,13 +218,25 @@ export class TimedService {
     const turn = before === undefined ? this.#sent : serverOf(before) + 1
     const address = owner.request.upstream.target?.address ?? `10.0.0.${turn % this.servers.length}`
     let timer: Timer | undefined
+    let status = 0
+    const onVerdict = (error: StatusRejected | undefined) => {
+      owner.onRelease()
+      if (error) owner.onFailure({ error, repeatable: 'idempotent', isHarmless: false })
+      else owner.receiver.onStatus(status)
+    }
+    const respond = (given: number) => {
+      status = given
+      const verdict = owner.onHead(status)
+      if (verdict !== 'pending') onVerdict(verdict)
+    }
     return {
       address,
+      onVerdict,
       untriedAddresses: Math.max(0, this.servers.length - 1 - (owner.failed?.length ?? 0)),
       bodyBytes: 0,
       resume() {},
       start: () => {
-        timer = this.#serve(owner, serverOf(address))
+        timer = this.#serve(owner, serverOf(address), respond)
       },
       abort: () => {
         timer?.cancel()
@@ -228,7 +245,7 @@ export class TimedService {
     }
   }
 
-  #serve(owner: AttemptOwner<Receiver>, index: number): Timer {
+  #serve(owner: AttemptOwner<Receiver>, index: number, respond: (status: number) => void): Timer {
     const { clock } = this
     const given = this.servers[index] as Server | ChangingServer
     const server = typeof given === 'function' ? given(String(owner.request.origin?.route?.id)) : given
@@ -246,13 +263,7 @@ export class TimedService {
     if (server === 'vanished') return clock.after(connectMs, () => fail('connect-timeout', 'all'))
     if (server === 'busy') return clock.after(connectMs, () => fail('busy', undefined))
     if (server === 'hangs') return clock.after(readMs, () => fail('read-timeout', 'idempotent'))
-    return clock.after(server.ms, () => {
-      const { status = 200 } = server
-      const error = owner.onHead(status)
-      owner.onRelease()
-      if (error) owner.onFailure({ error, repeatable: 'idempotent', isHarmless: false })
-      else owner.receiver.onStatus(status)
-    })
+    return clock.after(server.ms, () => respond(server.status ?? 200))
   }
 }
 

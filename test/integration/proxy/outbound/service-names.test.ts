@@ -1,6 +1,7 @@
 // Requests to a service whose name changes its addresses, with a real name server and servers on 127.0.0.x.
 // The clock stands still.
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import http from 'node:http'
 import http2 from 'node:http2'
@@ -66,7 +67,8 @@ describe('names of services', () => {
     const respond = (_request: unknown, response: { end(text: string): void }) => response.end(address)
     if (protocol === 'TCP')
       return listen(
-        net.createServer((socket) => socket.end(address)),
+        // A probe closes its connection without reading.
+        net.createServer((socket) => socket.on('error', () => {}).end(address)),
         address,
       )
     return listen(protocol === 'HTTP/2' ? http2.createServer(respond) : http.createServer(respond), address)
@@ -223,6 +225,21 @@ describe('names of services', () => {
         }
       })
 
+      it('leaves an address that drops packets for one that accepts, without using up a retry @slow', async () => {
+        const deaf = await deafServer(three)
+        try {
+          port = deaf.port
+          await serve('::1')
+          name([three, two, '::1'], 600)
+          const result = send(0)
+          const pause = () => setImmediate().then(() => clock.advance(5))
+          await until(() => counters.get('retries') > 0, { pause })
+          expect([await result, counters.get('retries')]).deep.equal(['::1', 1])
+        } finally {
+          await deaf.stop()
+        }
+      })
+
       if (each === 'TCP') return
 
       it('does not look up a name with a time to live of 0 for each request', async () => {
@@ -244,6 +261,22 @@ describe('names of services', () => {
       })
     })
   }
+
+  it('keeps a connection that opens while the node is paused @slow', async () => {
+    protocol = 'HTTP/1.1'
+    await serve(one)
+    name([one, '::1'], 600)
+    const pause = () => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1200)
+      clock.hold(1200)
+    }
+    const onSocket = (message: unknown) => {
+      unsubscribe('net.client.socket', onSocket)
+      ;(message as { socket: Socket }).socket.once('connectionAttempt', () => setImmediate().then(pause))
+    }
+    subscribe('net.client.socket', onSocket)
+    expect([await send(0), sockets.length]).deep.equal([one, 1])
+  })
 
   it('avoids an address that accepts connections and drops their requests', async () => {
     protocol = 'HTTP/1.1'

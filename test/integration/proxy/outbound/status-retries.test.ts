@@ -15,10 +15,10 @@ import { freePort } from '../../../support/network/free-port.ts'
 import { addTo, passiveChecks, targetRows, upstreamRow } from '../../../support/proxy/balanced.ts'
 import { collect, TestGateway } from '../../../support/proxy/gateway.ts'
 import { ask } from '../../../support/proxy/raw-http.ts'
-import { nextEvent } from '../../../support/wait.ts'
+import { nextEvent, until } from '../../../support/wait.ts'
 
 /** A status, or a function that returns one for a path. */
-type Behavior = number | ((path: string) => number)
+type Behavior = number | ((path: string) => number | Promise<number>)
 
 describe('retries after a status', function () {
   this.timeout(120_000)
@@ -28,10 +28,12 @@ describe('retries after a status', function () {
   let servers: Server[]
   let attempts: number[]
   let port: number
+  /** Each server's response body. */
+  let body: string
 
   beforeEach(async () => {
     const clock = fairClock
-    ;[servers, attempts, port] = [[], [], await freePort()]
+    ;[servers, attempts, body, port] = [[], [], '', await freePort()]
     dns = await new DnsServer().start()
     const resolver = new HostResolver({ clock, servers: [dns.address] })
     monitor = new HealthMonitor({ resolver, workers: 1, clock, logger: collect([]), tlsFor: () => ({}) })
@@ -59,9 +61,9 @@ describe('retries after a status', function () {
     attempts = behaviors.map(() => 0)
     const starts = behaviors.map(async (behavior, i) => {
       const address = `127.0.0.${i + 1}`
-      const server = createServer(({ url = '' }, response) => {
+      const server = createServer(async ({ url = '' }, response) => {
         addTo(attempts, i)
-        response.writeHead(typeof behavior === 'number' ? behavior : behavior(url)).end()
+        response.writeHead(typeof behavior === 'number' ? behavior : await behavior(url)).end(body)
       })
       servers.push(server)
       await nextEvent(server.listen(port, address), 'listening')
@@ -87,7 +89,10 @@ describe('retries after a status', function () {
     let sent = 0
     const client = async () => {
       while (sent < requests) {
-        const { status } = await ask(gateway.port, `/${sent++}`, { headers: ['Host', 'test'] })
+        const { status, body: received } = await ask(gateway.port, `/${sent++}`, {
+          headers: ['Host', 'test'],
+        })
+        if (body) expect(received === body, 'the body is whole').equal(true)
         statuses[status] = (statuses[status] ?? 0) + 1
       }
     }
@@ -116,6 +121,26 @@ describe('retries after a status', function () {
         expect(totalAttempts()).within(1150, 1200)
       })
     })
+
+  for (const bytes of [10, 300_000])
+    it(`passes on a response of ${bytes} bytes that has waited in vain for a retry`, async () => {
+      body = 'abcdefg'.repeat(bytes).slice(0, bytes)
+      // No retry ends before each request has had its first response.
+      const seen = new Set<string>()
+      const behavior = async (path: string) => {
+        if (seen.has(path)) await until(() => seen.size === 20)
+        seen.add(path)
+        return 503
+      }
+      await serveTargets([behavior, behavior, behavior])
+      expect([await get(20, 20), totalAttempts()]).deep.equal([{ 503: 20 }, 30])
+    })
+
+  it('does not return to an address after its 429 if the other one refuses', async () => {
+    const addresses = await serve('orders.test', [429])
+    dns.names.set('orders.test', { addresses: [...addresses, '127.0.0.2'], ttlSeconds: 60 })
+    expect([await get(1), attempts]).deep.equal([{ 502: 1 }, [1]])
+  })
 
   it('finds files that are each on one of three targets', async () => {
     await serveTargets([0, 1, 2].map((i) => (path) => (Number(path.slice(1)) % 3 === i ? 200 : 404)))

@@ -46,6 +46,38 @@ describe('the rules for retries', () => {
     expect(total).within(1000, 900 * 1.25)
   })
 
+  for (const targets of [2, 3, 6])
+    for (const [requests, clients] of [
+      [50, 50],
+      [200, 200],
+      [1000, 50],
+    ] as const)
+      it(`keep to the budget if ${clients} clients send ${requests} requests to ${targets} failing targets`, () => {
+        const servers = Array.from({ length: targets }, (_, i) => ({ ms: 10 + 40 * i, status: 503 }))
+        expect(run(servers, {}, { requests, clients }).total).most(requests * 1.2)
+      })
+
+  for (const ms of [500, 30_000])
+    it(`serve a burst if the only healthy target takes ${ms} ms`, () => {
+      const { results } = run([unavailable, unavailable, { ms }], {}, { requests: 400, clients: 200 })
+      expect(results).deep.equal({ 200: 400 })
+    })
+
+  it('do not return to a target after its 429 if the next one is removed meanwhile', async () => {
+    const throttled = { ms: 10, status: 429 }
+    const options = { upstream: {}, retryRules: retryRules(['error', 'http_429']), workers: 1 }
+    const service = new TimedService([throttled, throttled], options)
+    service.send()
+    const first = service.attempts.indexOf(1)
+    service.servers[1 - first] = 'vanished'
+    service.clock.advance(10)
+    service.configure({}, [first])
+    await service.pass(0)
+    await service.pass(2000)
+    expect([service.attempts, service.results]).deep.equal([[1, 1], { 'connect-timeout': 1 }])
+    service.monitor.stop()
+  })
+
   for (const algorithm of ['round-robin', 'least-connections', 'latency'])
     it(`avoid two failing targets of three with ${algorithm}`, () => {
       const servers = [unavailable, unavailable, healthy]
@@ -87,6 +119,15 @@ describe('the rules for retries', () => {
       const failures = service.results[503]
       service.run(50, 1000)
       expect(service.results[503]).equal(failures)
+    })
+
+    it('forget successes after ten seconds', () => {
+      service.run(50, 1000)
+      service.servers[2] = unavailable
+      service.clock.advance(10_000)
+      const before = attempts()
+      service.run(50, 50)
+      expect(attempts() - before).equal(60)
     })
 
     it('forget failures after ten seconds', () => {
