@@ -45,6 +45,14 @@ const suspectTables = z
   .max(1000)
   .refine((all) => new Map(all).size === all.length, 'expected each table once')
 const amount = z.number().nonnegative()
+const counts = z.array(z.int().nonnegative()).max(100)
+const floor = z.object({
+  counts,
+  windows: z.array(counts).max(100).exactOptional(),
+  serverId: z.number(),
+  storedAt: z.number(),
+  own: counts.exactOptional(),
+})
 const countRequest = z.object({
   table: word,
   api: z.guid(),
@@ -55,6 +63,7 @@ const countRequest = z.object({
   at: amount.exactOptional(),
   wanted: amount,
   forced: z.number(),
+  floor: floor.optional(),
 })
 
 export const calls = {

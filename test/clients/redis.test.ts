@@ -15,7 +15,11 @@ import { countPeriodsInRedis } from '../../src/plugins/kit/limits/redis-periods.
 import { countWindowsInRedis } from '../../src/plugins/shipped/rate-limiting-advanced/redis-windows.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { ManualClock } from '../support/base/manual-clock.ts'
-import { expectPeriodAgreement, expectWindowAgreement } from '../support/limits/store-agreement.ts'
+import {
+  expectPeriodAgreement,
+  expectRaising,
+  expectWindowAgreement,
+} from '../support/limits/store-agreement.ts'
 import { certificate, certificateKey } from '../support/network/certificate.ts'
 import { freePort } from '../support/network/free-port.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
@@ -113,6 +117,14 @@ describe('policy redis', () => {
       const ttlOf = async (period: string) => redis.ttl((await redis.keys(`*:${period}`))[0] as string)
       expect(await ttlOf('minute')).within(32, 62)
       expect(await ttlOf('month')).within(31 * 86_400 - 28, 31 * 86_400 + 2)
+    })
+
+    it('lets a key expire that an operator has set by hand', async () => {
+      const [row] = await add('rate-limiting', { hour: 5 })
+      const key = `ratelimit:${row?.route}:${nowhere}:127.0.0.1:${hourStart}:hour`
+      await redis.set(key, 2)
+      expect(told(await get(0))).deep.equal([200, '2'])
+      expect(await redis.ttl(key)).within(3570, 3602)
     })
 
     it('begins anew in the next window', async () => {
@@ -248,6 +260,14 @@ describe('policy redis', () => {
 
   it('counts early and late calls in periods as the model does', () =>
     expectPeriodAgreement(countingAt(countPeriodsInRedis((_, start, period) => `${start}:${period}`, clock))))
+
+  it('raises the counts of periods and of sliding windows to their floors', async () => {
+    const run: RunScript = (script, keys, values) =>
+      redis.eval(script, keys.length, ...keys, ...values) as never
+    const countPeriods = countPeriodsInRedis((_, start, period) => `${start}:${period}`, clock)
+    await expectRaising((request) => countPeriods(run, request), 'periods')
+    await expectRaising((request) => countWindowsInRedis(run, request), 'sizes')
+  })
 
   it('counts the usage that upstreams report to response-ratelimiting, in the keys of Kong', async () => {
     const [row] = await add('response-ratelimiting', { limits: { video: { hour: 5 } } })

@@ -17,19 +17,25 @@ import {
   withEarlier,
 } from '../../base/window-count.ts'
 import type { Ask, Counting, Tally } from '../../plugins/api/host.ts'
-import type { KnownCount, LocalWindowCounting, WindowAsk, WindowTally } from '../../plugins/api/shipped.ts'
+import type { KnownRecord, LocalWindowCounting, WindowAsk, WindowTally } from '../../plugins/api/shipped.ts'
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 
-/** Clients that can be counted at once, in 8.5 MB. The system allocates memory when it is first used. */
+/**
+ * Clients that can be counted at once, in 8.5 MB and as much for annexes. The system allocates memory when it
+ * is first used.
+ */
 const identifiersMax = 2 ** 17
 
 /** Entries per bucket. More make evictions rarer and lookups slower. */
 const bucketEntries = 8
 
-/** All locks, then all entries. Each entry fills one CPU cache line. */
+/**
+ * The buffer has all locks, all entries, an annex for each entry, and the number of threads that have ended.
+ * Each entry fills one CPU cache line. Only a `KnownRecord` uses its annex.
+ */
 const lockBytes = Int32Array.BYTES_PER_ELEMENT
 const entryWords = 16
-const bucketBytes = lockBytes + bucketEntries * entryWords * Uint32Array.BYTES_PER_ELEMENT
+const bucketBytes = lockBytes + 2 * bucketEntries * entryWords * Uint32Array.BYTES_PER_ELEMENT
 
 /**
  * Layout of an entry in 32-bit words. `key`: 64 bits of a hash, 0 if the entry is free. `expires`: end of its
@@ -50,8 +56,12 @@ const sized = {
   sum: entryWords - 1,
 } as const
 
-/** An entry for a `KnownCount` has these doubles from the word `windows` on, and its count in `sized.sum`. */
-const knownFields = ['passed', 'sent', 'stored', 'storedAt', 'serverId'] as const
+/**
+ * An entry for a `KnownRecord` has these words; the times and the id take two each. Its counts fill the annex
+ * and continue at `counts`, and its weight is in `sized.sum`.
+ */
+const known = { ended: 3, at: 4, storedAt: 6, serverId: 8, hasRefunds: 10, counts: 11 } as const
+const knownCounts = 3 * periods.length
 
 /** Counts stop here, so a higher limit is never reached. */
 const countMax = 2 ** 32 - 1
@@ -69,12 +79,13 @@ const waitMs = 1
 const waitsMax = 2000
 
 export function localCountersBuffer(identifiers = identifiersMax): SharedArrayBuffer {
-  return new SharedArrayBuffer(Math.ceil(identifiers / bucketEntries) * bucketBytes)
+  return new SharedArrayBuffer(Math.ceil(identifiers / bucketEntries) * bucketBytes + lockBytes)
 }
 
-/** Frees the locks of a thread that has ended. */
+/** Frees the locks of a thread that has ended, and notes that its debts are lost. */
 export function releaseLocks(buffer: SharedArrayBuffer, owner: number): void {
-  const { locks } = viewsOf(buffer)
+  const { locks, words } = viewsOf(buffer)
+  Atomics.add(words, words.length - 1, 1)
   for (let bucket = 0; bucket < locks.length; bucket++) Atomics.compareExchange(locks, bucket, owner, free)
 }
 
@@ -163,20 +174,50 @@ export class LocalCounters implements Counting, LocalWindowCounting {
     return ask.windows.map(({ seconds }) => this.#withWindow(ask, seconds))
   }
 
-  changeKnown(name: string, expiresAt: number, change: (record: KnownCount) => void): KnownCount {
-    const record = { passed: 0, sent: 0, stored: 0, storedAt: 0, serverId: 0 }
-    const isChanged = this.#withEntry(name, (entry) => {
-      const first = (entry + word.windows) * Uint32Array.BYTES_PER_ELEMENT
-      const offsetOf = (i: number) => first + i * Float64Array.BYTES_PER_ELEMENT
-      for (const [i, field] of knownFields.entries()) record[field] = this.#bytes.getFloat64(offsetOf(i))
+  changeKnown(name: string, mode: 'create' | 'existing', change: (record: KnownRecord) => void): void {
+    const changeEntry = (entry: number) => {
+      const ended = Atomics.load(this.#words, this.#words.length - 1)
+      const record = this.#readKnown(entry, ended)
       change(record)
-      for (const [i, field] of knownFields.entries()) this.#bytes.setFloat64(offsetOf(i), record[field])
-      this.#words[entry + sized.sum] = Math.min(Math.max(0, record.passed, record.stored), countMax)
-      this.#words[entry + word.expires] = expiresAt / 1000
+      this.#writeKnown(entry, record, ended)
       return true
-    })
-    if (!isChanged) this.#logger.warn('requests could not be counted', { error: lockTimeout() })
-    return record
+    }
+    if (!this.#withEntry(name, changeEntry, mode === 'existing' ? true : undefined))
+      this.#logger.warn('requests could not be counted', { error: lockTimeout() })
+  }
+
+  #readKnown(entry: number, ended: number): KnownRecord {
+    const at = this.#bytes.getFloat64(4 * (entry + known.at))
+    // The annex of a new entry may be left over from an evicted one.
+    const isNew = at === 0
+    const counts: number[] = []
+    for (let i = 0; i < knownCounts; i++) counts.push(isNew ? 0 : this.#at(this.#knownCountAt(entry, i)))
+    return {
+      at,
+      counts,
+      storedAt: this.#bytes.getFloat64(4 * (entry + known.storedAt)),
+      serverId: this.#bytes.getFloat64(4 * (entry + known.serverId)),
+      hasRefunds: this.#at(entry + known.hasRefunds) === 1,
+      hasOrphans: !isNew && this.#at(entry + known.ended) !== ended,
+      weight: this.#at(entry + sized.sum),
+      expiresAt: this.#at(entry + word.expires) * 1000,
+    }
+  }
+
+  #writeKnown(entry: number, record: KnownRecord, ended: number): void {
+    for (let i = 0; i < knownCounts; i++)
+      this.#words[this.#knownCountAt(entry, i)] = clamped(record.counts[i] as number)
+    this.#bytes.setFloat64(4 * (entry + known.at), record.at)
+    this.#bytes.setFloat64(4 * (entry + known.storedAt), record.storedAt)
+    this.#bytes.setFloat64(4 * (entry + known.serverId), record.serverId)
+    this.#words[entry + known.hasRefunds] = Number(record.hasRefunds)
+    if (!record.hasOrphans) this.#words[entry + known.ended] = ended
+    this.#words[entry + sized.sum] = clamped(record.weight)
+    this.#words[entry + word.expires] = record.expiresAt / 1000
+  }
+
+  #knownCountAt(entry: number, i: number): number {
+    return entry + (i < entryWords ? (this.#words.length >> 1) + i : known.counts + i - entryWords)
   }
 
   /**
@@ -228,8 +269,11 @@ export class LocalCounters implements Counting, LocalWindowCounting {
     this.#words[entry + word.expires] = (number + (current > 0 ? 2 : 1)) * seconds
   }
 
-  /** Runs `act` on the entry of a client. Returns undefined if its lock is blocked. */
-  #withEntry<T>(name: string, act: (entry: number, nowMs: number) => T): T | undefined {
+  /**
+   * Runs `act` on the entry of a client. Returns undefined if its lock is blocked.
+   * @param ifMissing  is returned instead of creating an entry
+   */
+  #withEntry<T>(name: string, act: (entry: number, nowMs: number) => T, ifMissing?: T): T | undefined {
     const key = this.#keyOf(name)
     const { bucket } = key
     if (!this.#lock(bucket)) return undefined
@@ -237,7 +281,8 @@ export class LocalCounters implements Counting, LocalWindowCounting {
     try {
       // Read under the lock, so that no thread returns to a previous window.
       const nowMs = this.#clock.now()
-      const found = this.#findEntry(key, nowMs / 1000)
+      const found = this.#findEntry(key, nowMs / 1000, ifMissing === undefined)
+      if (!found) return ifMissing
       hasEvicted = found.hasEvicted
       return act(found.entry, nowMs)
     } finally {
@@ -275,7 +320,7 @@ export class LocalCounters implements Counting, LocalWindowCounting {
   }
 
   /** Finds the entry of `key`, or frees one for it. */
-  #findEntry({ a, b, bucket }: Key, nowSeconds: number): FoundEntry {
+  #findEntry({ a, b, bucket }: Key, nowSeconds: number, creates: boolean): FoundEntry | undefined {
     const first = bucket * bucketEntries * entryWords
     let least = first
     for (let entry = first; entry < first + bucketEntries * entryWords; entry += entryWords) {
@@ -284,6 +329,7 @@ export class LocalCounters implements Counting, LocalWindowCounting {
       }
       if (this.#evictionCost(entry, nowSeconds) < this.#evictionCost(least, nowSeconds)) least = entry
     }
+    if (!creates) return undefined
     const hasEvicted = this.#evictionCost(least, nowSeconds) > 0
     // In this order: if the thread ends in between, the entry is free instead of having another client's
     // counts.
@@ -350,7 +396,7 @@ export class LocalCounters implements Counting, LocalWindowCounting {
   #add(entry: number, times: number, limits: Ask['limits'], nowMs: number, at = nowMs): void {
     const ended = at >= nowMs ? 0 : periods.filter((period) => windowEndsAt(period, at) <= nowMs).length
     for (let i = entry + word.counts + ended; i < entry + word.counts + periods.length; i++) {
-      this.#words[i] = Math.max(0, Math.min(this.#at(i) + times, countMax))
+      this.#words[i] = clamped(this.#at(i) + times)
     }
     const longest = periods.findLast((period) => limits[period] !== undefined)
     if (longest) this.#words[entry + word.expires] = windowEndsAt(longest, nowMs) / 1000
@@ -367,6 +413,10 @@ export class LocalCounters implements Counting, LocalWindowCounting {
       }),
     )
   }
+}
+
+function clamped(count: number): number {
+  return Math.max(0, Math.min(count, countMax))
 }
 
 function nameOf({ table, api, identifier }: Ask): string {
@@ -391,6 +441,6 @@ interface FoundEntry {
 }
 
 function viewsOf(buffer: SharedArrayBuffer): { locks: Int32Array; words: Uint32Array } {
-  const buckets = buffer.byteLength / bucketBytes
+  const buckets = Math.floor(buffer.byteLength / bucketBytes)
   return { locks: new Int32Array(buffer, 0, buckets), words: new Uint32Array(buffer, buckets * lockBytes) }
 }

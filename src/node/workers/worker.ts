@@ -186,9 +186,11 @@ class ProxyWorker implements WorkerMethods {
     this.#calls = new CallBudget({ ...forPlugins, callsMax: config['proxy.connections_max'] })
     process.on('uncaughtException', unhandledErrorListener({ ...forPlugins, fail: endThread }))
     this.onCountLate = agent.onCountLate
+    const local = new LocalCounters({ buffer: setup.localCounters, owner: setup.number, ...common })
+    const records = { table: local, storeName: 'cluster' }
     this.#counting = {
-      local: new LocalCounters({ buffer: setup.localCounters, owner: setup.number, ...common }),
-      cluster: new ClusterCounters({ count: agent.count, pluginCounters, ...common }),
+      local,
+      cluster: new ClusterCounters({ count: agent.count, records, pluginCounters, ...common }),
     }
     this.#writer = agent.writer
     this.#reportFault = agent.reportFault

@@ -24,7 +24,11 @@ import { openDatabase, parts } from '../../support/event-log/log.ts'
 import { batchesOf } from '../../support/limits/counters.ts'
 import { anApi, askFor, countingSuite, otherApi } from '../../support/limits/counting-suite.ts'
 import { freezeCountingTime } from '../../support/limits/counting-time.ts'
-import { expectPeriodAgreement, expectWindowAgreement } from '../../support/limits/store-agreement.ts'
+import {
+  expectPeriodAgreement,
+  expectRaising,
+  expectWindowAgreement,
+} from '../../support/limits/store-agreement.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
 describe('cluster counters on Postgres', () => {
@@ -103,6 +107,12 @@ describe('cluster counters on Postgres', () => {
     const [first, second] = await count([windowed, periodic])
     expect([first?.used[0], second?.used[5]]).to.deep.equal([3, 2])
   })
+
+  for (const shape of ['periods', 'sizes'] as const)
+    it(`raises the counts of ${shape} to the floor of another server`, () => {
+      const count = postgresCounters(database)
+      return expectRaising(async (request) => (await count([request]))[0] as CountResult, shape)
+    })
 
   /** Counts by a copy of a function whose clock stands at the `now` of the first ask. */
   async function countingAt(name: string, ...before: string[]) {

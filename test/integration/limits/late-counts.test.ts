@@ -43,8 +43,9 @@ describe('a request whose count times out in the wait for a connection', () => {
     await test.query('delete from ratelimiting_metrics')
     const queue = new CounterQueue({ countAll: postgresCounters(database), isAway: () => isAway, clock })
     const common = { clock, logger: silentLogger }
-    cluster = new ClusterCounters({ ...common, count: batchesOf(queue, clock) })
     const local = new LocalCounters({ ...common, buffer: localCountersBuffer(64), owner: 1 })
+    const records = { table: local, storeName: 'cluster' }
+    cluster = new ClusterCounters({ ...common, records, count: batchesOf(queue, clock) })
     const counting = { local, cluster }
     gateway = await new TestGateway({ counting, pluginClock: clock }).start()
   })

@@ -5,7 +5,7 @@ import { DatastoreAway, OutcomeUnknown } from '../../../src/datastore/postgres/e
 import { type CountAll, CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
 import { LocalCounters, localCountersBuffer } from '../../../src/limits/counters/local-counters.ts'
 import type { NodeHost } from '../../../src/plugins/api/shipped.ts'
-import type { CountBatch, CountRequest } from '../../../src/plugins/kit/limits/batch.ts'
+import { type CountBatch, type CountRequest, floorFor } from '../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counters.ts'
 import { ManualClock } from '../base/manual-clock.ts'
 import { batchesOf } from './counters.ts'
@@ -26,6 +26,15 @@ export interface Fault {
 
 export const redisTimeoutMs = 1000
 
+/** Returns a seeded source of numbers from 0 to below 1. */
+export function chanceFrom(seed: number): () => number {
+  let state = seed
+  return () => {
+    state = (state * 48_271) % 2_147_483_647
+    return state / 2_147_483_647
+  }
+}
+
 export class CountingCluster {
   readonly clock = new ManualClock()
   readonly store = new ModelStore()
@@ -34,6 +43,7 @@ export class CountingCluster {
   readonly #faults: readonly Fault[]
   readonly #chance: () => number
   readonly #controlPlane = this.#queueFor((requests) => this.#count(requests))
+  #serverId = 1
 
   /** @param chance  returns a number from 0 to below 1 */
   constructor(startsAt: number, faults: readonly Fault[], chance: () => number) {
@@ -52,19 +62,23 @@ export class CountingCluster {
     const options =
       path === 'redis'
         ? {
-            count: this.#redisBatch,
+            count: this.#redisBatch(),
             startTimeout: (onTimeout: (text: string) => void) =>
               clock.after(redisTimeoutMs, () => onTimeout('timeout')),
             ...(syncMs && { collectMs: syncMs }),
           }
         : { count: batchesOf(this.#queueFor(upstream), clock) }
     return Array.from({ length: workers }, (_, i) => {
-      const counters = {
-        local: new LocalCounters({ ...common, buffer, owner: i + 1 }),
-        cluster: new ClusterCounters({ ...common, ...options }),
-      }
+      const local = new LocalCounters({ ...common, buffer, owner: i + 1 })
+      const records = { table: local, storeName: 'store' }
+      const counters = { local, cluster: new ClusterCounters({ ...common, ...options, records }) }
       return { ...common, counters, windowCounters: counters } as unknown as NodeHost
     })
+  }
+
+  restartEmpty(): void {
+    this.store.clear()
+    this.#serverId++
   }
 
   async runUntil(endsAt: number): Promise<void> {
@@ -78,20 +92,31 @@ export class CountingCluster {
     return new CounterQueue({ countAll, isAway: () => false, clock: this.clock })
   }
 
-  readonly #redisBatch: CountBatch = (requests, onLate) => {
-    const failures = (isRepeatable: boolean) => requests.map(() => ({ message: 'failed', isRepeatable }))
-    const timer = this.clock.after(redisTimeoutMs, () => onLate(failures(false)))
-    return this.#count(requests)
-      .catch((error) => failures(error instanceof DatastoreAway))
-      .finally(() => timer.cancel())
+  #redisBatch(): CountBatch {
+    let lostAt = 0
+    return (requests, onLate) => {
+      const failures = (isRepeatable: boolean) => requests.map(() => ({ message: 'failed', isRepeatable }))
+      const timer = this.clock.after(redisTimeoutMs, () => onLate(failures(false)))
+      return this.#count(requests, lostAt)
+        .catch((error) => {
+          lostAt = this.clock.now()
+          return failures(error instanceof DatastoreAway)
+        })
+        .finally(() => timer.cancel())
+    }
   }
 
-  async #count(requests: readonly CountRequest[]) {
+  /** @param redisLostAt  undefined for Postgres */
+  async #count(requests: readonly CountRequest[], redisLostAt?: number) {
     await this.#travel()
     const kind = this.#fault?.kind
     if (kind === 'away') throw new DatastoreAway(undefined)
     const isCounted = kind !== 'lossy' || this.#chance() < 0.5
-    const results = isCounted ? requests.map((request) => this.store.count(request, this.clock.now())) : []
+    const results = (isCounted ? requests : []).map((request) => {
+      const [serverId, now] = [this.#serverId, this.clock.now()]
+      this.store.raise({ ...request, floor: floorFor(request, serverId, redisLostAt) }, now)
+      return { ...this.store.count(request, now, redisLostAt === undefined), serverId }
+    })
     await this.#travel()
     if (kind !== 'lossy') return results
     this.lost.push(...requests)

@@ -1,5 +1,5 @@
 // A store of counts that keeps every call with its time, and derives each answer from that history.
-import { periods, windowEndsAt, windowStartsAt } from '../../../src/base/calendar.ts'
+import { type Period, periods, windowEndsAt, windowStartsAt } from '../../../src/base/calendar.ts'
 import { partMsOf, usedOf, windowParts } from '../../../src/base/window-count.ts'
 import type { Counter, CountRequest, CountResult } from '../../../src/plugins/kit/limits/batch.ts'
 
@@ -11,17 +11,34 @@ export class ModelStore {
     return [...new Set(this.#calls.keys().map((key) => key.split('|')[0] as string))]
   }
 
-  /** Returns the calls from `from` until before `to`. A counter with `sizes` has calls for each size. */
-  sum(identifier: string, from: number, to: number, seconds?: number): number {
-    const calls = this.#callsOf(identifier, seconds)
+  /** Returns the calls from `from` until before `to`. Each period and each size has its own. */
+  sum(identifier: string, from: number, to: number, size: number | Period): number {
+    const calls = this.#callsOf(identifier, size)
     return calls.reduce((sum, { at, times }) => sum + (at >= from && at < to ? times : 0), 0)
   }
 
-  count(request: CountRequest, now: number): CountResult {
+  clear(): void {
+    this.#calls.clear()
+  }
+
+  /** Raises the windows of the request's time to its floor. */
+  raise(request: CountRequest, now: number): void {
+    const { identifier, sizes, floor, at = now } = request
+    if (!floor) return
+    const { used } = this.count({ ...request, wanted: 0, forced: 0 }, now)
+    for (const [i, least] of floor.counts.entries()) {
+      const times = Math.max(0, least - (used[i] as number))
+      this.#callsOf(identifier, sizes?.[i] ?? periods[i]).push({ at, times })
+    }
+  }
+
+  /** @param countsAll  false for a store that counts only the periods with a limit */
+  count(request: CountRequest, now: number, countsAll = true): CountResult {
     const { identifier, limits, sizes, wanted, forced } = request
     const at = Math.min(request.at ?? now, now)
     const add = (times: number) => {
-      for (const seconds of sizes ?? [undefined]) this.#callsOf(identifier, seconds).push({ at, times })
+      const counted = sizes ?? periods.filter((_, i) => countsAll || limits[i] !== null)
+      for (const size of counted) this.#callsOf(identifier, size).push({ at, times })
     }
     const read = () => (sizes ? this.#windows(request, at, now) : this.#periods(identifier, at, now))
     add(forced)
@@ -34,7 +51,7 @@ export class ModelStore {
 
   #periods(identifier: string, at: number, now: number) {
     const used = periods.map((period) =>
-      this.sum(identifier, windowStartsAt(period, at), windowEndsAt(period, at)),
+      this.sum(identifier, windowStartsAt(period, at), windowEndsAt(period, at), period),
     )
     return {
       counts: used,
@@ -67,8 +84,8 @@ export class ModelStore {
     }
   }
 
-  #callsOf(identifier: string, seconds: number | undefined) {
-    const key = `${identifier}|${seconds}`
+  #callsOf(identifier: string, size: number | Period | undefined) {
+    const key = `${identifier}|${size}`
     const calls = this.#calls.get(key) ?? []
     this.#calls.set(key, calls)
     return calls

@@ -32,6 +32,33 @@ export function expectPeriodAgreement(countAt: CountAt): Promise<void> {
   )
 }
 
+/**
+ * A floor raises a lower count once, and leaves a higher one alone.
+ * @param count  counts at the present time, and applies each floor
+ */
+export async function expectRaising(
+  count: (request: CountRequest) => Promise<CountResult>,
+  shape: 'periods' | 'sizes',
+): Promise<void> {
+  const { table, api, identifier } = askFor({})
+  const windows = [{ seconds: 315_360_000, limit: 1000 }]
+  const hasSizes = shape === 'sizes'
+  const counter = hasSizes
+    ? windowCounterOf({ key: 'ann', windows, slides: true })
+    : { table, api, identifier, limits: [null, null, null, null, null, 1000] }
+  const take = async (least: number, previous: number) => {
+    const counts = hasSizes
+      ? { counts: [least], windows: [[previous, ...Array(8).fill(0)]] }
+      : { counts: [0, 0, 0, 0, 0, least] }
+    const floor = { ...counts, serverId: 1, storedAt: 0 }
+    const { used } = await count({ ...counter, at: Date.now(), wanted: 1, forced: 2, floor })
+    return hasSizes ? used.slice(0, 2) : [used[5], undefined]
+  }
+  const results = [await take(10, 7), await take(10, 5), await take(30, 9), await take(0, 0)]
+  expect(results.map(([current]) => current)).deep.equal([13, 16, 33, 36])
+  if (hasSizes) expect(results.map(([, previous]) => previous)).deep.equal([7, 7, 9, 9])
+}
+
 /** @param agesMs  how long ago calls have arisen; at most the shortest window */
 async function expectAgreement(
   countAt: CountAt,

@@ -124,11 +124,12 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
       expect((await nodeFor(2).call(path)).status).equal(429)
     })
 
-    it('goes on with the count of each node while the store is away', async () => {
+    it('continues on each node from its last count while the store is away', async () => {
       const path = await limit({ limit: [100] })
       expect(await passedOf(60, path)).equal(60)
+      for (const node of group.nodes) await node.call(path)
       await stop()
-      expect(await passedOf(360, path)).equal(240)
+      expect(await passedOf(360, path)).equal(39 + 38 + 37)
     })
   }
 

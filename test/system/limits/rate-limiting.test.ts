@@ -247,8 +247,7 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
     await eventually(async () => expect(Math.max(...((await stored()) as number[]))).to.be.within(130, 200))
     const leftAt = async (path: string) => leftOf([await call(one, path), await call(two, path)], 'year')
     expect(await leftAt('/strict')).to.deep.equal([69, 68])
-    // The nodes' own counts stay used up, also if the store loses its counts.
     await group.database.query('delete from ratelimiting_metrics')
-    expect(await leftAt('/begun')).to.deep.equal([])
+    await eventually(async () => expect(leftOf([await call(one, '/begun')], 'year')).to.deep.equal([99]))
   })
 })

@@ -24,9 +24,26 @@ export interface CountRequest extends Counter {
   readonly wanted: number
   /** Calls to count first, regardless of limits. A negative number gives calls back. */
   readonly forced: number
-  /** By period: a count below its floor is raised to it first. Only Redis reads this. */
-  readonly floors?: readonly number[]
+  /** The store raises the counter to it first, as far as `floorFor` says. */
+  readonly floor?: Floor | undefined
 }
+
+/** What a node knows about a counter in the windows of `at`; see known-counts.ts. */
+export interface Floor {
+  /** In the order of `limits`. */
+  readonly counts: readonly number[]
+  /** For each of `sizes`: the count of the window before, and the marks. Empty if they are unknown. */
+  readonly windows?: readonly (readonly number[])[]
+  /** The server that reported the counts, or `unconfirmed` if there were several. */
+  readonly serverId: number
+  /** When the counts were requested, in ms since 1970; `unconfirmed` after a lost reply or connection. */
+  readonly storedAt: number
+  /** This node's part of `counts`. Present if other nodes may have refunded theirs. */
+  readonly own?: readonly number[]
+}
+
+/** No server has this id, and it is earlier than any loss. */
+export const unconfirmed = -1
 
 export interface CountResult {
   /** Number of `wanted` calls that were counted. */
@@ -40,6 +57,8 @@ export interface CountResult {
   readonly leftMs: readonly number[]
   /** The store's time in ms since 1970, if its clock decides about the windows. */
   readonly now?: number
+  /** Differs after a restart or a failover. It is 0 or missing if the server is unknown. */
+  readonly serverId?: number
 }
 
 /** Plain data, since it passes between threads. */
@@ -62,6 +81,17 @@ export type CountBatch = (
   requests: readonly CountRequest[],
   onLate: (failures: readonly CountFailure[]) => void,
 ) => Promise<readonly CountOutcome[]>
+
+/**
+ * Returns the floor to which a store must raise a counter, if it may have lost counts. On a server that is
+ * known to be the same, a node restores only its `own` part if it has one, since more could undo a refund.
+ * @param lostAt  when a connection to the store was last lost, in ms since 1970
+ */
+export function floorFor({ floor }: CountRequest, serverId: number, lostAt = unconfirmed): Floor | undefined {
+  if (floor?.serverId !== serverId) return floor
+  if (floor.storedAt > lostAt) return undefined
+  return floor.own && serverId !== 0 ? { ...floor, counts: floor.own } : floor
+}
 
 export function counterKey({ table, api, identifier, limits, sizes, slides }: Counter): string {
   return [table, api, identifier, ...limits, sizes, slides].join(' ')

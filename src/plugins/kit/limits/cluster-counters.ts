@@ -5,10 +5,12 @@ import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { roomOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
-import type { WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
+import type { KnownRecordTable, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
 import { type Counter, counterKey } from './batch.ts'
 import { CachedCounts } from './cached-counts.ts'
 import { CountSender, type CountSenderOptions } from './count-sender.ts'
+import { KnownCounts } from './known-counts.ts'
+import { StoreClock } from './store-clock.ts'
 import { windowCounterOf, windowCountsOf } from './window-batch.ts'
 
 /**
@@ -31,7 +33,9 @@ const cachedMax = 10_000
 const rereadsMax = 100
 
 export interface ClusterCountersOptions
-  extends Pick<CountSenderOptions, 'count' | 'onLost' | 'clock' | 'logger' | 'pluginCounters'> {
+  extends Pick<CountSenderOptions, 'count' | 'clock' | 'logger' | 'pluginCounters'> {
+  /** Where the node keeps its records of the store's counters. The name keeps stores apart. */
+  readonly records?: { readonly table: KnownRecordTable; readonly storeName: string } | undefined
   /** Default: a call waits for 6 s. */
   readonly startTimeout?: CountSenderOptions['startTimeout']
   /**
@@ -42,14 +46,20 @@ export interface ClusterCountersOptions
 }
 
 export class ClusterCounters implements Counting, WindowCounting {
+  /** Follows the counters that known-counting.ts uses. */
+  readonly known: KnownCounts | undefined
+  readonly clock: Clock
   readonly #sender: CountSender
-  readonly #clock: Clock
   readonly #cachedMs: number
   readonly #cached = new QuickLRU<string, CachedCounts>({ maxSize: cachedMax })
+  /** The server of the last result. */
+  #serverId: number | undefined
 
-  constructor({ collectMs = defaultCollectMs, ...options }: ClusterCountersOptions) {
+  constructor({ collectMs = defaultCollectMs, records, ...options }: ClusterCountersOptions) {
     const { clock } = options
-    this.#clock = clock
+    const storeClock = new StoreClock(clock)
+    this.known = records && new KnownCounts(records.table, records.storeName, storeClock)
+    this.clock = clock
     // The next batch has to arrive before the last result is too old.
     this.#cachedMs = Math.max(leastCachedMs, 2 * collectMs)
     this.#sender = new CountSender({
@@ -57,10 +67,16 @@ export class ClusterCounters implements Counting, WindowCounting {
         clock.after(defaultTimeoutMs, () => onTimeout(`no result within ${defaultTimeoutMs} ms`)),
       ...options,
       collectMs,
+      storeClock,
+      known: this.known,
       onResult: (key, counter, result, sentMs, owed) => {
         // The result of a late batch can follow that of a newer one.
         if (sentMs >= (this.#cached.get(key)?.requestedAtMs ?? sentMs))
           this.#cached.set(key, new CachedCounts(counter, result, sentMs, owed))
+        // Other nodes would grant a lost count again if it waited for the caller's next request to this node.
+        const isNewServer = this.#serverId !== undefined && this.#serverId !== result.serverId
+        this.#serverId = result.serverId
+        if (isNewServer) void this.readAgain()
       },
     })
   }
@@ -68,7 +84,7 @@ export class ClusterCounters implements Counting, WindowCounting {
   take(ask: Ask): Tally | Promise<Tally> {
     const counter = counterOf(ask)
     const key = counterKey(counter)
-    const now = this.#clock.monotonic()
+    const now = this.clock.monotonic()
     const { cost = 1 } = ask
     const cached = this.#recent(key, now)
     const seemsFull = cached?.isLimitReached(counter.limits, now, cost)
@@ -89,7 +105,7 @@ export class ClusterCounters implements Counting, WindowCounting {
   read(ask: Ask): PerPeriod<number> | Promise<PerPeriod<number>> {
     const counter = counterOf(ask)
     const key = counterKey(counter)
-    const now = this.#clock.monotonic()
+    const now = this.clock.monotonic()
     const cached = ask.ahead ? this.#recent(key, now) : undefined
     if (cached?.covers(counter.limits, now)) return cached.used(now)
     return this.#sender.ask(key, counter, { wants: false }).then(({ result }) => perPeriod(result.used))
@@ -132,8 +148,9 @@ export class ClusterCounters implements Counting, WindowCounting {
     this.#add(windowCounterOf(ask), ask, times, at)
   }
 
-  /** Reads all recent counters from the store, the latest first, until the store fails. */
+  /** Reads and so restores all recent counters, the latest first, until the store fails. */
   async readAgain(): Promise<void> {
+    if (!this.known) return
     const recent = [...this.#cached.entriesDescending()]
     while (recent.length > 0) {
       const reads = recent
@@ -148,11 +165,11 @@ export class ClusterCounters implements Counting, WindowCounting {
     return this.#sender.stop()
   }
 
-  #add(counter: Counter, { ahead }: Ask | WindowAsk, times: number, at = this.#clock.now()): void {
+  #add(counter: Counter, { ahead }: Ask | WindowAsk, times: number, at = this.clock.now()): void {
     const key = counterKey(counter)
     const cached = this.#cached.get(key)
     // Calls from before the cached result may belong to an earlier window.
-    if (cached && cached.ageMs(this.#clock.monotonic()) >= this.#clock.now() - at) cached.add(times)
+    if (cached && cached.ageMs(this.clock.monotonic()) >= this.clock.now() - at) cached.add(times)
     this.#sender.owe(key, counter, times, at)
     if (!ahead) this.#sender.paySoon()
   }
@@ -163,7 +180,7 @@ export class ClusterCounters implements Counting, WindowCounting {
   }
 
   #cachedWindows(key: string, { limits, sizes }: Required<Counter>): WindowCount[] | undefined {
-    const now = this.#clock.monotonic()
+    const now = this.clock.monotonic()
     const cached = this.#recent(key, now)
     return cached?.covers(limits, now) ? cached.windowCounts(sizes, now) : undefined
   }

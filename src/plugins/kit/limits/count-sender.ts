@@ -19,7 +19,8 @@ import type { PluginCounters } from '../../api/plugin-counters.ts'
 import type { CountBatch, Counter, CountFailure, CountOutcome, CountRequest, CountResult } from './batch.ts'
 import { type Debt, Debts, debtorsMax, slotOf } from './debts.ts'
 import { CountersAway } from './errors.ts'
-import { StoreClock } from './store-clock.ts'
+import type { KnownCounts } from './known-counts.ts'
+import type { StoreClock } from './store-clock.ts'
 
 /** Requests per batch. Further ones wait for the next batch. */
 const batchSizeMax = 200
@@ -47,8 +48,8 @@ export interface CountSenderOptions {
     sentMs: number,
     owed: number,
   ) => void
-  /** Gets the calls that have passed, and that the store may or may not have counted. */
-  readonly onLost?: (counter: Counter, at: number, times: number) => void
+  readonly known: KnownCounts | undefined
+  readonly storeClock: StoreClock
   readonly clock: Clock
   readonly logger: Logger
   readonly pluginCounters?: PluginCounters | undefined
@@ -92,7 +93,7 @@ export class CountSender {
 
   constructor(options: CountSenderOptions) {
     this.#options = options
-    this.#storeClock = new StoreClock(options.clock)
+    this.#storeClock = options.storeClock
     this.#logThrottle = new LogThrottle(options.clock)
   }
 
@@ -148,6 +149,8 @@ export class CountSender {
       this.#pay()
       while (this.#sending.size > 0) await Promise.all(this.#sending)
     } while (this.#debts.size > 0 && !this.#isFailing)
+    for (const [key, counter] of this.#debts.counters())
+      for (const { at, times } of this.#takeDebts(key, counter)) this.#options.known?.lose(counter, at, times)
   }
 
   /** The debts of a counter go ahead of its calls, since these are judged by them. */
@@ -205,7 +208,10 @@ export class CountSender {
   #addDebt(key: string, counter: Counter, debt: Debt): void {
     if (debt.times === 0) return
     if (this.#debts.add(key, counter, debt, this.#storeClock.timeOf())) this.#payLater()
-    else this.#report('too many callers to keep their counts for the store', debt.unreported)
+    else {
+      this.#options.known?.lose(counter, debt.at, debt.times)
+      this.#report('too many callers to keep their counts for the store', debt.unreported)
+    }
   }
 
   /** @param onDone  called once the batch has ended or is late */
@@ -225,7 +231,8 @@ export class CountSender {
         for (const call of calls) this.#fail(call, failures[i] as CountFailure)
       finish()
     }
-    void count(batch.map(toCountRequest), onLate)
+    const requests = this.#requestsOf(batch)
+    void count(requests, onLate)
       .catch((error) =>
         batch.map((): CountOutcome => ({ message: describeError(error), isRepeatable: false })),
       )
@@ -234,15 +241,31 @@ export class CountSender {
         for (const [i, entry] of batch.entries()) {
           const outcome = outcomes[i] as CountOutcome
           if ('message' in outcome) this.#settleFailure(entry, outcome)
-          else this.#settle(entry, outcome, sent)
+          else this.#settle(entry, requests[i] as DatedRequest, outcome, sent)
         }
         finish()
       })
   }
 
+  #requestsOf(batch: readonly Entry[]): DatedRequest[] {
+    const refunds = new Map<string, number>()
+    return batch.map(({ key, counter, at, times, calls }) => {
+      const refunded = refunds.get(key) ?? 0
+      if (times < 0) refunds.set(key, refunded - times)
+      const floor = this.#options.known?.floorOf(counter, at, refunded)
+      return { ...counter, at, wanted: wantedOf(calls), forced: times, ...(floor && { floor }) }
+    })
+  }
+
   /** The grants go first to the calls that have passed without a reply, and then in the order of arrival. */
-  #settle({ key, counter, at, calls }: Entry, result: CountResult, sent: { at: number; ms: number }): void {
+  #settle(
+    { key, counter, at, calls }: Entry,
+    request: DatedRequest,
+    result: CountResult,
+    sent: { at: number; ms: number },
+  ): void {
     if (result.now !== undefined) this.#storeClock.adjust(result.now, sent.at)
+    if (request.floor) this.#options.known?.record(request, result, sent.at)
     let spare = result.granted - passedOf(calls)
     for (const call of calls) {
       if (call.state !== 'sent' && call.state !== 'unknown') continue
@@ -261,7 +284,7 @@ export class CountSender {
     if (unreported > 0) this.#report(failure.message, unreported)
     const passed = times + passedOf(calls)
     if (failure.isRepeatable) this.#addDebt(key, counter, { at, times: passed, unreported: 0 })
-    else if (passed !== 0) this.#options.onLost?.(counter, at, passed)
+    else if (passed !== 0) this.#options.known?.lose(counter, at, passed)
   }
 
   /** Ends the wait of a call without a result of the store. */
@@ -320,14 +343,12 @@ interface Entry extends Readonly<Debt> {
   readonly calls: readonly PendingCall[]
 }
 
+type DatedRequest = CountRequest & { readonly at: number }
+
 function passedOf(calls: readonly PendingCall[]): number {
   return wantedOf(calls.filter(({ state }) => state === 'passed'))
 }
 
 function wantedOf(calls: readonly PendingCall[]): number {
   return calls.reduce((sum, { wants, cost }) => sum + (wants ? cost : 0), 0)
-}
-
-function toCountRequest({ counter, at, times, calls }: Entry): CountRequest {
-  return { ...counter, at, wanted: wantedOf(calls), forced: times }
 }

@@ -4,8 +4,8 @@ import { partMsOf } from '../../../base/window-count.ts'
 import type { Counter } from './batch.ts'
 
 /**
- * Counters with debts, at about 500 bytes each. Only an outage gathers so many, and the node's own count
- * still has the calls of further ones.
+ * Counters with debts, at about 500 bytes each. Only an outage gathers so many, and the node's known counts
+ * still have the calls of further ones.
  */
 export const debtorsMax = 50_000
 

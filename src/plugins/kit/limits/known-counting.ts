@@ -1,21 +1,41 @@
-// Applies rate limits using the Redis counters and the node's records of them (known-counts.ts).
-import { type PerPeriod, periods, perPeriod, windowEndsAt } from '../../../base/calendar.ts'
+// Applies rate limits using the counters in a store and the node's records of them (known-counts.ts).
+import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
+import { usedOf, type WindowCount } from '../../../base/window-count.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
-import type { KnownCount, NodeHost } from '../../api/shipped.ts'
-import { counterOf } from './cluster-counters.ts'
-import { estimateOf, type KnownCounts } from './known-counts.ts'
+import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
+import type { Counter } from './batch.ts'
+import { ClusterCounters, counterOf } from './cluster-counters.ts'
+import type { KnownCount, KnownCounts } from './known-counts.ts'
+import { higherOf, windowCounterOf } from './window-batch.ts'
 
-type Host = Pick<NodeHost, 'clock' | 'pluginCounters'>
-type Records = readonly (KnownCount | undefined)[]
+type Host = Pick<NodeHost, 'pluginCounters'>
 
-export class KnownCounting implements Counting {
-  readonly store: Counting
+/** The steps of a decision that differ between calendar periods and windows of any size. */
+interface Steps<T> {
+  take(failsClosed: boolean): T | Promise<T>
+  /** Reads the store. The result makes a refusal from the node's own calls, since headers need all limits. */
+  read(): Promise<(passed: KnownCount['passed']) => T>
+  /** Returns the decision that the node has made without the store. */
+  alone(counted: boolean, estimate: KnownCount['estimate']): T
+}
+
+/**
+ * Returns `store` itself if it keeps no records, as outside of a node.
+ * @param isTolerant  decides by the known counts while the store fails, instead of failing too
+ */
+export function withKnownCounts<T>(host: Host, store: T, isTolerant: boolean): T | KnownCounting {
+  return store instanceof ClusterCounters && store.known
+    ? new KnownCounting(host, store, store.known, isTolerant)
+    : store
+}
+
+class KnownCounting implements Counting, WindowCounting {
+  readonly store: ClusterCounters
   readonly #host: Host
   readonly #known: KnownCounts
   readonly #isTolerant: boolean
 
-  /** @param isTolerant  decides by the known counts while the store fails, instead of failing too */
-  constructor(host: Host, store: Counting, known: KnownCounts, isTolerant: boolean) {
+  constructor(host: Host, store: ClusterCounters, known: KnownCounts, isTolerant: boolean) {
     this.#host = host
     this.store = store
     this.#known = known
@@ -23,68 +43,121 @@ export class KnownCounting implements Counting {
   }
 
   take(ask: Ask): Tally | Promise<Tally> {
-    const at = this.#host.clock.now()
-    const counter = counterOf(ask)
-    const { cost = 1 } = ask
-    const records = this.#known.reserve(counter, at, cost)
-    if (records) return this.#takeReserved(ask, at, records)
-    // The node's calls alone use up a limit, but the store may have been reset since.
-    return this.#read({ ...ask, ahead: true }, at, (used) => {
-      const shortest = periods.find((period) => ask.limits[period]) ?? 'year'
-      const isInWindow = this.#host.clock.now() < windowEndsAt(shortest, at)
-      const freed = isInWindow && this.#known.reserve(counter, at, cost)
-      return freed ? this.#takeReserved(ask, at, freed) : { counted: false, used }
+    return this.#take<Tally>(counterOf(ask), ask.cost, {
+      take: (failsClosed) => this.store.take({ ...ask, failsClosed }),
+      read: async () => {
+        const stored = await this.store.read({ ...ask, ahead: true })
+        return (passed) => ({ counted: false, used: periodsOf(passed, stored) })
+      },
+      alone: (counted, estimate) => ({ counted, used: periodsOf(estimate) }),
+    })
+  }
+
+  takeWindows(ask: WindowAsk): WindowTally | Promise<WindowTally> {
+    return this.#take<WindowTally>(windowCounterOf(ask), undefined, {
+      take: (failsClosed) => this.store.takeWindows({ ...ask, failsClosed }),
+      read: async () => {
+        const stored = await this.store.readWindows(ask.penalizes ? ask : { ...ask, ahead: true })
+        return (passed) => ({ counted: false, counts: higherOf(passed, stored), stored })
+      },
+      alone: (counted, counts) => ({ counted, counts, isEstimate: true }),
     })
   }
 
   read(ask: Ask): PerPeriod<number> | Promise<PerPeriod<number>> {
-    return this.#read(ask, this.#host.clock.now(), (used) => used)
+    return this.#read(counterOf(ask), () => this.store.read(ask), periodsOf)
   }
 
-  add(ask: Ask, times: number, at = this.#host.clock.now()): void {
+  readWindows(ask: WindowAsk): readonly WindowCount[] | Promise<readonly WindowCount[]> {
+    return this.#read(windowCounterOf(ask), () => this.store.readWindows(ask), higherOf)
+  }
+
+  add(ask: Ask, times: number, at = this.store.clock.now()): void {
     this.#known.add(counterOf(ask), at, times)
     this.store.add(ask, times, at)
   }
 
-  /** @param records  include the request */
-  #takeReserved(ask: Ask, at: number, records: Records): Tally | Promise<Tally> {
-    const { cost = 1, limits } = ask
-    const used = countsOf(records, estimateOf)
-    const fits = periods.every((period) => used[period] <= Math.ceil(limits[period] ?? Infinity))
+  addWindows(ask: WindowAsk, times: number, at = this.store.clock.now()): void {
+    this.#known.add(windowCounterOf(ask), at, times)
+    this.store.addWindows(ask, times, at)
+  }
+
+  #take<T extends { counted: boolean }>(counter: Counter, reserves: number | undefined, steps: Steps<T>) {
+    const cost = reserves ?? 1
+    // Without tolerance, a request that times out is refused, and given back if it was counted after all.
+    const hasRefunds = reserves !== undefined || !this.#isTolerant
+    const at = this.store.clock.now()
+    const reserved = this.#known.reserve(counter, at, cost, hasRefunds)
+    if (reserved) return this.#takeReserved(counter, at, cost, reserved, steps)
+    // The node's calls alone use up a limit, but the store may have been reset since.
+    const before = this.#known.read(counter, at)
+    return steps.read().then(
+      (refuse) => {
+        const { isCurrent, passed } = this.#known.read(counter, at)
+        const freed = isCurrent && this.#known.reserve(counter, at, cost, hasRefunds)
+        if (freed) return this.#takeReserved(counter, at, cost, freed, steps)
+        return refuse(isCurrent ? passed : before.passed)
+      },
+      (error) => {
+        if (!this.#isTolerant) throw error
+        return steps.alone(false, before.estimate)
+      },
+    )
+  }
+
+  /** @param estimate  includes the request */
+  #takeReserved<T extends { counted: boolean }>(
+    counter: Counter,
+    at: number,
+    cost: number,
+    { estimate }: KnownCount,
+    steps: Steps<T>,
+  ): T | Promise<T> {
+    const fits = estimate.every((count, i) => usedOf(count) <= Math.ceil(counter.limits[i] ?? Infinity))
     const passesAlone = this.#isTolerant && fits
-    const giveBack = () => this.#known.add(counterOf(ask), at, -cost)
-    const follow = (tally: Tally) => {
-      if (!tally.counted) giveBack()
+    const follow = (tally: T) => {
+      if (!tally.counted) this.#known.add(counter, at, -cost)
       return tally
     }
-    const shared = this.store.take({ ...ask, failsClosed: !passesAlone })
+    const shared = steps.take(!passesAlone)
     if (!(shared instanceof Promise)) return follow(shared)
     return shared.then(follow, (error) => {
       if (passesAlone) {
         this.#host.pluginCounters?.add('uncountedRequests')
-        return { counted: true, used }
+        return steps.alone(true, estimate)
       }
-      giveBack()
+      const without = estimate.map((count) => ({ ...count, current: Math.max(0, count.current - cost) }))
+      const refusal = follow(steps.alone(false, without))
       if (!this.#isTolerant) throw error
-      return { counted: false, used: countsOf(records, (record) => estimateOf(record) - cost) }
+      return refusal
     })
   }
 
-  #read<T>(ask: Ask, at: number, use: (used: PerPeriod<number>) => T | Promise<T>): T | Promise<T> {
-    const records = () => this.#known.read(counterOf(ask), at)
-    const withOwed = (stored: PerPeriod<number>) => {
-      const passed = countsOf(records(), (record) => record.passed)
-      return use(perPeriod(periods.map((period) => Math.max(stored[period], passed[period]))))
+  /** @param combine  returns the higher of the node's counts and those of the store */
+  #read<T>(
+    counter: Counter,
+    read: () => T | Promise<T>,
+    combine: (known: readonly WindowCount[], stored?: T) => T,
+  ): T | Promise<T> {
+    const at = this.store.clock.now()
+    const before = this.#known.read(counter, at)
+    // Responses go on during the wait, but a later window is not that of this request.
+    const latest = () => {
+      const known = this.#known.read(counter, at)
+      return known.isCurrent ? known : before
     }
-    const stored = this.store.read(ask)
-    if (!(stored instanceof Promise)) return withOwed(stored)
-    return stored.then(withOwed, (error) => {
-      if (!this.#isTolerant) throw error
-      return use(countsOf(records(), estimateOf))
-    })
+    const stored = read()
+    if (!(stored instanceof Promise)) return combine(before.passed, stored)
+    return stored.then(
+      (counts) => combine(latest().passed, counts),
+      (error) => {
+        if (!this.#isTolerant) throw error
+        return combine(latest().estimate)
+      },
+    )
   }
 }
 
-function countsOf(records: Records, countOf: (record: KnownCount) => number): PerPeriod<number> {
-  return perPeriod(records.map((record) => (record ? Math.max(0, countOf(record)) : 0)))
+function periodsOf(known: readonly WindowCount[], stored?: PerPeriod<number>): PerPeriod<number> {
+  return perPeriod(periods.map((period, i) => Math.max(known[i]?.current ?? 0, stored?.[period] ?? 0)))
 }

@@ -1,125 +1,167 @@
-// A node's records of the rate-limit counters in Redis, one per calendar period. Its workers share them.
+// A node's records of the rate-limit counters in Postgres or Redis. Its workers share them.
 //
-// - A healthy Redis decides. The node adds only the calls that it has passed and not yet written.
-// - During an outage, the node continues from the last count that Redis reported.
-// - After a lost connection, or on another server, the next script for a key first raises it to that count.
+// - A healthy store decides. The node adds only the calls that it has passed and not yet written.
+// - During an outage, the node continues from the last count that the store reported.
+// - After a lost connection, or on another server, the store first raises a counter to that count.
 // - Any other count that falls is a reset.
-import { type Period, periods, windowEndsAt, windowStartsAt } from '../../../base/calendar.ts'
-import type { Clock } from '../../../base/clock.ts'
-import type { KnownCount, KnownCountTable } from '../../api/shipped.ts'
-import type { Counter, CountRequest, CountResult } from './batch.ts'
+import { partOf, usedOf, type WindowCount, windowAfter, withEarlier } from '../../../base/window-count.ts'
+import type { KnownRecord, KnownRecordTable } from '../../api/shipped.ts'
+import { type Counter, type CountRequest, type CountResult, type Floor, unconfirmed } from './batch.ts'
+import {
+  countOf,
+  estimateOf,
+  floorOf,
+  forgetUnlimited,
+  type KnownLimit,
+  KnownLimits,
+  type KnownWindow,
+  passedOf,
+} from './known-limits.ts'
+import type { StoreClock } from './store-clock.ts'
+import { windowCountsOf } from './window-batch.ts'
 
-/** A record outlives its window by this time, for the requests that still wait for Redis. */
-const graceMs = 10_000
-
-/** No server has this id, so the next script raises the count. */
-const unconfirmed = -1
-
-/** One connection to a store. */
-export interface StoreSession {
-  /** Differs after a restart or a failover. Never negative. */
-  readonly serverId: number
-  /** When this worker last lost a connection, in ms since 1970. */
-  readonly lostAt: number
-  /** False once another connection has taken its place. */
-  isOpen(): boolean
+/** The counts of a counter, in the order of its limits. */
+export interface KnownCount {
+  /** The calls that this node has passed since the last reset. */
+  readonly passed: readonly WindowCount[]
+  /** The store's last count, plus the calls that this node owes. */
+  readonly estimate: readonly WindowCount[]
+  /** False if a window has ended since the calls arose. */
+  readonly isCurrent: boolean
 }
 
+/** The methods for plugins take times of this node, and those for the sender take times of the store. */
 export class KnownCounts {
-  readonly #table: KnownCountTable
-  readonly #storeName: string
-  readonly #clock: Clock
+  readonly #limits: KnownLimits
+  readonly #clock: StoreClock
 
-  constructor(table: KnownCountTable, storeName: string, clock: Clock) {
-    this.#table = table
-    this.#storeName = storeName
+  constructor(table: KnownRecordTable, storeName: string, clock: StoreClock) {
+    this.#limits = new KnownLimits(table, storeName, clock)
     this.#clock = clock
   }
 
-  /** Returns the record of each period in the windows of `at`, or undefined for one without a limit. */
-  read(counter: Counter, at: number): (KnownCount | undefined)[] {
-    return this.#change(counter, at, () => undefined)
+  read(counter: Counter, at: number): KnownCount {
+    return knownCountOf(counter, this.#limits.change(counter, this.#clock.timeOf(at), 'create'))
   }
 
-  /** Counts calls as passed if this node's calls alone leave room for them. Returns the new records if so. */
-  reserve(counter: Counter, at: number, cost: number): (KnownCount | undefined)[] | undefined {
+  /**
+   * Counts calls as passed if this node's calls alone leave room for them. Returns the new counts if so.
+   * @param hasRefunds  true if nodes often give this counter's calls back after the store has counted them
+   */
+  reserve(counter: Counter, at: number, times: number, hasRefunds: boolean): KnownCount | undefined {
     let fullAt: number | undefined
-    const records = this.#change(counter, at, (record, i) => {
-      if (record.passed + cost > Math.ceil(counter.limits[i] as number)) fullAt ??= i
-      if (fullAt === undefined) record.passed += cost
+    const limits = this.#limits.change(counter, this.#clock.timeOf(at), 'create', (known, i, record) => {
+      record.hasRefunds = hasRefunds
+      const used = usedOf(countOf(known, passedOf, counter.slides))
+      if (used + times > Math.ceil(counter.limits[i] as number)) fullAt ??= i
+      if (fullAt === undefined) addPassed(known, times)
     })
-    if (fullAt === undefined) return records
-    this.add({ ...counter, limits: counter.limits.slice(0, fullAt) }, at, -cost)
+    if (fullAt === undefined) return knownCountOf(counter, limits)
+    this.add({ ...counter, limits: counter.limits.slice(0, fullAt) }, at, -times)
     return undefined
   }
 
   /** Counts calls as passed, regardless of limits. A negative number gives calls back. */
   add(counter: Counter, at: number, times: number): void {
-    this.#change(counter, at, (record) => {
-      record.passed += times
-    })
+    this.#limits.change(counter, this.#clock.timeOf(at), 'create', (known) => addPassed(known, times))
   }
 
-  /** Notes calls whose reply was lost. Unlike a repetition, raising the count cannot count them twice. */
+  /** Notes calls that will not be sent again. Unlike a repetition, a raise cannot count them twice. */
   lose(counter: Counter, at: number, times: number): void {
-    this.#change(counter, at, (record) => {
-      record.sent += times
-      record.serverId = unconfirmed
+    this.#limits.change(counter, at, 'existing', ({ arisen }, _, record) => {
+      if (!arisen) return
+      arisen.sent += times
+      if (times < 0) arisen.stored += times
+      else record.storedAt = unconfirmed
     })
   }
 
-  /** Runs `count` with the floors that `session` needs, and records its result. */
-  async count(
-    request: CountRequest,
-    session: StoreSession,
-    count: (request: CountRequest) => Promise<CountResult>,
-  ): Promise<CountResult> {
-    const sentAt = this.#clock.now()
-    const { at = sentAt } = request
-    const before = this.read(request, at)
-    const floors = before.map((record) =>
-      record && (record.serverId !== session.serverId || record.storedAt <= session.lostAt)
-        ? floorOf(record)
-        : 0,
+  /**
+   * Returns the least counts that the store has unless it has lost calls.
+   * @param refunded  the calls that earlier requests of the same batch give back
+   */
+  floorOf(counter: Counter, at: number, refunded: number): Floor | undefined {
+    const records: KnownRecord[] = []
+    const limits = this.#limits.change(counter, at, 'existing', (_known, _i, record) => records.push(record))
+    // A size that has nothing to restore must not cause the others to be raised.
+    const held = records.filter((_, i) => !counter.sizes || hasCounts(limits[i]))
+    const first = held[0] ?? records[0]
+    if (!first) return undefined
+    const countsBy = (pick: (window: KnownWindow) => number) =>
+      limits.map((known) => Math.max(0, known?.arisen ? pick(known.arisen) - refunded : 0))
+    const windows = limits.map((known) =>
+      known?.previous && known.arisen === known.current ? [floorOf(known.previous), ...known.marks] : [],
     )
-    const result = await count({ ...request, floors })
-    this.#change(request, at, (record, i) => {
+    return {
+      counts: countsBy(floorOf),
+      ...(first.hasRefunds && { own: countsBy(({ sent }) => sent) }),
+      ...(counter.sizes && { windows }),
+      serverId: held.every(({ serverId }) => serverId === first.serverId) ? first.serverId : unconfirmed,
+      storedAt: Math.min(...[first, ...held].map(({ storedAt }) => storedAt)),
+    }
+  }
+
+  /** @param sentAt  by this node's clock */
+  record(request: CountRequest & { readonly at: number }, result: CountResult, sentAt: number): void {
+    const { floor, sizes, slides } = request
+    const windows = sizes && windowCountsOf(sizes, result)
+    this.#limits.change(request, request.at, 'existing', (known, i, record) => {
+      const { arisen, previous } = known
+      if (!arisen) return
       const stored = result.used[i] as number
-      // Replies reach the workers in any order, so only one that nothing has overtaken shows a fall.
-      const isLatest =
-        session.isOpen() && record.stored === before[i]?.stored && record.sent === before[i].sent
-      record.sent += request.forced + result.granted
-      if (!isLatest && stored < floorOf(record)) {
-        record.stored = Math.max(record.stored, stored)
+      arisen.sent += request.forced + result.granted
+      // Replies reach the workers in any order. Only a count below one from before the request has fallen.
+      const hasFallen = stored - result.granted - Math.max(0, request.forced) < (floor?.counts[i] ?? 0)
+      if (!hasFallen && stored < floorOf(arisen)) {
+        arisen.stored = Math.max(arisen.stored, stored)
         return
       }
-      const sent = Math.max(0, Math.min(record.sent, stored))
-      record.passed += sent - record.sent
-      Object.assign(record, { sent, stored, storedAt: sentAt, serverId: session.serverId })
-    })
-    return result
-  }
-
-  #change(
-    { table, api, identifier, limits }: Counter,
-    at: number,
-    change: (record: KnownCount, i: number) => void,
-  ): (KnownCount | undefined)[] {
-    return limits.map((limit, i) => {
-      if (limit === null) return undefined
-      const period = periods[i] as Period
-      const name = `${this.#storeName} ${table} ${api} ${identifier} ${period} ${windowStartsAt(period, at)}`
-      return this.#table.changeKnown(name, windowEndsAt(period, at) + graceMs, (record) => change(record, i))
+      // The debts of a worker that has ended will never be paid, and would outlast a reset.
+      if (record.hasOrphans) arisen.passed = Math.min(arisen.passed, arisen.sent)
+      follow(arisen, stored)
+      if (arisen !== known.current) return
+      const serverId = result.serverId ?? 0
+      // A period without a limit is neither read nor restored, so its record may be out of date now.
+      if (!sizes && (hasFallen || serverId !== record.serverId)) forgetUnlimited(record, request)
+      Object.assign(record, { storedAt: sentAt, serverId, hasOrphans: false })
+      const window = windows?.[i]
+      if (!window || !previous || !slides || window.leftMs === 0) return
+      const hasPreviousFallen = window.previous < (floor?.windows?.[i]?.[0] ?? 0)
+      if (hasPreviousFallen || window.previous >= floorOf(previous)) follow(previous, window.previous)
+      followMarks(known, window, hasFallen || hasPreviousFallen)
     })
   }
 }
 
-/** Returns the count by which a node decides while the store is away. */
-export function estimateOf(record: KnownCount): number {
-  return floorOf(record) + record.passed - record.sent
+function knownCountOf({ slides }: Counter, limits: readonly (KnownLimit | undefined)[]): KnownCount {
+  return {
+    passed: limits.map((known) => countOf(known, passedOf, slides)),
+    estimate: limits.map((known) => countOf(known, estimateOf, slides)),
+    isCurrent: limits.every((known) => known?.arisen === known?.current),
+  }
 }
 
-/** Returns the least count that the store has unless it has lost calls. */
-function floorOf({ stored, sent }: KnownCount): number {
-  return Math.max(stored, sent)
+function hasCounts(known: KnownLimit | undefined): boolean {
+  return [known?.current, known?.previous].some((window) => window && floorOf(window) > 0)
+}
+
+function addPassed(known: KnownLimit, times: number): void {
+  if (known.previous) known.marks = withEarlier(countOf(known, estimateOf, true), times, known.ageMs).marks
+  if (known.arisen) known.arisen.passed += times
+}
+
+/** Takes the store's count. The node forgets those of its calls that the store no longer has. */
+function follow(window: KnownWindow, stored: number): void {
+  const sent = Math.max(0, Math.min(window.sent, stored))
+  Object.assign(window, { passed: window.passed + sent - window.sent, sent, stored })
+}
+
+/** A higher mark refuses less, so the debts count as if they had arisen at the start of their window. */
+function followMarks(known: KnownLimit, stored: WindowCount, hasFallen: boolean): void {
+  const { marks } = windowAfter(stored, Math.max(0, stored.leftMs - known.leftMs))
+  const owed = countOf(known, ({ passed, sent }) => passed - sent, true)
+  const part = partOf(known.seconds, known.leftMs)
+  known.marks = marks.map((mark, i) =>
+    Math.max(mark + (i < part ? owed.current : owed.previous), hasFallen ? 0 : (known.marks[i] as number)),
+  )
 }

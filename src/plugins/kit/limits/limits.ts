@@ -29,7 +29,7 @@ export const policyField = described(
 
 export const faultTolerant = described(
   flag(true),
-  'While Postgres or Redis fails, each node limits by its own count. With `false`, requests get 500 during the failure.',
+  'While Postgres or Redis fails, each node continues from the last count that it knows. With `false`, requests get 500 during the failure.',
 )
 
 export const hideClientHeaders = described(flag(false), 'Sends clients no headers about their limits.')

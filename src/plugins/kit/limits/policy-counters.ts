@@ -3,10 +3,8 @@ import { memoize } from '../../../base/memoize.ts'
 import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { Counting } from '../../api/host.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import { KnownCounting } from './known-counting.ts'
-import { KnownCounts } from './known-counts.ts'
-import { withOwnCount } from './own-count.ts'
-import { type RedisConfig, RedisCounters, redisNameOf } from './redis-counters.ts'
+import { withKnownCounts } from './known-counting.ts'
+import { type RedisConfig, RedisCounters } from './redis-counters.ts'
 import { countPeriodsInRedis, type RedisKey } from './redis-periods.ts'
 
 export interface PolicyConfig extends RedisConfig {
@@ -26,20 +24,13 @@ export class PolicyCounters {
 
   constructor(host: NodeHost, redisKey: RedisKey) {
     this.#host = host
-    this.#redis = new RedisCounters(
-      host,
-      () => countPeriodsInRedis(redisKey, host.clock),
-      (config) => this.#knownOf(config),
-    )
+    this.#redis = new RedisCounters(host, () => countPeriodsInRedis(redisKey, host.clock))
   }
 
   readonly of = memoize((config: PolicyConfig): Counting => {
     const policy = config.policy ?? 'local'
     const store = policy === 'redis' ? this.#redis.of(config) : this.#host.counters[policy]
-    const known = policy === 'redis' && this.#knownOf(config)
-    if (known) return new KnownCounting(this.#host, store, known, config.fault_tolerant)
-    if (policy === 'local' || !config.fault_tolerant) return store
-    return withOwnCount(this.#host, store, policy === 'redis' ? redisNameOf(config) : policy)
+    return withKnownCounts(this.#host, store, config.fault_tolerant)
   })
 
   /**
@@ -52,11 +43,5 @@ export class PolicyCounters {
 
   stop(): Promise<void> {
     return this.#redis.stop()
-  }
-
-  /** Returns undefined outside of a node. */
-  #knownOf(config: RedisConfig): KnownCounts | undefined {
-    const { windowCounters, clock } = this.#host
-    return windowCounters && new KnownCounts(windowCounters.local, redisNameOf(config), clock)
   }
 }

@@ -5,12 +5,14 @@ import type { Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
 import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import type { StoreSession } from './known-counts.ts'
 import { isReplyError, loadLibrary, openClient, replyInTime, serverIdOf, timeoutOf } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
 /** Time between attempts to reach a server that is away. No request waits for them. */
 const retryMs = 1000
+
+/** Time until a lost connection is replaced without a request. It keeps a failing server from a busy loop. */
+const reconnectMs = 100
 
 /** A server that is not used for this long is left alone: the settings may have changed. */
 const idleMs = 60_000
@@ -33,10 +35,13 @@ export class RedisConnection {
   readonly #settings: RedisSettings
   readonly #host: Host
   readonly #silent: SilentAddresses
+  readonly #onRestored: (() => void) | undefined
   #client: Promise<Redis> | undefined
   readonly #serverIds = new WeakMap<Redis, Promise<number>>()
   /** When a connection last ended without being closed here, in ms since 1970. */
-  #lostAt = Number.NEGATIVE_INFINITY
+  #lostAt: number | undefined
+  /** True from then until the next connection has opened. */
+  #isLost = false
   /** The connections that are given up, with the timers that end them. */
   readonly #lingering = new Map<Redis, Timer>()
   /** This is set while the server is known to be away. */
@@ -49,7 +54,9 @@ export class RedisConnection {
   #timer: Timer | undefined
   #isStopped = false
 
-  constructor(settings: RedisSettings, host: Host) {
+  /** @param onRestored  called when a connection opens after one was lost */
+  constructor(settings: RedisSettings, host: Host, onRestored?: () => void) {
+    this.#onRestored = onRestored
     this.#settings = settings
     this.#host = host
     this.#silent = new SilentAddresses(host.clock, host.lookup)
@@ -91,19 +98,18 @@ export class RedisConnection {
   }
 
   /**
-   * Returns the connection that the next script will use.
+   * Returns the id of the server that will run the next script, and when a connection was last lost.
    * @throws {ScriptNotRun}
    */
-  async session(): Promise<StoreSession> {
+  async session(): Promise<{ readonly serverId: number; readonly lostAt: number | undefined }> {
     this.#usedAtMs = this.#host.clock.monotonic()
     if (this.#outage) throw this.#outage
     this.#client ??= this.#connect()
-    const opened = this.#client
-    const client = await opened
+    const client = await this.#client
     const asked = this.#serverIds.get(client) ?? this.#identify(client)
     this.#serverIds.set(client, asked)
     try {
-      return { serverId: await asked, lostAt: this.#lostAt, isOpen: () => opened === this.#client }
+      return { serverId: await asked, lostAt: this.#lostAt }
     } catch (error) {
       throw new ScriptNotRun(this.#describe(this.#cause ?? error))
     }
@@ -158,13 +164,11 @@ export class RedisConnection {
       this.#cause = error
     }).then(
       (client) => {
+        const isRestored = this.#isLost
         this.#outage = undefined
-        // A server may close connections that work. The next request then opens another one, and waits for
-        // it.
-        client.once('end', () => {
-          if (opened === this.#client) this.#lostAt = this.#host.clock.now()
-          this.#forget(opened)
-        })
+        this.#isLost = false
+        client.once('end', () => this.#onEnded(opened))
+        if (isRestored) this.#onRestored?.()
         this.#closeWhenIdle(opened, client)
         return client
       },
@@ -174,6 +178,18 @@ export class RedisConnection {
       },
     )
     return opened
+  }
+
+  /**
+   * A server may close connections that work, so this is no outage. If it has restarted, other nodes grant
+   * its lost counts again until this one is back.
+   */
+  #onEnded(opened: Promise<Redis>): void {
+    if (opened !== this.#client) return
+    this.#lostAt = this.#host.clock.now()
+    this.#isLost = true
+    this.#forget(opened)
+    this.#connectAfter(reconnectMs)
   }
 
   #closeWhenIdle(opened: Promise<Redis>, client: Redis): void {
@@ -212,16 +228,20 @@ export class RedisConnection {
   /** Without requests the attempts end, and the next request waits for a connection as the first one did. */
   #beginOutage(cause: unknown): ScriptNotRun {
     this.#outage = new ScriptNotRun(this.#describe(cause))
-    this.#after(retryMs, () => {
+    this.#connectAfter(retryMs)
+    return this.#outage
+  }
+
+  #connectAfter(delayMs: number): void {
+    this.#after(delayMs, () => {
       if (this.#isIdle) {
         this.#outage = undefined
       } else {
-        this.#client = this.#connect()
+        this.#client ??= this.#connect()
         // The failure is kept as the outage, which requests report.
         this.#client.catch(() => undefined)
       }
     })
-    return this.#outage
   }
 
   get #isIdle(): boolean {

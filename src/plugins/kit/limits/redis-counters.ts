@@ -2,9 +2,8 @@
 import { describeError } from '../../../base/errors.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import type { CountBatch, CountRequest, CountResult } from './batch.ts'
+import { type CountBatch, type CountRequest, type CountResult, floorFor } from './batch.ts'
 import { ClusterCounters } from './cluster-counters.ts'
-import type { KnownCounts, StoreSession } from './known-counts.ts'
 import { RedisConnection, ScriptNotRun } from './redis-connection.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
@@ -24,25 +23,16 @@ export type RunScript = (
 /** @throws {ScriptNotRun} only if nothing was counted */
 export type CountInRedis = (run: RunScript, request: CountRequest) => Promise<CountResult>
 
-export type Connection = Pick<RedisConnection, 'run' | 'session' | 'startTimeout'>
-
-type KnownOf = (config: RedisConfig) => KnownCounts | undefined
-
 /** Shorter intervals cost more than they tell. */
 const leastSyncMs = 20
 
 export class RedisCounters {
   readonly #host: NodeHost
   readonly #makeCount: () => CountInRedis
-  readonly #knownOf: KnownOf | undefined
   readonly #servers = new Map<string, RedisServer>()
 
-  /**
-   * @param makeCount  called once for each server
-   * @param knownOf  returns the counts that follow a server's results, and restore what it loses
-   */
-  constructor(host: NodeHost, makeCount: () => CountInRedis, knownOf?: KnownOf) {
-    this.#knownOf = knownOf
+  /** @param makeCount  called once for each server */
+  constructor(host: NodeHost, makeCount: () => CountInRedis) {
     this.#host = host
     this.#makeCount = makeCount
   }
@@ -67,47 +57,19 @@ export class RedisCounters {
   })
 
   #open(redis: RedisSettings, syncSeconds: number): RedisServer {
-    const connection = new RedisConnection(redis, this.#host)
-    const known = this.#knownOf?.({ redis })
-    return {
-      counters: countersOn(connection, this.#host, { count: this.#makeCount(), known, syncSeconds }),
-      connection,
-    }
+    const { clock, logger, pluginCounters, windowCounters } = this.#host
+    const connection = new RedisConnection(redis, this.#host, () => void counters.readAgain())
+    const counters = new ClusterCounters({
+      clock,
+      logger,
+      pluginCounters,
+      count: batchOf(connection, this.#makeCount()),
+      records: windowCounters && { table: windowCounters.local, storeName: redisNameOf({ redis }) },
+      startTimeout: (onTimeout) => connection.startTimeout(onTimeout),
+      ...(syncSeconds > 0 && { collectMs: Math.max(leastSyncMs, syncSeconds * 1000) }),
+    })
+    return { counters, connection }
   }
-}
-
-interface CountersOptions {
-  readonly count: CountInRedis
-  readonly known: KnownCounts | undefined
-  /** As `sync_rate`. */
-  readonly syncSeconds: number
-}
-
-export function countersOn(
-  connection: Connection,
-  { clock, logger, pluginCounters }: Pick<NodeHost, 'clock' | 'logger' | 'pluginCounters'>,
-  { count, known, syncSeconds }: CountersOptions,
-): ClusterCounters {
-  let last: StoreSession | undefined
-  const countKnown: CountInRedis = async (run, request) => {
-    if (!known) return count(run, request)
-    const session = await connection.session()
-    // Other nodes would grant a lost count again if it waited for the caller's next request to this node.
-    const mayHaveLost = last && (last.serverId !== session.serverId || last.lostAt !== session.lostAt)
-    last = session
-    if (mayHaveLost) void counters.readAgain()
-    return known.count(request, session, (raised) => count(run, raised))
-  }
-  const counters: ClusterCounters = new ClusterCounters({
-    clock,
-    logger,
-    pluginCounters,
-    count: batchOf(connection, countKnown),
-    onLost: (counter, at, times) => known?.lose(counter, at, times),
-    startTimeout: (onTimeout) => connection.startTimeout(onTimeout),
-    ...(syncSeconds > 0 && { collectMs: Math.max(leastSyncMs, syncSeconds * 1000) }),
-  })
-  return counters
 }
 
 /** Names the place of the counts. A new password or timeout leaves it the same. */
@@ -116,7 +78,7 @@ export function redisNameOf({ redis }: RedisConfig): string {
 }
 
 /** Each request has a script and an outcome of its own. */
-function batchOf(connection: Connection, count: CountInRedis): CountBatch {
+function batchOf(connection: RedisConnection, count: CountInRedis): CountBatch {
   return (requests, onLate) => {
     let isLate = false
     const run: RunScript = (script, keys, values) =>
@@ -128,7 +90,11 @@ function batchOf(connection: Connection, count: CountInRedis): CountBatch {
       message: describeError(error),
       isRepeatable: error instanceof ScriptNotRun,
     })
-    return Promise.all(requests.map((request) => count(run, request).catch(toFailure)))
+    const countOne = async (request: CountRequest): Promise<CountResult> => {
+      const { serverId, lostAt } = await connection.session()
+      return { ...(await count(run, { ...request, floor: floorFor(request, serverId, lostAt) })), serverId }
+    }
+    return Promise.all(requests.map((request) => countOne(request).catch(toFailure)))
   }
 }
 

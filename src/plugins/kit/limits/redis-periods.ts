@@ -30,7 +30,7 @@ for i, key in ipairs(KEYS) do
   used[i] = used[i] + granted
   if used[i] ~= held[i] then
     redis.call('INCRBY', key, used[i] - held[i])
-    if held[i] == 0 then redis.call('EXPIRE', key, ARGV[3 * i + 1]) end
+    if redis.call('TTL', key) < 0 then redis.call('EXPIRE', key, ARGV[3 * i + 1]) end
   end
 end
 return {granted, unpack(used)}`
@@ -72,7 +72,7 @@ export function countPeriodsInRedis(keyOf: RedisKey, clock: Clock): CountInRedis
   }
   return async (run, request) => {
     const nowMs = clock.now()
-    const { at = nowMs, limits, floors } = request
+    const { at = nowMs, limits, floor } = request
     const counters = periods.flatMap((period, i) => {
       const limit = limits[i]
       if (limit == null) return []
@@ -80,7 +80,7 @@ export function countPeriodsInRedis(keyOf: RedisKey, clock: Clock): CountInRedis
         key: keyOf(request, windowStartsAt(period, at), period),
         period,
         limit,
-        floor: floors?.[i] ?? 0,
+        floor: floor?.counts[i] ?? 0,
       }
     })
     const { granted, counts } = await count(run, counters, request)

@@ -1,5 +1,5 @@
 // Translates between windows of any size and the batches of batch.ts.
-import { type WindowCount, windowParts } from '../../../base/window-count.ts'
+import { usedOf, type WindowCount, windowParts } from '../../../base/window-count.ts'
 import type { WindowAsk } from '../../api/shipped.ts'
 import type { Counter, CountResult } from './batch.ts'
 
@@ -33,4 +33,15 @@ export function windowCountsOf(
     leftMs: leftMs[i] as number,
     marks: used.slice(marksAt(i), marksAt(i + 1)),
   }))
+}
+
+/** Returns for each size of `counts` the count that allows fewer requests. */
+export function higherOf(
+  counts: readonly WindowCount[],
+  others?: readonly WindowCount[],
+): readonly WindowCount[] {
+  return counts.map((count) => {
+    const other = others?.find(({ seconds }) => seconds === count.seconds)
+    return other && usedOf(other) > usedOf(count) ? other : count
+  })
 }

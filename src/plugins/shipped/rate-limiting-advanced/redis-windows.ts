@@ -7,6 +7,8 @@ import type { CountInRedis } from '../../kit/limits/redis-counters.ts'
  * server's clock decides, so that all nodes agree on the window. Returns the time and the granted calls, then
  * the counts, the previous counts, the marks and the times left.
  *
+ * A floor for each size follows the limits: the count in the window of `at`, the one before, and the marks.
+ *
  * Nodes of 0.4.0 count without marks. So `marked` names the window and the count that the marks belong to.
  */
 const script = `
@@ -35,18 +37,28 @@ for i, key in ipairs(KEYS) do
     marks[j + 1] = tonumber(mark)
   end
   local arose = math.floor((at - number * size) * parts / size)
+  local floor, isRaised = 4 + 2 * n + (i - 1) * (2 + parts), false
+  if ARGV[floor + 1] and arose >= -parts and math.floor(ARGV[4] / size) <= number then
+    local least, earlier = tonumber(ARGV[floor + 1]), tonumber(ARGV[floor + 2])
+    if arose < 0 then least, earlier = 0, least end
+    isRaised = least > current or earlier > previous
+    current, previous = math.max(current, least), math.max(previous, earlier)
+    for j = 1, isRaised and arose >= 0 and parts or 0 do
+      marks[j] = math.max(marks[j], tonumber(ARGV[floor + 2 + j]))
+    end
+  end
   local before = arose >= 0 and current or arose >= -parts and previous or 0
   local tally = math.max(0, before + forced)
   local weighed = arose >= 0 and slides * previous or 0
   local overlap = math.min(math.floor(weighed * (left - 1) / size), weighed - marks[part + 1])
   granted = math.min(granted, math.max(0, ARGV[4 + n + i] - tally - math.max(0, overlap)))
-  windows[i] = {size, number, current, previous, left, part, marks, arose, before, tally}
+  windows[i] = {size, number, current, previous, left, part, marks, arose, before, tally, isRaised}
   reply[n + i], reply[(2 + parts) * n + i] = weighed, arose >= 0 and left or 0
 end
 for i, key in ipairs(KEYS) do
-  local size, number, current, previous, left, part, marks, arose, before, tally = unpack(windows[i])
+  local size, number, current, previous, left, part, marks, arose, before, tally, isRaised = unpack(windows[i])
   tally = tally + granted
-  if tally ~= before and arose >= -parts then
+  if (tally ~= before or isRaised) and arose >= -parts then
     if arose >= 0 then current = tally else previous = tally end
     for j = math.max(arose, part - parts), arose >= 0 and part - 1 or -1 do
       marks[j % parts + 1] = math.max(0, marks[j % parts + 1] + tally - before)
@@ -61,7 +73,11 @@ end
 return {now, granted, unpack(reply, 1, (3 + parts) * n)}`
 
 export const countWindowsInRedis: CountInRedis = async (run, request) => {
-  const { identifier, sizes = [], limits, slides, at, wanted, forced } = request
+  const { identifier, sizes = [], limits, slides, at, wanted, forced, floor } = request
+  const floors = floor?.counts.flatMap((count, i) => [
+    count,
+    ...Array.from({ length: 1 + windowParts }, (_, j) => floor.windows?.[i]?.[j] ?? 0),
+  ])
   const [now = 0, granted = 0, ...numbers] = await run(
     script,
     // The braces keep the keys of one caller on one shard.
@@ -73,6 +89,7 @@ export const countWindowsInRedis: CountInRedis = async (run, request) => {
       Math.floor(at ?? Number.MAX_SAFE_INTEGER),
       ...sizes,
       ...limits.map(Number),
+      ...(floors ?? []),
     ],
   )
   return { granted, used: numbers.slice(0, -sizes.length), leftMs: numbers.slice(-sizes.length), now }

@@ -56,8 +56,10 @@ describe('rate-limiting', () => {
       isAway: () => away,
       clock: parts.clock,
     })
-    cluster = new ClusterCounters({ ...parts, count: batchesOf(agent, parts.clock) })
-    const counting = { local: new LocalCounters({ buffer, owner: 1, clock, logger: silentLogger }), cluster }
+    const local = new LocalCounters({ buffer, owner: 1, clock, logger: silentLogger })
+    const records = { table: local, storeName: 'cluster' }
+    cluster = new ClusterCounters({ ...parts, records, count: batchesOf(agent, parts.clock) })
+    const counting = { local, cluster }
     gateway = await new TestGateway({ counting, pluginClock: clock, ...options }).start()
     setup = new ModelSetup(model, gateway, upstream)
   }

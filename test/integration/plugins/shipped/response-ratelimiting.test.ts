@@ -58,11 +58,15 @@ describe('response-ratelimiting', () => {
       isAway: () => away,
       clock: parts.clock,
     })
-    cluster = new ClusterCounters({ ...parts, count: batchesOf(agent, parts.clock) })
-    const counting = {
-      local: new LocalCounters({ buffer: localCountersBuffer(1000), owner: 1, clock, logger: silentLogger }),
-      cluster,
-    }
+    const local = new LocalCounters({
+      buffer: localCountersBuffer(1000),
+      owner: 1,
+      clock,
+      logger: silentLogger,
+    })
+    const records = { table: local, storeName: 'cluster' }
+    cluster = new ClusterCounters({ ...parts, records, count: batchesOf(agent, parts.clock) })
+    const counting = { local, cluster }
     gateway = await new TestGateway({ counting }).start()
     setup = new ModelSetup(model, gateway, upstream)
   }

@@ -70,7 +70,7 @@ describe('local counters', () => {
       flood(counters, 0, 50_000)
       expect(take(counters, askFor({ year: 100 })).used.year).equal(100)
       expect(take(counters, askFor({ year: 100 })).counted).equal(false)
-      expect(buffer.byteLength).equal(byteLength).and.lessThan(100_000)
+      expect(buffer.byteLength).equal(byteLength).and.lessThan(130_000)
     })
 
     it('evict the lowest counts, and log that once', () => {

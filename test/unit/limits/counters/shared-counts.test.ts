@@ -1,14 +1,17 @@
 // The promises of all shared counters, for random clusters, clients and faults on simulated time.
 import { expect } from 'chai'
 import fc from 'fast-check'
-import type { Limits } from '../../../../src/plugins/api/host.ts'
 import type { Phases, Refusal } from '../../../../src/plugins/api/plugin.ts'
 import type { ShippedPlugin } from '../../../../src/plugins/api/shipped.ts'
 import { rateLimiting } from '../../../../src/plugins/shipped/rate-limiting/rate-limiting.ts'
 import { rateLimitingAdvanced } from '../../../../src/plugins/shipped/rate-limiting-advanced/rate-limiting-advanced.ts'
 import { responseRatelimiting } from '../../../../src/plugins/shipped/response-ratelimiting/response-ratelimiting.ts'
-import { CountingCluster, type Fault, type Path } from '../../../support/limits/counting-cluster.ts'
-import { ModelRedis } from '../../../support/limits/model-redis.ts'
+import {
+  CountingCluster,
+  chanceFrom,
+  type Fault,
+  type Path,
+} from '../../../support/limits/counting-cluster.ts'
 import { itHolds } from '../../../support/property.ts'
 
 /** The traffic passes the end of a minute, but not that of its hour. */
@@ -108,11 +111,7 @@ function withinLimit(scenario: Scenario): number[] {
 /** Sends one client's requests to random workers, and returns once all faults are long over. */
 async function play(scenario: Scenario, times: readonly number[]) {
   const { kind, paths, workers, syncRate, isTolerant } = scenario
-  let state = scenario.seed
-  const chance = () => {
-    state = (state * 48_271) % 2_147_483_647
-    return state / 2_147_483_647
-  }
+  const chance = chanceFrom(scenario.seed)
   const cluster = new CountingCluster(startsAt - 1, scenario.faults, chance)
   const { clock } = cluster
   const { plugin, config: limits } = limiters[kind]
@@ -199,7 +198,7 @@ describe('shared counts', () => {
       fc.asyncProperty(scenarios, async (scenario) => {
         const { cluster, exchanges } = await play(scenario, timesOf(scenario))
         const { store, lost } = cluster
-        const seconds = limiters[scenario.kind].plugin === rateLimitingAdvanced ? 3600 : undefined
+        const seconds = limiters[scenario.kind].plugin === rateLimitingAdvanced ? 3600 : 'hour'
         const stored = store.sum(store.identifiers[0] ?? '', hour.from, hour.to, seconds)
         const served = exchanges.filter(({ status }) => status === 200).length
         const inDoubt = lost.reduce((sum, { wanted, forced }) => sum + wanted + Math.abs(forced), 0)
@@ -209,94 +208,4 @@ describe('shared counts', () => {
       { numRuns, seed: 3 },
     ),
   )
-})
-
-describe('counts of calendar periods in Redis', () => {
-  const periods = ['hour', 'day'] as const
-  const size = fc.integer({ min: 1, max: 8 })
-  const quota = fc.integer({ min: 1, max: 30 })
-  const limits = fc.oneof(
-    fc.record({ hour: quota }),
-    fc.record({ day: quota }),
-    fc.record({ hour: quota, day: quota }),
-  )
-  const burst = fc.record({ kind: fc.constant('burst'), size })
-  const healthySteps = [
-    burst,
-    burst,
-    fc.record({ kind: fc.constant('change'), limits }),
-    fc.record({ kind: fc.constantFrom('reset', 'restart') }),
-  ]
-  const outage = fc.record({ kind: fc.constantFrom('away', 'lossy'), size, endsEmpty: fc.boolean() })
-  const seed = fc.integer({ min: 1, max: 2 ** 30 })
-  const workers = fc.integer({ min: 1, max: 3 })
-
-  type Step =
-    | { kind: 'burst'; size: number }
-    | { kind: 'change'; limits: Limits }
-    | { kind: 'reset' | 'restart' }
-    | { kind: 'away' | 'lossy'; size: number; endsEmpty: boolean }
-
-  /** Compares each burst with one count per period, which only a reset lowers. */
-  async function expectExact(run: {
-    nodes: number
-    workers: number
-    limits: Limits
-    steps: Step[]
-    seed: number
-  }) {
-    const redis = new ModelRedis(startsAt, run.seed)
-    const all = Array.from({ length: run.nodes }, () => redis.addNode(run.workers)).flat()
-    let { limits } = run
-    let used = { hour: 0, day: 0 }
-    const askOf = (identifier: string) => ({ table: 'table', api: 'api', identifier, limits })
-    const expectBurst = async (length: number) => {
-      const room = Math.min(...periods.map((period) => (limits[period] ?? Infinity) - used[period]))
-      const tallies = await redis.settle(Array.from({ length }, () => redis.pick(all).take(askOf('ada'))))
-      const passed = tallies.filter(({ counted }) => counted).length
-      expect(passed).equal(Math.max(0, Math.min(length, room)))
-      for (const period of periods) if (limits[period]) used[period] += passed
-    }
-    // A worker connects again when any caller needs it.
-    const reconnect = () => redis.settle(all.map((worker) => worker.read(askOf('bob'))))
-    for (const step of run.steps) {
-      if (step.kind === 'burst') await expectBurst(step.size)
-      else if (step.kind === 'change') limits = step.limits
-      else if (step.kind === 'reset') {
-        redis.deleteKeys()
-        used = { hour: 0, day: 0 }
-        // A node that loses Redis before it has seen the reset restores the former counts.
-        const everyPeriod = { ...askOf('ada'), limits: { hour: 1, day: 1 } }
-        await redis.settle(all.map((worker) => worker.read(everyPeriod)))
-      } else if ('size' in step) {
-        redis.fault = step.kind
-        await expectBurst(step.size)
-        if (step.endsEmpty) redis.restart()
-        redis.fault = undefined
-        await reconnect()
-        // A count that Redis has never reported is restored only by its own caller.
-        await redis.settle([redis.pick(all).read(askOf('ada'))])
-      } else {
-        redis.restart()
-        await reconnect()
-      }
-    }
-    await expectBurst(40)
-  }
-
-  itHolds(
-    'grant a cluster exactly its limit across resets, changed limits and empty restarts',
-    150,
-    (numRuns) => {
-      const steps = fc.array(fc.oneof(...healthySteps), { minLength: 5, maxLength: 15 })
-      const runs = fc.record({ nodes: fc.integer({ min: 1, max: 3 }), workers, limits, steps, seed })
-      return fc.assert(fc.asyncProperty(runs, expectExact), { numRuns, seed: 5 })
-    },
-  )
-
-  itHolds('grant one node exactly its limit across outages and lost replies, too', 150, (numRuns) => {
-    const steps = fc.array(fc.oneof(...healthySteps, outage, outage), { minLength: 5, maxLength: 15 })
-    const runs = fc.record({ nodes: fc.constant(1), workers, limits, steps, seed })
-    return fc.assert(fc.asyncProperty(runs, expectExact), { numRuns, seed: 6 })
-  })
 })

@@ -1,0 +1,158 @@
+// Each limiting plugin follows resets and empty restarts of its store, on a node and on a data plane.
+import { setTimeout } from 'node:timers/promises'
+import { expect } from 'chai'
+import { Redis } from 'ioredis'
+import type { JsonObject } from '../../src/base/json.ts'
+import { type TestServer, testServer } from '../support/datastore/postgres.ts'
+import type { NodeProcess } from '../support/node/node-process.ts'
+import { Planes } from '../support/node/planes.ts'
+import { chat } from '../support/plugins/scripted-model.ts'
+import { requireProgram } from '../support/programs/program.ts'
+import { ServerProcess } from '../support/programs/server-process.ts'
+import { eventually, until } from '../support/wait.ts'
+
+/** Each configuration has room for six requests. */
+const plugins: Readonly<Record<string, (policy: string) => JsonObject>> = {
+  'rate-limiting': (policy) => ({ policy, year: 6 }),
+  'rate-limiting-advanced': (strategy) => ({
+    strategy,
+    limit: [6],
+    window_size: [315_360_000],
+    disable_penalty: true,
+  }),
+  'response-ratelimiting': (policy) => ({
+    policy,
+    limits: { video: { year: 6 } },
+    block_on_first_violation: true,
+  }),
+  'ai-budget': (policy) => ({ policy, year: 650, max_tokens: 100 }),
+}
+const names = Object.keys(plugins)
+
+describe('quotas on real nodes', () => {
+  const resources = new AsyncDisposableStack()
+  let postgres: TestServer
+  let planes: Planes
+  let node: NodeProcess
+  let dataPlane: NodeProcess
+  let startRedis: (port?: number) => Promise<ServerProcess>
+  let redis: ServerProcess
+
+  before(async function () {
+    const program = requireProgram(this, 'redis-server')
+    startRedis = (port) =>
+      ServerProcess.start(program, (free) => ['--port', `${free}`, '--save', '', '--bind', '127.0.0.1'], port)
+    redis = await startRedis()
+    resources.defer(() => redis.stop())
+    postgres = resources.adopt(await testServer(), (made) => made.remove())
+    planes = resources.adopt(await Planes.make(await postgres.database()), (made) => made.remove())
+    const controlPlane = await planes.startControlPlane()
+    node = await planes.group.start({ workers: 2 })
+    dataPlane = await planes.startDataPlane([controlPlane], { workers: 1 })
+    const usage = { prompt_tokens: 20, completion_tokens: 80, total_tokens: 100 }
+    planes.group.upstream.answer = (_, response) =>
+      response
+        .writeHead(200, { 'Content-Type': 'application/json', 'X-Kong-Limit': 'video=1' })
+        .end(JSON.stringify({ choices: [], usage }))
+    await node.askGateway('POST', '/services', { name: 'shop', url: planes.group.upstream.url })
+  })
+  after(() => resources.disposeAsync())
+
+  async function inRedis<T>(work: (client: Redis) => Promise<T>): Promise<T> {
+    const client = new Redis(redis.port)
+    return work(client).finally(() => client.disconnect())
+  }
+  const query = (text: string) => planes.group.database.query(text)
+  const truncate = () => query('truncate ratelimiting_metrics, response_ratelimiting_metrics')
+
+  const stores = {
+    cluster: {
+      reset: truncate,
+      async restartEmpty() {
+        await postgres.stop()
+        await postgres.start()
+        await until(() => truncate().then(Boolean, () => false))
+      },
+      async counts() {
+        const rows = await query(`select used[case cardinality(windows) when 0 then 2 else 6 end]::int as used
+          from (table ratelimiting_metrics union all table response_ratelimiting_metrics) as counters
+          where identifier <> '/probe/'`)
+        return rows.map(({ used }) => Number(used))
+      },
+    },
+    redis: {
+      reset: () => inRedis((client) => client.flushall()),
+      async restartEmpty() {
+        await redis.stop()
+        redis = await startRedis(redis.port)
+      },
+      counts: () =>
+        inRedis(async (client) => {
+          const read = (key: string) => (key.includes('{') ? client.hget(key, 'current') : client.get(key))
+          return (await Promise.all((await client.keys('*')).map(read))).map(Number)
+        }),
+    },
+  }
+
+  for (const [policy, store] of Object.entries(stores))
+    it(`follow a reset, and restore a store that restarts empty, with ${policy}`, async () => {
+      const addRoute = async (route: string, name: string, config: JsonObject) => {
+        await node.askGateway('POST', '/services/shop/routes', { name: route, paths: [`/${route}/`] })
+        const { status, text } = await node.askGateway('POST', `/routes/${route}/plugins`, { name, config })
+        expect(status, text).equal(201)
+      }
+      const settings = { redis: { host: '127.0.0.1', port: redis.port, timeout: 20_000 } }
+      for (const [name, configOf] of Object.entries(plugins))
+        await addRoute(`${policy}-${name}`, name, { ...configOf(policy), ...settings })
+      if (policy === 'cluster')
+        await addRoute('probe', 'rate-limiting', {
+          policy,
+          year: 1e6,
+          fault_tolerant: false,
+          limit_by: 'path',
+          path: '/probe/',
+        })
+      const statusesAt = (at: NodeProcess) =>
+        Promise.all(
+          names.map(async (name) => {
+            const init = { method: 'POST', body: JSON.stringify(chat) }
+            return (await at.call(`/${policy}-${name}/`, init)).status
+          }),
+        )
+      const expectStored = (used: number) =>
+        eventually(async () => expect(await store.counts()).members([used, used, used, 100 * used]))
+      const use = async (at: NodeProcess, from: number, to: number) => {
+        for (let used = from + 1; used <= to; used++) {
+          expect(await statusesAt(at)).deep.equal([200, 200, 200, 200])
+          await expectStored(used)
+        }
+      }
+
+      const expectRefused = async (at: NodeProcess) =>
+        expect(await statusesAt(at)).deep.equal([429, 429, 429, 429])
+      const reset = async () => {
+        await store.reset()
+        // A worker keeps a result for a second.
+        await setTimeout(1000)
+      }
+
+      await use(node, 0, 6)
+      await expectRefused(node)
+      await reset()
+      await use(node, 0, 1)
+      await use(dataPlane, 1, 6)
+      await expectRefused(dataPlane)
+      await reset()
+      await use(node, 0, 1)
+      await use(dataPlane, 1, 4)
+
+      await store.restartEmpty()
+      // A node notices a restart of Redis without a request. For Postgres, that of any caller is enough.
+      if (policy === 'cluster') {
+        await until(async () => (await dataPlane.call('/probe/')).status === 200)
+      }
+      await expectStored(4)
+      await use(dataPlane, 4, 6)
+      await expectRefused(dataPlane)
+    })
+})

@@ -1,0 +1,164 @@
+import { expect } from 'chai'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
+import {
+  LocalCounters,
+  localCountersBuffer,
+  releaseLocks,
+} from '../../../../src/limits/counters/local-counters.ts'
+import { type CountBatch, floorFor } from '../../../../src/plugins/kit/limits/batch.ts'
+import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
+import { withKnownCounts } from '../../../../src/plugins/kit/limits/known-counting.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { ModelStore } from '../../../support/limits/model-store.ts'
+
+describe("a node's known counts", () => {
+  const ask = { table: 'table', api: 'api', identifier: 'ada', limits: { second: 2 } }
+  const quota = { ...ask, limits: { hour: 10 } }
+  const windowAsk = { key: 'ada', windows: [{ seconds: 1, limit: 2 }], slides: false }
+  let clock: ManualClock
+  let store: ModelStore
+  let buffer: SharedArrayBuffer
+  let worker: ReturnType<typeof workerOf>
+  let serverId: number
+  let lostAt: number
+  /** Resolves to false if the store is away. */
+  let isUp: boolean | Promise<boolean>
+
+  const count: CountBatch = async (requests) => {
+    if (!(await isUp)) return requests.map(() => ({ message: 'away', isRepeatable: true }))
+    return requests.map((request) => {
+      store.raise({ ...request, floor: floorFor(request, serverId, lostAt) }, clock.now())
+      return { ...store.count(request, clock.now()), serverId }
+    })
+  }
+
+  /** @param shared  the memory of the worker's node */
+  function workerOf(shared = localCountersBuffer(64)) {
+    const host = { clock, logger: silentLogger }
+    const local = new LocalCounters({ ...host, buffer: shared, owner: 1 })
+    const counters = new ClusterCounters({ ...host, count, records: { table: local, storeName: 'cluster' } })
+    return { local, counters, counting: withKnownCounts({}, counters, true) }
+  }
+
+  async function passedOf(length: number, take: (i: number) => unknown): Promise<number> {
+    const tallies = await Promise.all(Array.from({ length }, (_, i) => take(i)))
+    return tallies.filter((tally) => (tally as { counted: boolean }).counted).length
+  }
+
+  beforeEach(() => {
+    clock = new ManualClock()
+    clock.advance(Date.parse('2024-01-15T12:00:00Z'))
+    store = new ModelStore()
+    buffer = localCountersBuffer(64)
+    worker = workerOf(buffer)
+    serverId = 1
+    lostAt = 0
+    isUp = true
+  })
+
+  const takers = {
+    periods: (by = worker) => by.counting.take(ask),
+    'windows of any size': (by = worker) => by.counting.takeWindows(windowAsk),
+  }
+  for (const [name, take] of Object.entries(takers))
+    describe(`in ${name}`, () => {
+      it('count requests that wait for a timeout in the window of their arrival', async () => {
+        const { promise, resolve } = Promise.withResolvers<boolean>()
+        isUp = promise
+        const passed = [2, 5, 2].map((requests) => {
+          clock.advance(1000)
+          return passedOf(requests, () => take())
+        })
+        resolve(false)
+        expect(await Promise.all(passed)).deep.equal([2, 2, 2])
+      })
+
+      it("continue from the store's last count, which includes other nodes' requests", async () => {
+        const other = workerOf()
+        expect([await passedOf(1, () => take(other)), await passedOf(3, () => take())]).deep.equal([1, 1])
+        isUp = false
+        expect([await passedOf(3, () => take(other)), await passedOf(3, () => take())]).deep.equal([1, 0])
+      })
+
+      it("refuse by another worker's debts although the store has room", async () => {
+        isUp = false
+        expect(await passedOf(2, () => take())).equal(2)
+        isUp = true
+        expect(await passedOf(2, () => take(workerOf(buffer)))).equal(0)
+      })
+    })
+
+  it('stay apart from the count of policy local', () => {
+    worker.counting.add(ask, 1)
+    expect(worker.local.read(ask)).include({ second: 0 })
+  })
+
+  it('are read in the window of a request that has waited beyond it', async () => {
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    isUp = promise
+    worker.counting.add(ask, 1)
+    const late = worker.counting.read(ask)
+    clock.advance(1000)
+    worker.counting.add(ask, 2)
+    resolve(false)
+    expect(await late).include({ second: 1 })
+    expect(await worker.counting.read(ask)).include({ second: 2 })
+  })
+
+  it('take one entry for each caller, however many periods have a limit', async () => {
+    const { counting } = workerOf(localCountersBuffer(8))
+    const limits = { minute: 1, hour: 1, day: 1, month: 1, year: 1 }
+    const passed = () => passedOf(8, (i) => counting.take({ ...ask, identifier: `${i}`, limits }))
+    isUp = false
+    expect([await passed(), await passed()]).deep.equal([8, 0])
+  })
+
+  it('notice a reset although the next request brings the count back to its former value', async () => {
+    await worker.counting.take(quota)
+    store.clear()
+    await worker.counting.take(quota)
+    isUp = false
+    expect(await passedOf(20, () => worker.counting.take(quota))).equal(9)
+  })
+
+  it('drop the debts of a worker that has ended, so that a reset frees the whole limit', async () => {
+    const ahead = { ...quota, ahead: true }
+    await worker.counting.take(ahead)
+    expect(await passedOf(20, () => worker.counting.take(ahead))).equal(9)
+    releaseLocks(buffer, 1)
+    store.clear()
+    const next = workerOf(buffer)
+    expect(await passedOf(20, () => next.counting.take(quota))).equal(10)
+  })
+
+  it('restore the debts that a reload could not pay', async () => {
+    isUp = false
+    expect(await passedOf(4, () => worker.counting.take(quota))).equal(4)
+    await worker.counters.stop()
+    isUp = true
+    await workerOf(buffer).counting.read(quota)
+    expect(await workerOf().counting.read(quota)).include({ hour: 4 })
+  })
+
+  describe('of reservations', () => {
+    const tokens = { ...quota, cost: 8 }
+
+    it("do not undo another node's refund after a lost connection", async () => {
+      const other = workerOf()
+      await other.counting.take(tokens)
+      await worker.counting.take({ ...tokens, cost: 1 })
+      other.counting.add(tokens, -6)
+      await other.counters.stop()
+      lostAt = clock.now()
+      expect(await worker.counting.read(tokens)).include({ hour: 3 })
+    })
+
+    it('do not undo their own refund when they restore a store', async () => {
+      await worker.counting.take(tokens)
+      store.clear()
+      serverId++
+      worker.counting.add(tokens, -6)
+      expect((await worker.counting.take({ ...tokens, cost: 1 })).used).include({ hour: 3 })
+    })
+  })
+})
