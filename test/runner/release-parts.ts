@@ -54,7 +54,7 @@ const parts: Readonly<Record<string, Part>> = {
       'clients/{many-writers,rolling-replacement}',
     ],
   },
-  memory: { files: ['system/memory/*'] },
+  memory: { files: ['system/memory/{gates,mixed-load}'] },
   autoscaling: { files: ['system/autoscaling/autoscaling'] },
   zones: { files: ['system/zones/*'] },
   guides: {

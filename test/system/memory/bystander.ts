@@ -3,7 +3,11 @@ import { setTimeout } from 'node:timers/promises'
 import { Clients, type Protocol } from './clients.ts'
 import type { LimitedNode } from './limited-node.ts'
 import { orderOf } from './payload.ts'
-import { type Outcome, transfer } from './transfer.ts'
+import { type Outcome, type Transfer, transfer } from './transfer.ts'
+
+export function smallRequest(protocol: Protocol): Transfer {
+  return { protocol, path: '/bystander/', order: orderOf({ responseBytes: 100 }) }
+}
 
 const intervalMs = 100
 /** Load and node share a small machine, so this detects only starvation. */
@@ -36,7 +40,7 @@ export class Bystander {
   async stop(): Promise<void> {
     this.#isStopped = true
     await this.#running
-    this.#clients[Symbol.dispose]()
+    this.#clients.closeConnections()
   }
 
   async #repeat(protocol: Protocol): Promise<void> {
@@ -49,7 +53,7 @@ export class Bystander {
   async #ask(protocol: Protocol): Promise<void> {
     const startMs = performance.now()
     const outcome = await Promise.race([
-      transfer(this.#clients, { protocol, path: '/bystander/', order: orderOf({ responseBytes: 100 }) }),
+      transfer(this.#clients, smallRequest(protocol)),
       setTimeout(patienceMs, `no response in ${patienceMs} ms`, { ref: false }),
     ])
     this.#requests++

@@ -1,15 +1,15 @@
 // Opens requests to a node, in the same shape for each version of HTTP.
 import { Agent, type IncomingHttpHeaders, request } from 'node:http'
-import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
+import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2 } from 'node:http2'
 import type { Socket } from 'node:net'
-import type { Readable, Writable } from 'node:stream'
+import { PassThrough, type Readable, type Writable } from 'node:stream'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { WebSocket } from 'ws'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { connectNarrowly } from './narrow-sockets.ts'
 
-/** With `http` and `https`, each request has a connection of its own. */
-export type Protocol = 'http' | 'keep-alive' | 'https' | 'http2'
+/** With `http`, `https` and `tcp`, each request has a connection of its own. `tcp` uses a stream route. */
+export type Protocol = 'http' | 'keep-alive' | 'https' | 'http2' | 'tcp'
 
 export interface Head {
   readonly protocol: Protocol
@@ -22,11 +22,20 @@ export interface Reply {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly body: Readable
+  /** Set by the end of the body, in HTTP/2. */
+  trailers?: IncomingHttpHeaders
 }
 
 export interface Call {
   readonly body: Writable
   readonly reply: Promise<Reply>
+  abort(): void
+}
+
+export interface ClientOptions {
+  readonly streamPort?: number
+  /** The flow-control window of each HTTP/2 stream. The default is Chrome's. */
+  readonly windowBytes?: number
 }
 
 interface Session {
@@ -38,8 +47,7 @@ interface Session {
 const streamsPerSession = 50
 
 export class Clients implements Disposable {
-  /** The flow-control window of each HTTP/2 stream. The default is Chrome's. */
-  windowBytes = 6 * 2 ** 20
+  readonly #options: ClientOptions
   readonly #port: number
   readonly #tlsPort: number
   readonly #secureContext = createSecureContext()
@@ -47,7 +55,8 @@ export class Clients implements Disposable {
   readonly #agent = new Agent({ keepAlive: true })
   #session: Session | undefined
 
-  constructor(node: NodeProcess) {
+  constructor(node: NodeProcess, options: ClientOptions = {}) {
+    this.#options = options
     this.#port = Number(new URL(node.proxy).port)
     this.#tlsPort = node.tlsPort
     this.#agent.createConnection = () => this.connect()
@@ -68,8 +77,13 @@ export class Clients implements Disposable {
     return new WebSocket(`ws://localhost${path}`, { createConnection, perMessageDeflate: false })
   }
 
-  [Symbol.dispose](): void {
+  closeConnections(): void {
+    this.#session?.http2.destroy()
     for (const socket of this.#sockets) socket.destroy()
+  }
+
+  [Symbol.dispose](): void {
+    this.closeConnections()
   }
 
   #connectSecurely(protocol: string): Socket {
@@ -82,7 +96,9 @@ export class Clients implements Disposable {
   }
 
   #openRequest({ protocol, method, path, headers }: Head): Call {
-    const createConnection = () => (protocol === 'https' ? this.#connectSecurely('http/1.1') : this.connect())
+    const port = protocol === 'tcp' ? this.#options.streamPort : this.#port
+    const createConnection = () =>
+      protocol === 'https' ? this.#connectSecurely('http/1.1') : this.connect(port)
     const transport = protocol === 'keep-alive' ? { agent: this.#agent } : { createConnection }
     const body = request({ method, path, headers, ...transport })
     const reply = new Promise<Reply>((resolve, reject) => {
@@ -90,21 +106,32 @@ export class Clients implements Disposable {
         resolve({ status: response.statusCode as number, headers: response.headers, body: response })
       })
     })
-    return { body, reply }
+    return { body, reply, abort: () => body.destroy() }
   }
 
   #openStream({ method, path, headers }: Head): Call {
     const session = this.#sessionWithRoom()
-    const body = session.http2.request({ ':method': method, ':path': path, ...headers })
+    const aborter = new AbortController()
+    const body = session.http2.request(
+      { ':method': method, ':path': path, ...headers },
+      { signal: aborter.signal },
+    )
     session.started++
     const reply = new Promise<Reply>((resolve, reject) => {
-      body.on('response', (headers) => resolve({ status: Number(headers[':status']), headers, body }))
+      body.on('response', (headers) => {
+        const reply: Reply = { status: Number(headers[':status']), headers, body: contentOf(body) }
+        body.on('trailers', (trailers) => {
+          reply.trailers = trailers
+        })
+        resolve(reply)
+      })
       body.on('error', reject).on('close', () => {
         if (++session.ended === streamsPerSession) session.http2.close()
         reject(new Error(`the stream was closed with code ${body.rstCode}`))
       })
     })
-    return { body, reply }
+    // `close` would end the request first, so that a part could pass for the whole.
+    return { body, reply, abort: () => aborter.abort() }
   }
 
   #sessionWithRoom(): Session {
@@ -112,7 +139,7 @@ export class Clients implements Disposable {
     if (last && last.started < streamsPerSession && !last.http2.closed && !last.http2.destroyed) return last
     const http2 = connectHttp2('https://localhost', {
       createConnection: () => this.#connectSecurely('h2'),
-      settings: { initialWindowSize: this.windowBytes },
+      settings: { initialWindowSize: this.#options.windowBytes ?? 6 * 2 ** 20 },
       maxSessionMemory: 1000,
     })
     // The streams of a session report its failure.
@@ -121,4 +148,13 @@ export class Clients implements Disposable {
     this.#session = { http2, started: 0, ended: 0 }
     return this.#session
   }
+}
+
+/** Node's iterator fails on an HTTP/2 stream that has closed before it is read, even if it is complete. */
+function contentOf(stream: ClientHttp2Stream): Readable {
+  const content = new PassThrough({ highWaterMark: 16_384 }).on('error', () => {})
+  stream.on('close', () => {
+    if (!stream.readableEnded) content.destroy(new Error(`the stream was reset with code ${stream.rstCode}`))
+  })
+  return stream.pipe(content)
 }

@@ -81,7 +81,13 @@ for (const { downloads, streams, ...size } of sizes)
             return resumed.promise
           }
           const order = orderOf({ offset, responseBytes: 1_000_000 })
-          const outcome = transfer(clients, { protocol: 'https', path: '/load/', order, pause })
+          const outcome = transfer(clients, {
+            protocol: 'https',
+            path: '/load/',
+            order,
+            stop: 'download',
+            pause,
+          })
           stops.push(Promise.race([paused.promise, outcome]))
           return outcome
         })
@@ -178,9 +184,9 @@ async function inTurns<T>(count: number, concurrency: number, run: (i: number) =
 }
 
 /** Each route has a queue of its own for http-log. Every fifth also has the other loggers and tracers. */
-function loggersOf(route: number, { url, deadPort }: Services): JsonObject[] {
-  const endpoint = `${route % 2 ? url : `http://127.0.0.1:${deadPort}`}/logs/${route}`
-  const dead = { host: '127.0.0.1', port: deadPort }
+function loggersOf(route: number, { url, deadPorts }: Services): JsonObject[] {
+  const endpoint = `${route % 2 ? url : `http://127.0.0.1:${deadPorts.http}`}/logs/${route}`
+  const dead = { host: '127.0.0.1', port: deadPorts.tcp }
   const others = [
     { name: 'tcp-log', config: dead },
     { name: 'statsd', config: { ...dead, use_tcp: true } },

@@ -14,8 +14,11 @@ export interface Order {
   readonly pauseMs: number
 }
 
-export const offsetMax = 2 ** 20
-export const payloadBytesMax = 6 * 2 ** 20
+/** A pause that lasts until the test ends it. */
+export const untilReleased = -1
+
+const offsetMax = 2 ** 20
+const payloadBytesMax = 6 * 2 ** 20
 
 /** Letters and digits, which JSON does not escape. */
 const text = Buffer.from(
@@ -55,7 +58,7 @@ export function textOf(offset: number, bytes: number): Buffer {
   return text.subarray(offset, offset + bytes)
 }
 
-type Side = 'requestBytes' | 'responseBytes'
+export type Side = 'requestBytes' | 'responseBytes'
 
 /** Returns the pieces of a body, without copying the text. `$` in `template` stands for the payload. */
 export function bodyOf(order: Order, side: Side, template: string): Buffer[] {
@@ -65,6 +68,17 @@ export function bodyOf(order: Order, side: Side, template: string): Buffer[] {
   for (let at = 0; at < order[side]; at += pieceBytes)
     pieces.push(textOf(order.offset + at, Math.min(pieceBytes, order[side] - at)))
   return [...pieces, Buffer.from(`>${after}`)]
+}
+
+/** Returns a framed gRPC message whose first field is the payload. */
+export function grpcMessageOf(order: Order, side: Side): Buffer[] {
+  const pieces = bodyOf(order, side, '$')
+  const bytes = lengthOf(pieces)
+  // The field's length is a varint, which is padded to four bytes.
+  const length = [bytes | 0x80, (bytes >> 7) | 0x80, (bytes >> 14) | 0x80, bytes >> 21]
+  const head = Buffer.from([0, 0, 0, 0, 0, 0x0a, ...length])
+  head.writeUInt32BE(5 + bytes, 1)
+  return [head, ...pieces]
 }
 
 export function lengthOf(pieces: readonly Buffer[]): number {
@@ -108,8 +122,11 @@ export class PayloadCheck {
     const end = chunk.indexOf('|')
     this.#label += chunk.toString('latin1', 0, end < 0 ? chunk.length : end)
     if (end < 0) return
-    this.order = parseOrder(this.#label)
-    this.#state = 'text'
+    // The binary head of a gRPC message may contain either delimiter.
+    const [label] = /\d+(\.[\w-]+){5}$/.exec(this.#label) ?? []
+    this.order = label ? parseOrder(label) : undefined
+    this.#state = label ? 'text' : 'before'
+    this.#label = ''
     this.write(chunk.subarray(end + 1))
   }
 

@@ -1,0 +1,127 @@
+// Ten times the load that fits, in a seeded mix, against a node with default settings in 256 MB.
+import { setTimeout } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { expect } from 'chai'
+import { freePort } from '../../support/network/free-port.ts'
+import { UdpSink } from '../../support/network/udp-sink.ts'
+import { requireMemoryLimits } from '../../support/node/memory-limit.ts'
+import type { Launch } from '../../support/node/node-process.ts'
+import { isolateAws } from '../../support/plugins/aws-environment.ts'
+import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
+import { askUntil, eventually, inTime } from '../../support/wait.ts'
+import { Bystander } from './bystander.ts'
+import { Clients } from './clients.ts'
+import { isLimited, LimitedNode, programUnderTest } from './limited-node.ts'
+import { caller, mixOf } from './mix.ts'
+import { MixedLoad, type Stage } from './mixed-load.ts'
+import { Services } from './services.ts'
+import { tally } from './transfer.ts'
+
+const firstSeed = Number(process.env.TEST_SEED ?? 1)
+const seeds = Number(process.env.TEST_SEEDS ?? (process.env.TEST_SEED ? 1 : 2))
+
+/** The budget's gauges are required only of this version, and only under a limit. */
+const needsGauges = isLimited && !process.env.TEST_RELEASE
+
+/** Longer than the time for which a log queue gathers a batch. */
+const settleMs = 1500
+
+describe('a node in 256 MB under ten times the load that fits', () => {
+  const suiteReleases = new AsyncDisposableStack()
+  let releases: AsyncDisposableStack
+  let program: Launch
+
+  before(async function () {
+    requireMemoryLimits(this)
+    program = await programUnderTest(this, suiteReleases)
+  })
+  beforeEach(() => {
+    releases = new AsyncDisposableStack()
+  })
+  afterEach(() => releases?.disposeAsync())
+  after(() => suiteReleases.disposeAsync())
+
+  for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
+    it(`serves or rejects each request, and frees its memory, with the seed ${seed}`, async () => {
+      const stage = await setUp(program, releases)
+      const { node, services } = stage
+      const load = new MixedLoad(seed, stage)
+      expect(await inTime(load.tryRoutes(), 'a request on each route'), 'failures when idle').to.deep.equal(
+        [],
+      )
+      await services.reviveReceivers()
+      const idle = await settledUse(stage)
+      services.failReceivers()
+
+      const bystander = await Bystander.start(node, services.url, ['keep-alive'])
+      await load.run().finally(() => bystander.stop())
+      console.log(`      ${await node.peak()}; ${bystander.summary}`)
+
+      const context = `TEST_SEED=${seed}, ${load.inFlight}\n`
+      if (node.isKilled) throw new Error(`the node was killed for lack of memory\n${context}`)
+      for (const line of load.summary) console.log(`      ${line}`)
+      const faults = [...load.faults].map(
+        ([fault, all]) => `${all.length} times "${fault}", such as:\n  ${all.slice(0, 4).join('\n  ')}\n`,
+      )
+      if (faults.length > 0) throw new Error(`${faults.join('')}${context}`)
+      expect(tally(bystander.failures), `${context}failures of the bystander`).to.deep.equal({})
+
+      await services.reviveReceivers()
+      await settledUse(stage)
+      await eventually(async () => expect(await budgetUse(node), context).to.deep.equal(idle))
+      expect(await inTime(load.tryRoutes(), 'a request on each route'), 'failures afterwards').to.deep.equal(
+        [],
+      )
+      await node.expectUnharmed()
+      if (needsGauges) {
+        expect((await node.metrics()).value('troop_memory_budget_bytes')).to.be.within(1, 256 * 2 ** 20)
+        expect(Object.keys(idle), 'kinds of troop_memory_budget_used_bytes').to.not.be.empty
+      }
+    })
+})
+
+async function setUp(program: Launch, releases: AsyncDisposableStack): Promise<Stage> {
+  const services = await Services.start(releases)
+  const issuer = releases.adopt(await new ScriptedIssuer().start(), (one) => one.stop())
+  const udp = releases.adopt(await new UdpSink().start(), (one) => one.stop())
+  releases.defer(isolateAws(services.url))
+  const streamPort = await freePort()
+  const settings = { stream_listen: `127.0.0.1:${streamPort}` }
+  const node = await LimitedNode.start(program, { limitMb: 256, workers: 1 }, releases, settings)
+  const { port, grpcUrl, deadPorts } = services
+  const routes = mixOf({ port, grpcUrl, deadPorts, issuerUrl: issuer.url, udpPort: udp.port })
+  await node.add('/consumers', { username: caller })
+  await node.add(`/consumers/${caller}/hmac-auth`, { username: caller, secret: caller })
+  const stream = { protocols: ['tcp'], paths: null, destinations: [{ port: streamPort }] }
+  for (const { name, url = services.url, protocol, fields, plugins = [] } of routes) {
+    await node.addRoute(name, url, protocol === 'tcp' ? stream : fields)
+    for (const plugin of plugins) await node.add(`/routes/${name}/plugins`, plugin)
+  }
+  // A larger window would let the test's process take whole responses for a client that does not read.
+  const clients = releases.use(new Clients(node.process, { streamPort, windowBytes: 65_535 }))
+  return { node, services, clients, routes }
+}
+
+/** Lets the log queues drain, closes all connections, and returns the budget's use once it is steady. */
+async function settledUse({ node, services, clients }: Stage): Promise<Record<string, number>> {
+  clients.closeConnections()
+  await eventually(async () => {
+    const queued = (await node.metrics()).samples('troop_plugin_records_queued')
+    expect(queued.filter(({ value }) => value > 0)).to.deep.equal([])
+  })
+  const sampleTwice = async () => {
+    services.closeConnections()
+    const before = await budgetUse(node)
+    await setTimeout(settleMs)
+    return { before, after: await budgetUse(node) }
+  }
+  return (await askUntil(sampleTwice, ({ before, after }) => isDeepStrictEqual(before, after))).after
+}
+
+/** Returns the bytes of each kind but the cache, which may stay filled. */
+async function budgetUse(node: LimitedNode): Promise<Record<string, number>> {
+  const samples = (await node.metrics()).samples('troop_memory_budget_used_bytes')
+  return Object.fromEntries(
+    samples.filter(({ labels }) => labels.kind !== 'cache').map(({ labels, value }) => [labels.kind, value]),
+  )
+}

@@ -1,0 +1,193 @@
+// Raises a seeded load in steps, and judges how each transfer ends. Stalled transfers build up to each step's
+// level, while others pass between them. After the last step all peers resume.
+import { setTimeout } from 'node:timers/promises'
+import type { Random } from '../../../src/base/random.ts'
+import { chanceFor, pick } from '../../simulation/chance.ts'
+import { smallRequest } from './bystander.ts'
+import type { Clients } from './clients.ts'
+import {
+  type DrawnTransfer,
+  drawRoute,
+  drawTransfer,
+  type Pace,
+  passingPaces,
+  quick,
+  stalledPaces,
+} from './drawn-transfer.ts'
+import { type LimitedNode, loadShare } from './limited-node.ts'
+import type { MixedRoute } from './mix.ts'
+import { untilReleased } from './payload.ts'
+import { type Services, stallMsMax } from './services.ts'
+import { noResponse, type Outcome, tally, transfer } from './transfer.ts'
+
+export interface Stage {
+  readonly node: LimitedNode
+  readonly clients: Clients
+  readonly services: Services
+  readonly routes: readonly MixedRoute[]
+}
+
+/** About 100 MB, which a node in 256 MB can hold. */
+const fittingTransfers = 1200
+/** Multiples of `fittingTransfers`. */
+const levels = [0.25, 1, 2, 4, 7, 10]
+const stepMs = 3000
+const tickMs = 100
+/** A node that does not respond cannot hold up the load for longer than this in each tick. */
+const turnMsMax = 500
+/** So many stalled transfers begin for each passing one. */
+const stalledPerPassing = 4
+
+/** A rejection is quick within this time, not counting the pauses of its own peers. Timeouts take 60 s. */
+const rejectionMsMax = 10_000
+/** A transfer hangs if it is still open this long after all peers have resumed. */
+const drainMsMax = 50_000
+
+export class MixedLoad {
+  /** Transfers that ended in a way that is not allowed, by that way. */
+  readonly faults = new Map<Outcome, string[]>()
+  readonly #stage: Stage
+  readonly #random: Random
+  readonly #open = new Map<DrawnTransfer, Promise<void>>()
+  /** The allowed ends, by the level at which their transfers began. */
+  readonly #ends = new Map<number, string[]>()
+  #inFlight: readonly DrawnTransfer[] = []
+  #level = 0
+  #count = 0
+  #riseMs = 0
+  #releasedMs: number | undefined
+
+  constructor(seed: number, stage: Stage) {
+    this.#random = chanceFor(seed, 'mixed load')
+    this.#stage = stage
+  }
+
+  /** One line for each step, and one for the peak. */
+  get summary(): string[] {
+    const steps = [...this.#ends].map(([level, ends]) => `${level}x: ${listOf(ends)}`)
+    const caveat =
+      this.#riseMs > stallMsMax ? ', when the first stalls had ended: the machine is too busy' : ''
+    return [...steps, `reached the peak after ${Math.round(this.#riseMs / 1000)} s${caveat}`]
+  }
+
+  /** Describes the transfers that were open when the node was killed, at the peak, or that hang. */
+  get inFlight(): string {
+    const open = this.#inFlight
+    const bytes = open.reduce((sum, { order }) => sum + order.requestBytes + order.responseBytes, 0)
+    return [
+      `in flight at ${this.#level}x: ${open.length} transfers of ${Math.round(bytes / 2 ** 20)} MB`,
+      listOf(open.map(({ protocol }) => protocol)),
+      listOf(open.map(({ pace }) => pace.name)),
+      listOf(open.map(({ route }) => route)),
+    ].join('\n  ')
+  }
+
+  /** Sends one small transfer on each route in turn, and returns those that did not complete. */
+  async tryRoutes(): Promise<string[]> {
+    const failures: string[] = []
+    for (const route of this.#stage.routes) {
+      let plan = this.#draw(route, quick)
+      while (plan.order.requestBytes + plan.order.responseBytes > 300_000) plan = this.#draw(route, quick)
+      const outcome = await transfer(this.#stage.clients, plan)
+      if (outcome !== 'complete') failures.push(`${describe(plan)}: ${outcome}`)
+    }
+    return failures
+  }
+
+  /** Needs the route of a running `Bystander`. Returns early if the node is killed. */
+  async run(): Promise<void> {
+    const startMs = performance.now()
+    let stalled = 0
+    for (const level of levels) {
+      const before = this.#level
+      this.#level = level
+      this.#ends.set(level, [])
+      for (let ms = tickMs; ms <= stepMs; ms += tickMs) {
+        const due = (before + ((level - before) * ms) / stepMs) * fittingTransfers * loadShare
+        for (; stalled < due; stalled++) {
+          this.#start(pick(this.#random, stalledPaces))
+          if (stalled % stalledPerPassing === 0) this.#start(pick(this.#random, passingPaces))
+        }
+        await Promise.all([setTimeout(tickMs), this.#awaitTurn()])
+        if (this.#stage.node.isKilled) return
+        this.#inFlight = [...this.#open.keys()]
+      }
+    }
+    this.#riseMs = performance.now() - startMs
+    await this.#drain()
+  }
+
+  /** Keeps the load from outrunning the CPU of a busy machine, which would make every rejection late. */
+  #awaitTurn(): Promise<unknown> {
+    const probe = transfer(this.#stage.clients, smallRequest('keep-alive'))
+    return Promise.race([probe, setTimeout(turnMsMax)])
+  }
+
+  async #drain(): Promise<void> {
+    this.#releasedMs = performance.now()
+    this.#stage.services.release()
+    await Promise.race([Promise.all(this.#open.values()), setTimeout(drainMsMax, undefined, { ref: false })])
+    if (this.#open.size > 0) this.#inFlight = [...this.#open.keys()]
+    for (const plan of this.#open.keys()) this.#addFault('hangs', describe(plan))
+  }
+
+  #draw(route: MixedRoute, pace: Pace): DrawnTransfer {
+    // Offset 0 belongs to the bystander.
+    return drawTransfer(this.#random, route, pace, ++this.#count)
+  }
+
+  #start(pace: Pace): void {
+    const { clients, services, routes } = this.#stage
+    const plan = this.#draw(drawRoute(this.#random, routes), pace)
+    const { ms } = pace
+    const pause = ms === undefined ? undefined : () => services.pause(ms)
+    const ends = this.#ends.get(this.#level) as string[]
+    const startMs = performance.now()
+    const ended = transfer(clients, { ...plan, pause }).then((outcome) => {
+      this.#open.delete(plan)
+      const end = this.#allowedEnd(plan, outcome)
+      // A connection that is closed during a stall was not refused promptly.
+      const waitedMs = Math.round(
+        end === 'refused' ? performance.now() - startMs : this.#waitedMs(plan, startMs),
+      )
+      if (!end) this.#addFault(outcome, describe(plan))
+      else if (end === outcome || waitedMs <= rejectionMsMax) ends.push(end)
+      else this.#addFault(`late ${outcome}`, `${describe(plan)}, after ${waitedMs} ms`)
+    })
+    this.#open.set(plan, ended)
+  }
+
+  /** A connection may be refused only before its request has reached a service. */
+  #allowedEnd({ order }: DrawnTransfer, outcome: Outcome): string | undefined {
+    if (outcome === 'complete' || outcome === 'aborted') return outcome
+    if (/^(413|503) \S/.test(outcome)) return outcome.slice(0, 3)
+    return outcome.startsWith(noResponse) && !this.#stage.services.seen.has(order.offset)
+      ? 'refused'
+      : undefined
+  }
+
+  /** Returns the time for which a transfer has waited for the node alone. */
+  #waitedMs({ pace, order }: DrawnTransfer, startMs: number): number {
+    const now = performance.now()
+    if (pace.ms !== untilReleased) return now - startMs - (pace.ms ?? 0)
+    const hasStalled = pace.client === 'upload' || this.#stage.services.seen.has(order.offset)
+    return now - (hasStalled ? (this.#releasedMs ?? now) : startMs)
+  }
+
+  #addFault(fault: Outcome, example: string): void {
+    const examples = this.faults.get(fault) ?? []
+    examples.push(example)
+    this.faults.set(fault, examples)
+  }
+}
+
+function describe({ route, protocol, pace, order, isChunked }: DrawnTransfer): string {
+  const request = `${order.requestBytes} bytes up${isChunked ? ' in chunks' : ''}`
+  const response = `${order.responseBytes} down${order.hasLength ? '' : ' in chunks'}`
+  return `${route} over ${protocol}, ${pace.name}, ${request}, ${response}`
+}
+
+function listOf(values: readonly string[]): string {
+  const counts = Object.entries(tally(values)).sort(([, a], [, b]) => b - a)
+  return counts.map(([value, count]) => `${count} ${value}`).join(', ')
+}
