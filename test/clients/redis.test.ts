@@ -234,6 +234,28 @@ describe('policy redis', () => {
         expect([await passedOf(10, 1), await passedOf(10, 0)]).deep.equal([3, 0])
       })
 
+      it('reconnects without a request, but leaves an unused server alone', async () => {
+        await addTo(0, 'rate-limiting', { hour: 10, fault_tolerant: true })
+        expect(await passedOf(4, 0)).equal(4)
+        const loseAfter = async (idleMs: number) => {
+          clock.advance(idleMs)
+          await redis.multi().flushall().call('CLIENT', 'KILL', 'TYPE', 'normal').exec()
+          await until(() => clock.hasTimerIn(100))
+          clock.advance(100)
+          await until(() => clock.hasTimerIn(60_000))
+        }
+        await loseAfter(40_000)
+        await eventually(async () =>
+          expect(await redis.mget('none', ...(await redis.keys('*')))).include('4'),
+        )
+        await loseAfter(40_000)
+        await eventually(async () => {
+          clock.advance(1000)
+          expect(await redis.client('LIST')).not.contain('name=troop')
+        })
+        expect(await redis.keys('*')).deep.equal([])
+      })
+
       it('raises the counts after a lost connection, also for a user who may not run INFO', async () => {
         await redis.call('ACL', 'SETUSER', 'counter', 'on', '>secret', '~*', '+@all', '-info')
         await limit({ hour: 10, redis: { username: 'counter', password: 'secret' } })

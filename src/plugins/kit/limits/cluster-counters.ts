@@ -148,14 +148,17 @@ export class ClusterCounters implements Counting, WindowCounting {
     this.#add(windowCounterOf(ask), ask, times, at)
   }
 
-  /** Reads and so restores all recent counters, the latest first, until the store fails. */
-  async readAgain(): Promise<void> {
-    if (!this.known) return
+  /**
+   * Reads and so restores all recent counters, the latest first, until the store fails.
+   * @param idleMsMax  nothing is read after so long without a request
+   */
+  async readAgain(idleMsMax = Number.POSITIVE_INFINITY): Promise<void> {
+    if (!this.known || this.#sender.idleMs >= idleMsMax) return
     const recent = [...this.#cached.entriesDescending()]
     while (recent.length > 0) {
       const reads = recent
         .splice(0, rereadsMax)
-        .map(([key, { counter }]) => this.#sender.ask(key, counter, { wants: false }))
+        .map(([key, { counter }]) => this.#sender.ask(key, counter, { wants: false, isUpkeep: true }))
       if ((await Promise.allSettled(reads)).some(({ status }) => status === 'rejected')) return
     }
   }

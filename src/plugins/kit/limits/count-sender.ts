@@ -62,6 +62,8 @@ export interface CountCall {
   readonly cost?: number
   /** As in `Ask`. */
   readonly failsClosed?: boolean | undefined
+  /** True if no request has caused the call. */
+  readonly isUpkeep?: boolean
 }
 
 export interface Reply {
@@ -97,9 +99,14 @@ export class CountSender {
     this.#logThrottle = new LogThrottle(options.clock)
   }
 
+  /** The time since the last call of a request. */
+  get idleMs(): number {
+    return this.#options.clock.monotonic() - this.#calledAtMs
+  }
+
   /** @throws {CountersAway} */
-  ask(key: string, counter: Counter, { wants, cost = 1, failsClosed }: CountCall): Promise<Reply> {
-    this.#calledAtMs = this.#options.clock.monotonic()
+  ask(key: string, counter: Counter, { wants, cost = 1, failsClosed, isUpkeep }: CountCall): Promise<Reply> {
+    if (!isUpkeep) this.#calledAtMs = this.#options.clock.monotonic()
     const { promise, resolve, reject } = Promise.withResolvers<Reply>()
     const timer = this.#options.startTimeout((message) => {
       this.#fail(call, { message, isRepeatable: false })

@@ -15,7 +15,7 @@ const retryMs = 1000
 const reconnectMs = 100
 
 /** A server that is not used for this long is left alone: the settings may have changed. */
-const idleMs = 60_000
+export const idleMs = 60_000
 
 /**
  * A connection that is given up stays open this long for its replies, since only they tell what the server

@@ -4,7 +4,7 @@ import { memoize } from '../../../base/memoize.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { type CountBatch, type CountRequest, type CountResult, floorFor } from './batch.ts'
 import { ClusterCounters } from './cluster-counters.ts'
-import { RedisConnection, ScriptNotRun } from './redis-connection.ts'
+import { idleMs, RedisConnection, ScriptNotRun } from './redis-connection.ts'
 import type { RedisSettings } from './redis-fields.ts'
 
 export interface RedisConfig {
@@ -58,7 +58,8 @@ export class RedisCounters {
 
   #open(redis: RedisSettings, syncSeconds: number): RedisServer {
     const { clock, logger, pluginCounters, windowCounters } = this.#host
-    const connection = new RedisConnection(redis, this.#host, () => void counters.readAgain())
+    // Without the bound, a server that closes idle connections would be read again for ever.
+    const connection = new RedisConnection(redis, this.#host, () => void counters.readAgain(idleMs))
     const counters = new ClusterCounters({
       clock,
       logger,
