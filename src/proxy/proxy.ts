@@ -6,6 +6,7 @@ import type { Clock } from '../base/clock.ts'
 import { LogThrottle } from '../base/logs/log-throttle.ts'
 import { type Logger, silentLogger } from '../base/logs/logger.ts'
 import type { Deadline } from '../base/threads/deadline.ts'
+import { unlimitedMemory } from '../base/threads/memory-budget.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { tableOf } from '../model/stored.ts'
 import type { Plugin } from '../plugins/api/plugin.ts'
@@ -35,7 +36,7 @@ import type { PluginActivityTracker } from './pipeline/plugin-activity-tracker.t
 import { PluginChains } from './pipeline/plugin-chains.ts'
 import { ReadConsistency } from './pipeline/read-consistency.ts'
 import { RequestResolver, type RequestResolverDeps } from './pipeline/request-resolver.ts'
-import { StalledUploads, type UploadRoom } from './pipeline/stalled-uploads.ts'
+import { StalledTransfers } from './pipeline/stalled-transfers.ts'
 import { Termination } from './pipeline/termination.ts'
 import { UpstreamFailureLog } from './pipeline/upstream-failure-log.ts'
 import { CertificateRequests } from './routing/certificate-requests.ts'
@@ -89,8 +90,6 @@ export interface ProxyOptions {
   readonly heldBytesMax?: number | undefined
   /** Bounds all bodies that the worker holds, and outlives a reload. Undefined: no bound. */
   readonly bodyBudget: BodyBudget | undefined
-  /** Undefined: only their time-outs end stalled uploads. */
-  readonly uploadRoom: UploadRoom | undefined
   /** Applies to responses without the plugin compression. Default: they are not compressed. */
   readonly compression?: CompressionRule | undefined
   /** Outlives a reload, so that its bound holds for the worker. */
@@ -227,8 +226,8 @@ export function createProxy(options: ProxyOptions): Gateway {
   const certificates = new SniCertificates({ catalog, routing })
   const certificateRequests = new CertificateRequests(options.routes, options.routePlugins)
   const openRequests = new OpenRequests()
-  const stalledUploads =
-    options.uploadRoom && new StalledUploads(options.uploadRoom, clock, () => openRequests.list())
+  const { memory = unlimitedMemory } = options.host
+  const stalledTransfers = new StalledTransfers(memory, clock, () => openRequests.list())
   const counters = new ProxyCounters(options.counters)
   const subjects = options.subjects ?? forEachKind(() => new SubjectCounters())
   const { fairShare = new FairShare({ capacity: capacityOf(Infinity), counters, subjects }) } = options
@@ -265,6 +264,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   })
   const streamDeps: ActiveStreamDeps = {
     ...deps,
+    memory,
     sendsProxyHeader: options.sendsProxyHeader ?? false,
     hasUpstream: host.hasUpstream,
     match(stream) {
@@ -282,11 +282,11 @@ export function createProxy(options: ProxyOptions): Gateway {
       void active.run().then(() => openRequests.remove(active))
     },
     handle(incoming, reply) {
+      memory.check()
       const active = new ActiveRequest(deps, incoming, reply)
       openRequests.add(active)
       active.start()
       shadow?.offer(incoming, active.routeId)
-      if (incoming.body) stalledUploads?.watch(counters.get('open'))
     },
     endRequests(owner) {
       const termination = new Termination(owner, clock)
@@ -314,6 +314,7 @@ export function createProxy(options: ProxyOptions): Gateway {
       shadow?.stop()
       retire()
       await openRequests.waitUntilEmpty()
+      stalledTransfers.stop()
       outbound.stop()
       await Promise.all([routeChains.stop(), chains.stop()])
     },

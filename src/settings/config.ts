@@ -22,7 +22,6 @@ import {
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
 import {
-  connectionsWithin,
   defaultBodyBudget,
   defaultCacheMb,
   memoryLimit,
@@ -304,7 +303,7 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined, limit
   const room = roomForConnections(filesMax, workers, values['postgres.pool_size'])
   const defaults: Partial<Values> = {
     workers,
-    'proxy.connections_max': Math.min(room, connectionsWithin(limitBytes, workers, 'tls'), connectionsMost),
+    'proxy.connections_max': Math.min(room, connectionsMost),
     'proxy.body_budget': defaultBodyBudget(workers, usableMemory(limitBytes)),
     'proxy.response_cache_size': defaultCacheMb(limitBytes),
     memory_cache_size: defaultCacheMb(limitBytes),

@@ -1,20 +1,20 @@
 // Divides the memory that a node may use. The sizes here are the defaults of the settings, and the bounds
 // that have no setting. What a guard remembers is not among them: counts of limits and Lua keep their sizes.
+
 import { totalmem } from 'node:os'
 import { groupMemoryBytes } from '../base/os/group-limits.ts'
+import type { MemoryStages } from '../base/threads/memory-budget.ts'
 import type { ConfigIssue } from './errors.ts'
 
 const mb = 2 ** 20
 
-/** The pages of the program that are in use, and the system's part of the sockets. */
-export const programBytes = 40 * mb
+/** The pages of the program that are in use, and room for growth between two measurements. */
+const programBytes = 40 * mb
 /** The main thread and that of the local copy, with the program. */
 const nodeBytes = 80 * mb + programBytes
 /** A busy worker, without cached entries and bodies. */
 const workerBytes = 55 * mb
 const embeddedPostgresBytes = 40 * mb
-/** A WebSocket or a request, with its two sockets. An idle connection takes less. */
-const connectionBytes = { plain: 24 * 1024, tls: 64 * 1024 }
 
 /** With its part of the caches and bodies, each worker then fits. */
 const bytesPerDefaultWorker = 170 * mb
@@ -37,9 +37,17 @@ export function usableMemory(limitBytes = memoryLimit()): number {
   return Math.min(limitBytes, totalmem())
 }
 
-/** Returns the anonymous memory beyond which a node must collect its garbage earlier. */
-export function tightBytes(limitBytes: number): number {
-  return limitBytes - programBytes - Math.max(48 * mb, limitBytes / 8)
+/** Without a limit, the stages follow the memory of the machine. */
+export function memoryStages(limitBytes = memoryLimit()): MemoryStages {
+  const usableBytes = usableMemory(limitBytes)
+  const exhaustedBytes = usableBytes - Math.max(programBytes, usableBytes / 32)
+  const reserveBytes = Math.max(10 * mb, usableBytes / 40)
+  return {
+    tightBytes: exhaustedBytes - Math.max(48 * mb, usableBytes / 8),
+    fullBytes: exhaustedBytes - 2 * reserveBytes,
+    shortBytes: exhaustedBytes - reserveBytes,
+    exhaustedBytes,
+  }
 }
 
 export function workersWithin(limitBytes: number): number {
@@ -54,24 +62,6 @@ export function defaultCacheMb(limitBytes: number): number {
 /** Returns the part of their full size that caches without a setting have, from 1/16 to 1. */
 export function cacheShare(limitBytes = memoryLimit()): number {
   return defaultCacheMb(limitBytes) / cacheMbMax
-}
-
-/**
- * Returns the client connections of each worker. The caches are left out, since they would take connections
- * from the many nodes that never fill them.
- */
-export function connectionsWithin(limitBytes: number, workers: number, kind: 'plain' | 'tls'): number {
-  const bytes = Math.max(limitBytes - nodeBytes - workers * workerBytes, limitBytes / 8)
-  return Math.floor(bytes / connectionBytes[kind] / workers)
-}
-
-/**
- * Returns the connections that a worker may accept beyond `connectionsMax`. In a flood all of them can be in
- * a TLS handshake. The minimum lets newcomers in while others make room.
- */
-export function reserveWithin(limitBytes: number, workers: number, connectionsMax: number): number {
-  const left = connectionsWithin(limitBytes, workers, 'tls') - connectionsMax
-  return Math.max(Math.ceil(connectionsMax / 4), left)
 }
 
 /**
@@ -91,14 +81,6 @@ export function semiSpaceMb(limitBytes = memoryLimit()): number {
   return limitBytes < 2 * bytesPerDefaultWorker ? 4 : 8
 }
 
-/**
- * Returns the bytes of bodies beyond a worker's budget that may wait for the disk. One turn of the event loop
- * can read 64 MB, so even a fast disk falls that far behind.
- */
-export function diskBacklogBytes(limitBytes = memoryLimit()): number {
-  return Math.min(64 * mb, limitBytes / 16)
-}
-
 /** Returns the bytes of changes that may wait for the disk of the local copy. */
 export function copyQueueBytes(limitBytes = memoryLimit()): number {
   return Math.min(256 * mb, limitBytes / 4)
@@ -109,12 +91,11 @@ interface Sizes {
   readonly memory_cache_size: number
   readonly 'proxy.response_cache_size': number
   readonly 'proxy.body_budget': number
-  readonly 'proxy.connections_max': number
 }
 
-/** Warns if the threads cannot fit beside full caches and bodies, or beside all connections. */
+/** Warns if the threads cannot fit beside full caches and bodies. */
 export function memoryWarnings(sizes: Sizes, isEmbedded: boolean, limitBytes: number): ConfigIssue[] {
-  const { workers, 'proxy.connections_max': connections } = sizes
+  const { workers } = sizes
   const parts = Object.entries({
     'the node': nodeBytes,
     'the embedded Postgres': isEmbedded ? embeddedPostgresBytes : 0,
@@ -125,20 +106,13 @@ export function memoryWarnings(sizes: Sizes, isEmbedded: boolean, limitBytes: nu
   }).filter(([, bytes]) => bytes > 0)
   const inMb = (bytes: number) => Math.ceil(bytes / mb)
   const neededBytes = parts.reduce((sum, [, bytes]) => sum + bytes, 0)
-  const limit = `the memory is limited to ${inMb(limitBytes)} MB`
-  const room = connectionsWithin(limitBytes, workers, 'plain')
-  const warnings: ConfigIssue[] = []
-  if (neededBytes > limitBytes)
-    warnings.push({
+  if (neededBytes <= limitBytes) return []
+  const list = parts.map(([name, bytes]) => `${inMb(bytes)} for ${name}`).join(', ')
+  return [
+    {
       property: 'workers',
-      reason: `${limit}, and a busy node can take ${inMb(neededBytes)}: ${parts.map(([name, bytes]) => `${inMb(bytes)} for ${name}`).join(', ')}`,
+      reason: `the memory is limited to ${inMb(limitBytes)} MB, and a busy node can take ${inMb(neededBytes)}: ${list}`,
       remedy: 'raise the limit, or lower these settings; otherwise the system may kill the node',
-    })
-  if (connections > room)
-    warnings.push({
-      property: 'proxy.connections_max',
-      reason: `${connections} may be too many: ${limit}, which leaves room for ${room} in each worker`,
-      remedy: `raise the limit, or set proxy.connections_max to ${room}`,
-    })
-  return warnings
+    },
+  ]
 }

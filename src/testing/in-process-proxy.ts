@@ -6,6 +6,7 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import { BlockFile } from '../base/os/block-file.ts'
 import { systemRandom } from '../base/random.ts'
+import { type Memory, unlimitedMemory } from '../base/threads/memory-budget.ts'
 import { WriteBatch } from '../base/write-batch.ts'
 import { ApiRouting } from '../kong08/routing/api-routing.ts'
 import { Router } from '../kong08/routing/router.ts'
@@ -62,7 +63,8 @@ export interface InProcessProxyOptions {
   readonly diskBytes?: number | undefined
   /** Default: a file in the system's temporary directory. */
   readonly bodyFile?: BlockFile | undefined
-  readonly uploadRoom?: ProxyOptions['uploadRoom']
+  /** Default: unlimited. */
+  readonly memory?: Memory
   readonly headers?: HeaderOptions | undefined
   readonly freshness?: ProxyOptions['freshness']
   readonly outbound?: Partial<Omit<HttpOutboundOptions, 'clock'>> | undefined
@@ -124,7 +126,7 @@ export class InProcessProxy {
 
   constructor(options: InProcessProxyOptions) {
     const { logger, clock = systemClock, pluginClock = systemClock } = options
-    const { heldBytesMax } = options
+    const { heldBytesMax, memory = unlimitedMemory } = options
     this.routes = new RouteTables({ logger, envPrefix: undefined })
     const hasUnseenPlugins = () => !this.router.isEmpty
     const accessLog = options.accessLog && new AccessLog({ ...options.accessLog, clock, hasUnseenPlugins })
@@ -137,6 +139,7 @@ export class InProcessProxy {
       writes: this.writes,
       counters: this.counters,
       heldBytesMax,
+      memory,
       freshness: undefined,
       retryBudget: undefined,
       tlsContext: new UpstreamTlsContext({ verify: true }),
@@ -148,6 +151,7 @@ export class InProcessProxy {
     this.connectionLimit = new ConnectionLimit({
       connectionsMax,
       reserve: options.reserve ?? 0,
+      memory,
       counters,
       clock,
       logger,
@@ -157,6 +161,7 @@ export class InProcessProxy {
       subjects,
       fairShare: new FairShare({
         capacity: this.connectionLimit.requestCapacity,
+        memory,
         counters: new ProxyCounters(counters),
         subjects,
       }),
@@ -173,6 +178,7 @@ export class InProcessProxy {
         counters: options.counting ?? ownCounters,
         windowCounters: ownCounters,
         writer: options.writer ?? noWriter,
+        memory,
         series: this.series,
         permits: singleThreadPermits(this.permits),
         pluginCounters: this.pluginCounters,
@@ -195,13 +201,13 @@ export class InProcessProxy {
       minPositionWaitMs: options.minPositionWaitMs ?? 1000,
       heldBytesMax,
       bodyBudget: new BodyBudget({
+        memory,
         bytesMax: options.budgetBytes ?? 2 ** 30,
         uploadBytesMax: options.diskBytes ?? 2 ** 30,
         file: options.bodyFile ?? new BlockFile(() => join(tmpdir(), `troop-bodies.${systemRandom.hex(8)}`)),
         clock,
         counters: new ProxyCounters(this.counters),
       }),
-      uploadRoom: options.uploadRoom,
       bodyBytesMax: options.bodyBytesMax,
       headers: options.headers,
       freshness: options.freshness,

@@ -75,9 +75,13 @@ export class LineSink {
     return this.#chunks.length === 0
   }
 
+  waitingBytesOf(source: LineSource): number {
+    return this.#waitingBytes.get(source) ?? 0
+  }
+
   /** @param bytes  whole lines, which are spare (base/spare-bytes.ts) */
   write(bytes: Buffer, source: LineSource): void {
-    if ((this.#waitingBytes.get(source) ?? 0) + bytes.length > source.waitingBytesMax) {
+    if (this.waitingBytesOf(source) + bytes.length > source.waitingBytesMax) {
       source.onDropped(countLines(bytes))
       return
     }
@@ -113,6 +117,17 @@ export class LineSink {
       const lines = chunks.reduce((sum, { bytes }) => sum + countLines(bytes), 0)
       source.onDropped(lines, error)
     }
+  }
+
+  /** Drops lines of `source` until at most `bytesMax` wait. It keeps the chunks whose write has begun. */
+  dropOldest(source: LineSource, bytesMax: number, reason: unknown): void {
+    const begun = this.#isWriting ? chunksAtOnce : 1
+    this.#chunks = this.#chunks.filter((chunk, i) => {
+      if (i < begun || chunk.source !== source || this.waitingBytesOf(source) <= bytesMax) return true
+      this.#count(source, -chunk.bytes.length)
+      source.onDropped(countLines(chunk.bytes), reason)
+      return false
+    })
   }
 
   #keepRestOfLine(chunk: Chunk): void {
@@ -167,7 +182,7 @@ export class LineSink {
   }
 
   #count(source: LineSource, bytes: number): void {
-    const sum = (this.#waitingBytes.get(source) ?? 0) + bytes
+    const sum = this.waitingBytesOf(source) + bytes
     if (sum > 0) this.#waitingBytes.set(source, sum)
     else this.#waitingBytes.delete(source)
   }

@@ -16,3 +16,9 @@ export function acceptedBytes(socket: Socket): number {
     (plain as unknown as SocketInternals)._handle ?? {}
   return bytesWritten - writeQueueSize
 }
+
+/** Returns the bytes that a piped socket has moved in both directions, or undefined if no data waits. */
+export function tunnelledBytes(socket: Socket): number | undefined {
+  const isWaiting = socket.writableLength > 0 || socket.isPaused()
+  return isWaiting ? acceptedBytes(socket) + socket.bytesRead : undefined
+}

@@ -1,8 +1,10 @@
 // The heaps of V8. Node has no public call that makes V8 return free pages to the system, or collect earlier.
+
 import { flushCompileCache } from 'node:module'
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
-import { measureMemory } from 'node:vm'
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { measureMemory, runInNewContext } from 'node:vm'
 import type { Clock } from '../clock.ts'
+import { once } from '../packages.ts'
 
 export interface ThreadHeap {
   /** Leaves out the young generation, which is mostly garbage and adds little to a collection. */
@@ -15,10 +17,7 @@ export interface ThreadHeap {
 
 export function ownHeap(clock: Clock): ThreadHeap {
   return {
-    usedBytes: () =>
-      getHeapSpaceStatistics()
-        .filter(({ space_name }) => !space_name.startsWith('new_'))
-        .reduce((sum, { space_used_size }) => sum + space_used_size, 0),
+    usedBytes: oldBytes,
     collect: async () => void (await withoutWarning(measureMemory)),
     async shrink() {
       // Node keeps a copy of each module's compiled code until then.
@@ -31,6 +30,30 @@ export function ownHeap(clock: Clock): ThreadHeap {
       clock.after(0, () => session.disconnect())
     },
   }
+}
+
+/** Returns the bytes of the calling thread's old objects and buffers, garbage included. */
+export function heldBytes(): number {
+  return oldBytes() + getHeapStatistics().external_memory
+}
+
+function oldBytes(): number {
+  return getHeapSpaceStatistics()
+    .filter(({ space_name }) => !space_name.startsWith('new_'))
+    .reduce((sum, { space_used_size }) => sum + space_used_size, 0)
+}
+
+const loadCollector = once(() => {
+  setFlagsFromString('--expose-gc')
+  return runInNewContext('gc') as NodeJS.GCFunction
+})
+
+/** Stops the calling thread for one full collection. */
+export function collectNow(): void {
+  const collect = loadCollector()
+  collect()
+  // V8 frees dead buffers in the background, and waits for that when the next collection begins.
+  collect({ type: 'minor' })
 }
 
 /**

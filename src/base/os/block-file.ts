@@ -59,10 +59,10 @@ export class BlockFile {
     for (let full = block; (full + 1) * blockBytes <= position + bytes; full++) this.#hasSpace[full] = true
   }
 
-  /** Fills `target` from the beginning of `block`. */
-  async read(block: number, target: Buffer): Promise<void> {
+  /** Fills `target`. */
+  async read(block: number, offset: number, target: Buffer): Promise<void> {
     const handle = await this.#open()
-    const { bytesRead } = await handle.read(target, 0, target.length, block * blockBytes)
+    const { bytesRead } = await handle.read(target, 0, target.length, block * blockBytes + offset)
     if (bytesRead < target.length) throw new Error('the temporary file has lost data')
   }
 

@@ -35,6 +35,23 @@ export function groupMemoryBytes(root = groups, membership = readOrEmpty('/proc/
   return Math.min(...texts.filter((text) => /^\d+$/.test(text)).map(Number))
 }
 
+/**
+ * Returns a function that reads the bytes in the socket buffers of this process's group. Version 2 charges
+ * them to the memory limit. Version 1 reports 0 unless they have a limit of their own.
+ */
+export function groupSocketBytes(root = groups, membership = readOrEmpty('/proc/self/cgroup')): () => number {
+  const [, version1] = /^\d+:memory:(.*)$/m.exec(membership) ?? []
+  const [, version2 = '/'] = /^0::(.*)$/m.exec(membership) ?? []
+  const [folder, name, pattern] =
+    version1 === undefined
+      ? ['', 'memory.stat', /^sock (\d+)$/m]
+      : ['memory', 'memory.kmem.tcp.usage_in_bytes', /(\d+)/]
+  const file = pathsUpFrom(version1 ?? version2)
+    .map((path) => join(root, folder, path, name))
+    .find(existsSync)
+  return () => Number((file && pattern.exec(readOrEmpty(file))?.[1]) ?? 0)
+}
+
 /** Version 1 also tells the limit of the groups that a container cannot see. */
 function inheritedLimit(group: string): string {
   // Only the true root has this file. Nothing is above it, and its statistics are slow to read.

@@ -1,8 +1,18 @@
 // Information about processes and threads of this machine, from signal 0 and on Linux from /proc (proc(5)).
 // Undefined means unknown: without /proc, or without permission.
-import { type BigIntStats, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
+
+import {
+  type BigIntStats,
+  existsSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  readSync,
+  writeFileSync,
+} from 'node:fs'
 import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
 import { codeOf } from '../errors.ts'
+import { once } from '../packages.ts'
 
 /** True for processes of all users, false for zombies. */
 export async function isRunning(pid: number): Promise<boolean> {
@@ -115,14 +125,18 @@ export function threadTimes(thread: string): ThreadTimes | undefined {
   }
 }
 
-/** Returns the memory of this process that the system cannot drop, as it can the pages of files. */
-export function anonymousBytes(): number | undefined {
-  try {
-    const [, kB] = /^RssAnon:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8')) ?? []
-    return kB === undefined ? undefined : Number(kB) * 1024
-  } catch {
-    return undefined
-  }
+/** The file stays open, so that it can still be read when no descriptor is left. */
+const openStatus = once(() =>
+  existsSync('/proc/self/status') ? openSync('/proc/self/status', 'r') : undefined,
+)
+
+/** Returns the memory of this process that no file backs. Without /proc, it returns all resident memory. */
+export function anonymousBytes(): number {
+  const fd = openStatus()
+  const status = Buffer.allocUnsafe(4000)
+  const text = fd === undefined ? '' : status.toString('latin1', 0, readSync(fd, status, { position: 0 }))
+  const [, kB] = /^RssAnon:\s+(\d+)/m.exec(text) ?? []
+  return kB === undefined ? process.memoryUsage.rss() : Number(kB) * 1024
 }
 
 /** Makes Linux kill this process before any other when the memory runs out, see proc_pid_oom_score_adj(5). */

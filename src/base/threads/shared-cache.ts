@@ -1,8 +1,10 @@
 // Values by key, in memory that threads share. There are no locks: the memory is a ring in which each value
 // replaces the oldest ones, and who reads checks afterwards that nothing was written over what it read. A
 // checksum finds what a thread has written over that was overtaken by the whole ring meanwhile.
+
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
+import { discardPages } from '../os/allocator.ts'
 
 /** SHA-256 in hex. */
 export type CacheKey = string
@@ -41,6 +43,8 @@ export class SharedCache {
   readonly #words: BigInt64Array
   readonly #bytes: Uint8Array
   readonly bytesMax: number
+  /** The value of `end` at the last `releaseMemory`. */
+  #releasedAt = 0n
 
   /** @param buffer  from `sharedCacheBuffer` */
   constructor(buffer: SharedArrayBuffer) {
@@ -115,6 +119,15 @@ export class SharedCache {
   clear(): void {
     Atomics.add(this.#words, word.purges, 1n)
     Atomics.store(this.#words, word.cleared, Atomics.load(this.#words, word.end))
+  }
+
+  /** Clears the cache, and returns its pages to the system. A value that is written meanwhile is lost. */
+  releaseMemory(): void {
+    const end = Atomics.load(this.#words, word.end)
+    if (end === this.#releasedAt) return
+    this.#releasedAt = end
+    this.clear()
+    discardPages(this.#bytes)
   }
 
   #placeOf(key: CacheKey): number | undefined {

@@ -488,6 +488,12 @@ export const familyGroups: readonly FamilyGroup[] = [
       gauge('open_files', 'Open file descriptors: connections and files.', ({ files }) => files.open),
       gauge('open_files_max', 'Limit of open file descriptors (`ulimit -n`).', ({ files }) => files.max),
       gauge('resident_memory_bytes', 'Resident memory of the process.', ({ residentBytes }) => residentBytes),
+      gauge('memory_budget_bytes', 'Size of the memory budget.', ({ memoryBudget }) => memoryBudget.bytes),
+      gauge(
+        'memory_budget_used_bytes',
+        'Memory that counts against the budget. Beyond the budget, the busiest services get 503.',
+        ({ memoryBudget }) => memoryBudget.usedBytes,
+      ),
       ofHeaps('heap_used_bytes', 'JavaScript heap in use.', ({ usedBytes }) => usedBytes),
       ofHeaps('heap_size_bytes', 'JavaScript heap reserved.', ({ sizeBytes }) => sizeBytes),
       ofHeaps(

@@ -70,6 +70,7 @@ export interface MetricsSnapshot {
   readonly linkCertificateEndsAtMs: number | undefined
   readonly cluster: ClusterStats
   readonly datastore: { readonly reachable: boolean; readonly pools: Readonly<Record<string, PoolUse>> }
+  readonly memoryBudget: { readonly bytes: number; readonly usedBytes: number }
   readonly residentBytes: number
   /** Undefined if unknown. */
   readonly files: { readonly open: number | undefined; readonly max: number | undefined }

@@ -1,4 +1,5 @@
 // The outputs of a node: its own log, and the writer of the access logs and of file-log.
+
 import { access, constants, mkdir, open, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
@@ -7,6 +8,7 @@ import { LineBuffer, type WriteLines } from '../../base/logs/line-buffer.ts'
 import { LogThreshold } from '../../base/logs/log-threshold.ts'
 import { type LogFile, type Logger, openLog, silentLogger } from '../../base/logs/logger.ts'
 import { resolveOutputName, StandardStream } from '../../base/logs/standard-stream.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import { LogWriter } from '../../plugins/kit/logging/log-writer.ts'
 import { AccessLog } from '../../proxy/access-log/access-log.ts'
 import type { Config } from '../../settings/config.ts'
@@ -47,6 +49,11 @@ export class NodeLogs {
   /** Lines of the access logs and of file-log that were dropped since the start. */
   get dropped(): number {
     return this.#writer.dropped
+  }
+
+  /** Lets `memory` drop the lines that wait for a slow reader or disk. */
+  countAgainst(memory: Memory): void {
+    memory.addBacklog(this.#writer)
   }
 
   /** Creates the files of the access logs. The node serves without a file that can't be created. */

@@ -5,18 +5,20 @@ import { systemClock } from '../../base/clock.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
+import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
 import { PluginCounters } from '../../plugins/api/plugin-counters.ts'
 import type { Config } from '../../settings/config.ts'
-import { memoryLimit } from '../../settings/memory-plan.ts'
+import { usableMemory } from '../../settings/memory-plan.ts'
 import { makeToken } from '../control/token.ts'
 import type { SystemServices } from '../host/datastore.ts'
-import { watchLimit } from '../host/memory-watch.ts'
+import { limitWatch, startMemoryBudget } from '../host/memory-watch.ts'
 import { NodeFiles } from '../host/node-files.ts'
 import { NodeLogs } from '../host/node-logs.ts'
 import { requiredListeners, requireFreePorts } from '../host/ports.ts'
 import { handleSignals } from '../host/signals.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { prepareWorkingDir, type WorkingDir, workingDirAt } from '../host/working-dir.ts'
+import { fileSystemOf } from '../workers/body-room.ts'
 import type { LaterParts } from './later-parts.ts'
 import type { NodeLife } from './node-life.ts'
 
@@ -37,6 +39,8 @@ export interface Host {
   readonly version: string
   readonly life: NodeLife
   readonly later: LaterParts
+  /** As the main thread sees it. */
+  readonly memory: MemoryBudget
   readonly dir: WorkingDir
   readonly nodeFiles: NodeFiles
   /** Commands on this machine read it from the working directory. */
@@ -69,11 +73,22 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
   const logs = new NodeLogs(config, foreground ? '/dev/stdout' : dir.logFile)
   life.logger = logs.logger
   await life.resources.use('logs', logs).start()
+  const later: LaterParts = {}
+  const memory = startMemoryBudget(
+    {
+      clock: systemClock,
+      counters: () => later.workers?.workerCounters ?? [],
+      hasFilesInMemory: fileSystemOf(dir.path).isMemory,
+    },
+    limitWatch({ limitBytes: usableMemory(), clock: systemClock, logger: logs.logger.scope('node') }),
+  )
+  logs.countAgainst(memory)
   const host: Host = {
     options,
     version: packageVersion(),
     life,
-    later: {},
+    later,
+    memory,
     dir,
     nodeFiles,
     controlToken: makeToken(systemRandom),
@@ -83,7 +98,6 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
     pluginCounters: new PluginCounters(),
   }
   removeHandlers = obeySignals(host)
-  watchLimit({ limitBytes: memoryLimit(), clock: systemClock, logger: logs.logger.scope('node') })
   await requireFreePorts(requiredListeners(config))
   return host
 }

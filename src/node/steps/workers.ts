@@ -63,5 +63,6 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
   })
   node.life.resources.use('workers', workers).launch()
   node.later.workers = workers
+  node.memory.onTight(() => node.memory.isFull && workers.responseCache.releaseMemory())
   return { ...node, workers, writer, counters, nodeId, clusterId }
 }

@@ -8,9 +8,8 @@ import { admits } from '../../base/admission.ts'
 import { BlockFile } from '../../base/os/block-file.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { BodyBudgetOptions, DiskSpace } from '../../proxy/http/body-budget.ts'
-import type { UploadRoom } from '../../proxy/pipeline/stalled-uploads.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import { diskBacklogBytes, usableMemory } from '../../settings/memory-plan.ts'
+import { usableMemory } from '../../settings/memory-plan.ts'
 
 /** The types of tmpfs and ramfs, see statfs(2). */
 const memoryTypes: readonly number[] = [0x01021994, 0x858458f6]
@@ -20,15 +19,12 @@ const shareBytesDefault = 2 ** 30
 /** A quarter of the space, within these bounds, stays free for the local copy, logs and embedded Postgres. */
 const keptBytes = { min: 8 * 2 ** 20, max: 2 ** 30 }
 
-/** With TLS, the uploads that are always kept take about a fifth of the memory. */
-const memoryBytesPerUpload = 512 * 1024
-
-/** The rest is for the system's part of the sockets, and for the uploads that begin until others stall. */
+/** Files on a tmpfs leave the rest of the memory to sockets and to the program's own pages. */
 const usableMemoryPart = 0.8
 
 export function bodyRoomOf(
   config: Pick<PublicConfig, 'working_dir' | 'workers' | 'proxy.body_budget' | 'proxy.body_disk_budget'>,
-): Required<Pick<BodyBudgetOptions, 'bytesMax' | 'file' | 'uploadBytesMax' | 'backlogBytes' | 'space'>> {
+): Required<Pick<BodyBudgetOptions, 'bytesMax' | 'file' | 'uploadBytesMax' | 'space'>> {
   const { working_dir: folder, workers } = config
   const { 'proxy.body_budget': bytesMax, 'proxy.body_disk_budget': given } = config
   const { isMemory, freeBytes } = fileSystemOf(folder)
@@ -39,7 +35,7 @@ export function bodyRoomOf(
   const rule = spaceRule(async () => freeBytesOf(await statfs(folder)), freeBytes, shareBytes * workers)
   const space = { shareBytes, isMemory, streamableFile: newFile(), admits: rule }
   const uploadBytesMax = given ?? Number.POSITIVE_INFINITY
-  return { bytesMax, uploadBytesMax, backlogBytes: diskBacklogBytes(), file: newFile(), space }
+  return { bytesMax, uploadBytesMax, file: newFile(), space }
 }
 
 /**
@@ -67,7 +63,7 @@ export function spaceRule(
   }
 }
 
-function fileSystemOf(folder: string): { isMemory: boolean; freeBytes: number } {
+export function fileSystemOf(folder: string): { isMemory: boolean; freeBytes: number } {
   try {
     const stats = statfsSync(folder)
     return { isMemory: memoryTypes.includes(stats.type), freeBytes: freeBytesOf(stats) }
@@ -82,15 +78,6 @@ function freeBytesOf({ type, blocks, bavail, bsize }: StatsFs): number {
   if (!memoryTypes.includes(type)) return blocks === 0 ? Number.MAX_SAFE_INTEGER : bavail * bsize
   const memoryBytes = usableMemory() * usableMemoryPart - residentBytes() - (blocks - bavail) * bsize
   return Math.min(bavail * bsize, memoryBytes, freemem())
-}
-
-/** @param tmpfsBytes  returns the memory that the node's bodies take in files */
-export function uploadRoomOf(workers: number, tmpfsBytes: () => number): UploadRoom {
-  const memoryBytes = usableMemory()
-  return {
-    uploadsKept: Math.ceil(memoryBytes / memoryBytesPerUpload / workers),
-    isMemoryShort: () => residentBytes() + tmpfsBytes() > memoryBytes * usableMemoryPart,
-  }
 }
 
 function residentBytes(): number {

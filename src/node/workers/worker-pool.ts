@@ -245,6 +245,10 @@ export class WorkerPool {
     return Math.max(...this.#slots.map(({ counters }) => counters.get(counter)))
   }
 
+  get workerCounters(): readonly ProxyCounters[] {
+    return this.#slots.map(({ counters }) => counters)
+  }
+
   counters(): ProxyCounters {
     return new ProxyCounters(this.#sum('proxy'))
   }

@@ -14,6 +14,7 @@ import { openFilesMax } from '../../base/os/open-files.ts'
 import { currentThread } from '../../base/os/process.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import { MemoryRelease } from '../../base/threads/memory-release.ts'
 import { SharedCache } from '../../base/threads/shared-cache.ts'
 import { sumArrays } from '../../base/threads/shared-counters.ts'
@@ -40,7 +41,7 @@ import type { ShadowOrder } from '../../proxy/forecast/shadow-run.ts'
 import { BodyBudget } from '../../proxy/http/body-budget.ts'
 import { refusalPage } from '../../proxy/http/errors.ts'
 import { windowBytesMaxDefault } from '../../proxy/http/flow-window.ts'
-import { ConnectionLimit } from '../../proxy/inbound/connection-limit.ts'
+import { ConnectionLimit, type ConnectionLimitOptions } from '../../proxy/inbound/connection-limit.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
 import type { ClientLimits } from '../../proxy/inbound/limits.ts'
 import { StreamInbound } from '../../proxy/inbound/stream-inbound.ts'
@@ -73,7 +74,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import { cacheShare, memoryLimit, reserveWithin } from '../../settings/memory-plan.ts'
+import { cacheShare } from '../../settings/memory-plan.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
 import {
   createResolver,
@@ -85,11 +86,12 @@ import {
 import { isForNamesake, routePlugins, shippedParts } from '../host/plugins.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { type AgentClient, createAgentClient } from './agent-client.ts'
-import { bodyRoomOf, uploadRoomOf } from './body-room.ts'
+import { bodyRoomOf } from './body-room.ts'
 import { lineRelay } from './line-relay.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
 import { type SeriesGrowth, SeriesTable } from './series-table.ts'
 import { workerLogger } from './worker-logger.ts'
+import { startWorkerMemory } from './worker-memory.ts'
 import type { ProxySetup, WorkerActivity, WorkerMethods, WorkerSetup } from './worker-protocol.ts'
 
 class ProxyWorker implements WorkerMethods {
@@ -97,7 +99,8 @@ class ProxyWorker implements WorkerMethods {
   readonly #loopDelay: LoopDelay
   readonly #logger: Logger
   readonly #counters: Float64Array
-  readonly #compressors = new Compressors()
+  readonly #memory: Memory
+  readonly #compressors: Compressors
   readonly #bodyBudget: BodyBudget
   readonly #memoryRelease: MemoryRelease
   readonly #subjects: Readonly<Record<SubjectKind, SubjectCounters>>
@@ -152,8 +155,18 @@ class ProxyWorker implements WorkerMethods {
     this.#counters = new Float64Array(stats.proxy)
     const counters = new ProxyCounters(this.#counters)
     this.#memoryRelease = new MemoryRelease({ clock: systemClock, connections: () => counters.get('active') })
+    const bodyRoom = bodyRoomOf(config)
+    const allCounters = setup.nodeStats.map((buffer) => new ProxyCounters(new Float64Array(buffer)))
+    const memory = startWorkerMemory({
+      clock: systemClock,
+      counters: () => allCounters,
+      hasFilesInMemory: bodyRoom.space.isMemory,
+    })
+    this.#memory = memory
+    this.#compressors = new Compressors(memory)
     this.#bodyBudget = new BodyBudget({
-      ...bodyRoomOf(config),
+      ...bodyRoom,
+      memory,
       onBurstEnd: () => this.#memoryRelease.noteBurst(),
       clock: systemClock,
       counters,
@@ -172,9 +185,10 @@ class ProxyWorker implements WorkerMethods {
           new Float64Array(stats.subjects[kind]),
         ),
     )
-    const connectionLimit = createConnectionLimit(config, this.#counters, logger)
+    const connectionLimit = createConnectionLimit(config, { memory, counters: this.#counters, logger })
     this.#fairShare = new FairShare({
       capacity: connectionLimit.requestCapacity,
+      memory,
       counters,
       subjects: this.#subjects,
     })
@@ -183,7 +197,7 @@ class ProxyWorker implements WorkerMethods {
     const forPlugins = { ...common, counters: pluginCounters }
     this.#pluginCounters = pluginCounters
     // A call takes the descriptor that its request would use for the upstream.
-    this.#calls = new CallBudget({ ...forPlugins, callsMax: config['proxy.connections_max'] })
+    this.#calls = new CallBudget({ ...forPlugins, memory, callsMax: config['proxy.connections_max'] })
     process.on('uncaughtException', unhandledErrorListener({ ...forPlugins, fail: endThread }))
     this.onCountLate = agent.onCountLate
     const local = new LocalCounters({ buffer: setup.localCounters, owner: setup.number, ...common })
@@ -417,6 +431,7 @@ class ProxyWorker implements WorkerMethods {
         isForNamesake,
         reportFault: (plugin, fault) =>
           this.#reportFault(`${generation} ${plugin}`, fault && { plugin, ...fault }),
+        memory: this.#memory,
         cacheShare: cacheShare(),
         responseCache: new SharedCache(this.#setup.responseCache),
         hasUpstream: (name) => this.#balancing.find(name) !== undefined,
@@ -462,6 +477,7 @@ class ProxyWorker implements WorkerMethods {
         ),
         freshness,
         tlsContext: this.#upstreamTls,
+        memory: this.#memory,
         // Idle connections use descriptors that requests to other upstreams may need.
         keptMax: Math.ceil(config['proxy.connections_max'] / 2),
         heldBytesMax,
@@ -475,9 +491,6 @@ class ProxyWorker implements WorkerMethods {
       minPositionWaitMs: config['proxy.min_position_wait'],
       heldBytesMax,
       bodyBudget: this.#bodyBudget,
-      uploadRoom: uploadRoomOf(config.workers, () =>
-        this.#bodyBudget.space?.isMemory ? this.#sumCounters().get('diskBodyBytes') : 0,
-      ),
       compression: config['proxy.gzip'] ? gzipRule(gzipOptionsOf(config)) : undefined,
       compressors: this.#compressors,
       bodyBytesMax: config['proxy.body_max'] || undefined,
@@ -505,14 +518,12 @@ class ProxyWorker implements WorkerMethods {
 
 function createConnectionLimit(
   config: PublicConfig,
-  counters: Float64Array,
-  logger: Logger,
+  parts: Pick<ConnectionLimitOptions, 'memory' | 'counters' | 'logger'>,
 ): ConnectionLimit {
   const connectionsMax = config['proxy.connections_max']
   const room = roomForConnections(openFilesMax(), config.workers, config['postgres.pool_size'])
-  const fitting = reserveWithin(memoryLimit(), config.workers, connectionsMax)
-  const reserve = Math.min(reserveForConnections(room, connectionsMax), fitting)
-  return new ConnectionLimit({ connectionsMax, reserve, counters, logger, clock: systemClock })
+  const reserve = reserveForConnections(room, connectionsMax)
+  return new ConnectionLimit({ ...parts, connectionsMax, reserve, clock: systemClock })
 }
 
 /** An exception in the listener of `uncaughtException` ends the thread, and reaches the main thread. */

@@ -1,14 +1,18 @@
 // Bounds the calls to other services that the plugins of one worker have open, so that a callee that hangs
 // leaves room for the others.
+
 import { admits, type Capacity, capacityOf } from '../../base/admission.ts'
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import { Refusal } from './plugin.ts'
 import type { PluginCounters } from './plugin-counters.ts'
 
 export interface CallBudgetOptions {
   readonly callsMax: number
+  /** Default: unlimited. */
+  readonly memory?: Memory
   readonly counters: PluginCounters
   readonly logger: Logger
   readonly clock: Clock
@@ -44,7 +48,8 @@ export class CallBudget {
    */
   async run<T>(callee: string, call: () => Promise<T>): Promise<T> {
     const held = this.#byCallee.get(callee) ?? 0
-    if (!admits(this.#capacity, this.#open, held)) throw this.#refuse(callee, held)
+    const hasMemory = this.#options.memory?.admits(this.#open, held) !== false
+    if (!hasMemory || !admits(this.#capacity, this.#open, held)) throw this.#refuse(callee, held)
     this.#count(callee, 1)
     try {
       return await call()

@@ -1,4 +1,5 @@
 // The three formats, and the bound on a worker's open compressors.
+
 import type { Transform } from 'node:stream'
 import {
   brotliCompressSync,
@@ -9,6 +10,7 @@ import {
   gzipSync,
   zstdCompressSync,
 } from 'node:zlib'
+import { type Memory, unlimitedMemory } from '../../base/threads/memory-budget.ts'
 import type { Coding } from '../../plugins/api/shipped.ts'
 
 /**
@@ -16,6 +18,7 @@ import type { Coding } from '../../plugins/api/shipped.ts'
  * lookups also use.
  */
 export const openCompressorsMax = 64
+const openCompressorsMaxWhenTight = 8
 
 /** Each full buffer of output costs a further trip to the thread pool. */
 const chunkSize = 64 * 1024
@@ -23,7 +26,12 @@ const chunkSize = 64 * 1024
 const usualGzipLevel = 1
 
 export class Compressors {
+  readonly #memory: Memory
   #open = 0
+
+  constructor(memory = unlimitedMemory) {
+    this.#memory = memory
+  }
 
   /** Compresses on this thread, so `body` must be small. */
   compress(body: Uint8Array, coding: Coding, level: number | undefined): Buffer {
@@ -38,7 +46,8 @@ export class Compressors {
    * destroyed.
    */
   open(coding: Coding, level: number | undefined): Transform | undefined {
-    if (this.#open >= openCompressorsMax) return undefined
+    if (this.#open >= (this.#memory.isTight ? openCompressorsMaxWhenTight : openCompressorsMax))
+      return undefined
     const compressor = createCompressor(coding, level)
     this.#open++
     return compressor.once('close', () => this.#open--)

@@ -1,6 +1,8 @@
 // The bodies of one request within its worker's budget. The request closes its account when it ends, so no
 // holder of a body has to think of every ending.
+
 import assert from 'node:assert/strict'
+import { chunkBytesMax } from '../../base/threads/memory-budget.ts'
 import { BodyBudgetSpent, type BodyHold, smallBodyBytes, uncountedHold } from '../../plugins/api/body-hold.ts'
 import type { Balance, BodyBudget, DiskSpace, Urgency } from './body-budget.ts'
 import { type BodyDisk, BodyFile } from './body-disk.ts'
@@ -20,6 +22,8 @@ export interface UploadHold extends BodyHold {
   readonly uploadBytesMax: number
   readonly space?: DiskSpace | undefined
   readonly hasDisk: boolean
+  /** See `Memory.chunkBytes`. */
+  readonly chunkBytes: number
   /** Chooses the room in which the body counts; see `Intake.canStream`. A change empties the hold. */
   setStreamable(canStream: boolean): void
   /** While a body arrives, it counts from `tinyBodyBytes` on. */
@@ -34,6 +38,7 @@ export const uncountedUpload: UploadHold = {
   ...uncountedHold,
   uploadBytesMax: 0,
   hasDisk: false,
+  chunkBytes: chunkBytesMax,
   setStreamable() {},
   setArriving() {},
   keepSpare: () => true,
@@ -99,7 +104,13 @@ class Hold implements UploadHold {
   }
 
   get hasDisk(): boolean {
-    return this.#account.budget.disk !== undefined
+    const { disk, streamable, memory } = this.#account.budget
+    // Pages that wait for the disk are charged to the node's memory limit too.
+    return disk !== undefined && !(memory.isTight && this.#balance === streamable)
+  }
+
+  get chunkBytes(): number {
+    return this.#account.budget.memory.chunkBytes
   }
 
   setStreamable(canStream: boolean): void {

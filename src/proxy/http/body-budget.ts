@@ -5,13 +5,18 @@
 // one after the other.
 //
 // Bodies that can stream are counted apart, in memory and on disk, so that no other body is refused for them.
+
 import { admits, type Capacity, capacityOf } from '../../base/admission.ts'
 import type { Clock } from '../../base/clock.ts'
+import { type Memory, unlimitedMemory } from '../../base/threads/memory-budget.ts'
 import { BodyDisk, type BodyDiskOptions, type DiskLack } from './body-disk.ts'
 import { BodyQueue } from './body-queue.ts'
 
 /** From this sum of bodies, their garbage is worth a collection of its own. */
 const burstBytes = 16 * 2 ** 20
+
+/** One turn of the event loop can read this much, so even a fast disk falls that far behind. */
+const diskBacklogBytes = 64 * 2 ** 20
 
 /** ProxyCounters explains the names. */
 type BodyCounter = 'heldBodyBytes' | 'diskBodyBytes' | 'bodiesWaiting' | 'bodiesNotHeld' | 'bodiesRefused'
@@ -37,8 +42,8 @@ export interface BodyBudgetOptions {
   readonly bytesMax: number
   /** Bounds a body that is read ahead beyond `proxy.held_body_max`, and all bodies in `file`. Default 0. */
   readonly uploadBytesMax?: number
-  /** Bytes beyond `bytesMax` that may wait for a slow disk. Default: no bound. */
-  readonly backlogBytes?: number
+  /** The node's budget, of which the bodies are a part. Default: unlimited. */
+  readonly memory?: Memory
   /** Without a file, all bodies stay in memory. */
   readonly file?: BodyDiskOptions['file']
   readonly space?: DiskSpace
@@ -62,6 +67,7 @@ export type Urgency = 'needed' | 'optional' | 'movable'
 export class BodyBudget {
   readonly clock: Clock
   readonly counters: BodyCounters
+  readonly memory: Memory
   readonly queue: BodyQueue
   readonly disk: BodyDisk | undefined
   readonly streamableDisk: BodyDisk | undefined
@@ -70,7 +76,8 @@ export class BodyBudget {
   readonly streamable: Balance = { destination: '', bytes: 0 }
   readonly uploadBytesMax: number
   readonly #capacity: Capacity
-  readonly #pendingBytesMax: number
+  /** Replaces `#capacity` while the node's memory is full. */
+  readonly #reducedCapacity: Capacity
   readonly #bytesByDestination = new Map<string, number>()
   /**
    * Sum over the destinations. Copies can take a destination beyond the limit, and the others do not pay for
@@ -86,19 +93,20 @@ export class BodyBudget {
     const {
       bytesMax,
       uploadBytesMax = 0,
-      backlogBytes = Infinity,
+      memory = unlimitedMemory,
       file,
       space,
       clock,
       counters,
       onBurstEnd,
     } = options
-    this.#pendingBytesMax = bytesMax + backlogBytes
+    this.memory = memory
     this.#onBurstEnd = onBurstEnd
     this.clock = clock
     this.counters = counters
     this.queue = new BodyQueue(clock, bytesMax)
     this.#capacity = capacityOf(bytesMax)
+    this.#reducedCapacity = capacityOf(bytesMax / 4)
     this.uploadBytesMax = uploadBytesMax
     this.space = space
     this.disk = file && this.#createDisk(file, uploadBytesMax, false)
@@ -113,12 +121,16 @@ export class BodyBudget {
       file,
       bytesMax,
       workerBytesMax: this.uploadBytesMax + capacityOf(this.uploadBytesMax).reserve,
-      pendingBytesMax: this.#pendingBytesMax,
+      pendingBytesMax: () => this.#pendingBytesMax,
       counters: this.counters,
       hasSpace: (heldBytes, bytes) => this.space?.admits(canStream, heldBytes, bytes) ?? true,
       // Any large download fills its buffer, which is no problem of the node.
       onLack: (lack, isFault) => (canStream && !isFault ? undefined : this.recordLack(lack)),
     })
+  }
+
+  get #pendingBytesMax(): number {
+    return this.memory.isTight ? this.#reducedCapacity.limit : this.#capacity.limit + diskBacklogBytes
   }
 
   recordLack(lack: DiskLack): void {
@@ -127,6 +139,8 @@ export class BodyBudget {
 
   /** Adds `bytes` to `balance` if there is room for them. */
   tryAdd(balance: Balance, bytes: number, urgency: Urgency): boolean {
+    this.memory.check()
+    if (this.memory.isTight && urgency !== 'needed' && bytes > 0 && this.#isBeyondShare(bytes)) return false
     if (balance === this.streamable) {
       const isOwned = this.#heldBytes + balance.bytes + bytes <= this.#capacity.limit / 4
       if (isOwned) this.add(balance, bytes)
@@ -155,7 +169,13 @@ export class BodyBudget {
   }
 
   #fits(destination: string, bytes: number): boolean {
-    return admits(this.#capacity, this.#sharedBytes, this.#bytesByDestination.get(destination) ?? 0, bytes)
+    const capacity = this.memory.isFull ? this.#reducedCapacity : this.#capacity
+    return admits(capacity, this.#sharedBytes, this.#bytesByDestination.get(destination) ?? 0, bytes)
+  }
+
+  /** While memory is tight, a few optional bodies still stay in it, so that light traffic avoids the disk. */
+  #isBeyondShare(bytes: number): boolean {
+    return this.#heldBytes + this.streamable.bytes + bytes > this.#capacity.limit / 16
   }
 
   /** Returns false if another request overdraws, and the budget has no room to take it back. */

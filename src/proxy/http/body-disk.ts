@@ -21,7 +21,7 @@ export interface BodyDiskOptions {
   /** Bounds the bodies of both kinds together. */
   readonly workerBytesMax: number
   /** Bounds the memory of the bytes that wait for a slow disk. */
-  readonly pendingBytesMax: number
+  readonly pendingBytesMax: () => number
   readonly counters: { add(name: 'diskBodyBytes', amount: number): void; get(name: 'diskBodyBytes'): number }
   /** See `DiskSpace.admits`. */
   hasSpace(heldBytes: number, bytes: number): Promise<boolean> | boolean
@@ -52,7 +52,7 @@ export class BodyDisk {
   /** @throws {DiskCrowded} */
   allocate(destination: string, count: number): number[] {
     const { pendingBytesMax, workerBytesMax, counters } = this.#options
-    if (this.#pendingBytes > pendingBytesMax) throw new DiskCrowded('the disk is too slow')
+    if (this.#pendingBytes > pendingBytesMax()) throw new DiskCrowded('the disk is too slow')
     const held = this.#blocksByDestination.get(destination) ?? 0
     const isWorkerFull = counters.get('diskBodyBytes') + (count - 1) * blockBytes >= workerBytesMax
     if (count > 0 && (isWorkerFull || !admits(this.#capacity, this.#blocks, held, count))) {
@@ -134,11 +134,11 @@ export class BodyFile {
     })
   }
 
-  /** Fills `target` from `position`, which is the beginning of a block. */
+  /** Fills `target` from `position`. */
   read(position: number, target: Buffer): Promise<void> {
     return this.#inTurn(async () => {
       for (const { block, from, to } of this.#runs(position, position + target.length))
-        await this.#disk.file.read(block, target.subarray(from - position, to - position))
+        await this.#disk.file.read(block, from % blockBytes, target.subarray(from - position, to - position))
     })
   }
 

@@ -129,9 +129,12 @@ export class BodyStore {
     if (rest && this.#intake === intake) this.findRoom(intake)
   }
 
-  /** A small body is read on, since it needs no room once it is whole. */
+  /**
+   * A small body is read on, since it needs no room once it is whole. A body that can stream waits only for
+   * the disk, so it can pause earlier.
+   */
   #pauseIfLarge(intake: Intake): void {
-    if (this.bytes > smallBodyBytes) intake.pause()
+    if (this.bytes > (intake.canStream ? this.hold.chunkBytes : smallBodyBytes)) intake.pause()
   }
 
   /** A tmpfs can be smaller than the memory budget, so memory makes up the worker's share. */
@@ -180,10 +183,12 @@ export class BodyStore {
     this.#hold?.count(this.#memoryBytes)
   }
 
-  /** @param position  the beginning of a block, below `fileBytes` */
+  /** @param position  below `fileBytes` */
   async readBlock(position: number): Promise<Buffer> {
     const blocks = Math.max(1, Math.min(4, Math.floor(this.bytes / fileBytesPerReadBlock)))
-    const block = Buffer.allocUnsafe(Math.min(blocks * blockBytes, this.#fileBytes - position))
+    const { chunkBytes } = this.hold
+    const bytes = chunkBytes < blockBytes ? chunkBytes : blocks * blockBytes
+    const block = Buffer.allocUnsafe(Math.min(bytes, this.#fileBytes - position))
     await (this.#file as BodyFile).read(position, block)
     return block
   }
@@ -203,8 +208,7 @@ export class BodyStore {
   }
 
   async #takeFromFile(): Promise<Buffer> {
-    const offset = this.#takenBytes % blockBytes
-    const bytes = (await this.readBlock(this.#takenBytes - offset)).subarray(offset)
+    const bytes = await this.readBlock(this.#takenBytes)
     this.#takenBytes += bytes.length
     // If other bodies got the blocks of a full queue, its intake would have to wait until it is empty.
     this.#file?.dropBefore(this.#takenBytes, Boolean(this.#intake && this.#diskFault))

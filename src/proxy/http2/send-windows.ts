@@ -21,6 +21,8 @@ export class SendWindows {
    * The peer's SETTINGS_INITIAL_WINDOW_SIZE. A stream keeps only the difference between its window and this.
    */
   streamBytes = defaultWindowBytes
+  /** The data of all streams so far. */
+  sentBytes = 0
   readonly #writer: FrameWriter
   readonly #budget: Budget
   readonly #waiting = new Set<WaitingStream>()
@@ -50,6 +52,7 @@ export class SendWindows {
    */
   send(id: number, data: Uint8Array, endsChunk: boolean): void {
     this.#connectionBytes -= data.length
+    this.sentBytes += data.length
     this.#budget.onDataSent(data.length, endsChunk)
     this.#writer.data(id, data)
   }

@@ -123,6 +123,12 @@ export class Stream implements WaitingStream {
     return this.isBlocked && (this.#windowBytes <= 0 || this.#context.sendWindows.isShut)
   }
 
+  /** While data waits, this grows as long as the peer reads. A stream may wait long for its turn. */
+  get movedBytes(): number | undefined {
+    if (!this.isBlocked) return undefined
+    return this.#windowBytes <= 0 ? this.#sentBytes : this.#context.sendWindows.sentBytes
+  }
+
   /** `write` copies a chunk of up to this size at once. */
   get room(): number {
     return this.isBlocked ? 0 : this.#sendableBytes

@@ -1,10 +1,12 @@
 // Keeps the connections of a worker within `proxy.connections_max`, across its listeners. Node can't leave a
 // connection in the system's backlog, so a newcomer beyond the limit is accepted into a reserve, and
 // connections without a request make room. See docs/reference/overload.md "Connections and a fair share".
+
 import { type Capacity, capacityOf } from '../../base/admission.ts'
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { type Memory, unlimitedMemory } from '../../base/threads/memory-budget.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { ConnectionSlot, type Occupant, SlotQueue, type Slots } from './connection-slot.ts'
 import { connectionsRemedy } from './limits.ts'
@@ -13,6 +15,8 @@ export interface ConnectionLimitOptions {
   readonly connectionsMax: number
   /** Connections that can be open beyond the limit until others have made room. Default 0. */
   readonly reserve?: number
+  /** A worker whose memory is full counts as over its limit. Default: unlimited. */
+  readonly memory?: Memory
   /** Memory of ProxyCounters. */
   readonly counters: Float64Array
   readonly clock: Clock
@@ -38,9 +42,13 @@ export const patientIdleAfterMs = 10_000
  */
 export const evictionSweepMs = 50
 
+/** New connections that may wait while memory is short. Each further one displaces the oldest. */
+const openingKept = 256
+
 export class ConnectionLimit {
   /** Bounds the connections that have an admitted request. */
   readonly requestCapacity: Capacity
+  readonly memory: Memory
   readonly #options: ConnectionLimitOptions
   readonly #slots: Slots
   readonly #counters: ProxyCounters
@@ -61,6 +69,8 @@ export class ConnectionLimit {
     }
     this.#counters = new ProxyCounters(options.counters)
     this.#logThrottle = new LogThrottle(clock)
+    this.memory = options.memory ?? unlimitedMemory
+    this.memory.onTight(() => this.#scheduleSweep())
   }
 
   /**
@@ -72,6 +82,7 @@ export class ConnectionLimit {
     const slot = new ConnectionSlot(this.#slots, occupant)
     while (this.#slots.taken > connectionsMax + reserve)
       if (!this.#evictUnused(clock.monotonic(), idleAfterMs)) this.#evictEarly(reserve)
+    if (this.memory.isShort && this.#slots.opening.size > openingKept) this.#evictEarly(0)
     this.#scheduleSweep()
     return slot
   }
@@ -81,7 +92,11 @@ export class ConnectionLimit {
   }
 
   get isExceeded(): boolean {
-    return this.#slots.taken > this.#options.connectionsMax
+    return this.#slots.taken > this.#options.connectionsMax || this.#lacksMemory
+  }
+
+  get #lacksMemory(): boolean {
+    return this.memory.isFilledBy(this.#slots.taken)
   }
 
   /**
@@ -99,7 +114,9 @@ export class ConnectionLimit {
   get #isCrowded(): boolean {
     const { taken, opening, lingering } = this.#slots
     const { limit, reserve } = this.requestCapacity
-    return taken - opening.size - lingering.size > limit + reserve
+    return (
+      taken - opening.size - lingering.size > limit + reserve || (this.memory.isShort && this.#lacksMemory)
+    )
   }
 
   /**
@@ -122,7 +139,7 @@ export class ConnectionLimit {
     const { idle } = this.#slots
     while (this.isExceeded) {
       if (this.#evictUnused(now, patientIdleAfterMs)) continue
-      if (!this.#isCrowded || idle.oldestSince > now - idleAfterMs) return
+      if (!(this.#isCrowded || this.#lacksMemory) || idle.oldestSince > now - idleAfterMs) return
       this.#evict(idle)
     }
   }

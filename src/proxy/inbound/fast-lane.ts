@@ -1,6 +1,7 @@
 // The fast lane: serves a client's connection on the bare socket while all requests are plain. The first head
 // that is unusual or incomplete goes to node:http untouched, and with it the connection for good. So the fast
 // lane never decides a doubtful case, and refuses nothing.
+
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
@@ -97,6 +98,7 @@ export class FastLane {
   }
 
   #takeBody(body: FixedLengthBody, chunk: Buffer, from: number): number {
+    this.#deps.replies.memory.check()
     const end = body.feed(chunk, from, this.#socket instanceof SharedBufferSocket)
     if (body.isComplete) this.#onRequestComplete()
     else if (!body.hasRoom) this.#socket.pause()

@@ -87,7 +87,7 @@ export class FastReply extends SocketReply implements Reply {
     if (!this.copiesChunk(chunk.length)) return this.#writeLarge(chunk, isOwned)
     if (this.#pending !== '') this.#pending += this.#frame(chunk)
     else this.#writeText(this.#frame(chunk))
-    return this.#hasRoom
+    return this.#askForRoom()
   }
 
   /** A small chunk becomes text if the head or its framing is written with it. */
@@ -154,8 +154,15 @@ export class FastReply extends SocketReply implements Reply {
     return !this.#isBodiless && !this.#hasLength
   }
 
-  get #hasRoom(): boolean {
-    return this.socket.writableLength === 0 || !this.socket.writableNeedDrain
+  /** Returns false if the writer has to wait for `onDrain`. */
+  #askForRoom(): boolean {
+    const { writableLength, writableNeedDrain } = this.socket
+    if (writableLength === 0) return true
+    if (writableNeedDrain) return false
+    if (writableLength < this.context.memory.chunkBytes) return true
+    // The socket got its high-water mark while memory had more room, and will not report `drain`.
+    this.afterFlush(() => this.onSocketDrain())
+    return false
   }
 
   /** @param chunk  at most `textMax` bytes */
@@ -174,7 +181,7 @@ export class FastReply extends SocketReply implements Reply {
     socket.write(chunk, isOwned ? freeAfterWrite(chunk) : undefined)
     if (this.#isInChunks) this.#writeText('\r\n')
     if (!isAlone) socket.uncork()
-    return this.#hasRoom
+    return this.#askForRoom()
   }
 
   #writeText(text: string): void {

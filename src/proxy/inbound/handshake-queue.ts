@@ -1,12 +1,18 @@
-// Lets the TLS handshakes of a worker that is over its limit of connections run a few at a time. A handshake
+// Lets the TLS handshakes of a worker that is short of connections or memory run a few at a time. A handshake
 // takes about 50 KB and a millisecond. Thousands at once would fill the memory, and be so slow that all of
 // them are evicted before they end.
+
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { putBack } from '../../base/node-internals/unread-bytes.ts'
+import { ConnectionPacer } from '../../base/threads/connection-pacer.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 
 /** Enough to keep a worker busy with clients that are 200 ms away. */
 export const handshakesMax = 256
+
+/** Two seconds, in which a client ends its handshake and begins its first request. */
+const newIntervals = 8
 
 /** A client sends only its hello before the server answers. */
 const helloBytesMax = 64 * 1024
@@ -14,21 +20,44 @@ const helloBytesMax = 64 * 1024
 export class HandshakeQueue {
   readonly #clock: Clock
   readonly #timeoutMs: number
+  readonly #memory: Memory
+  readonly #pacer: ConnectionPacer
   readonly #waiting = new Set<Socket>()
   /** The waiting sockets whose client has sent something, oldest first, with the start of their handshake. */
   readonly #ready = new Map<Socket, () => void>()
   readonly #running = new Set<Socket>()
 
   /** @param timeoutMs  a socket that has waited this long is closed */
-  constructor(clock: Clock, timeoutMs: number) {
+  constructor(clock: Clock, timeoutMs: number, memory: Memory) {
+    this.#memory = memory
+    this.#pacer = new ConnectionPacer({
+      memory,
+      clock,
+      intervals: newIntervals,
+      onRoom: () => this.#startNext(),
+    })
     this.#clock = clock
     this.#timeoutMs = timeoutMs
   }
 
   /**
-   * Calls `start` when it is the socket's turn. A silent client gets no turn, so it delays no other client.
+   * Calls `start` when it is the socket's turn.
+   * @param isCrowded  true if the worker has too many connections
    */
-  add(socket: Socket, start: () => void): void {
+  add(socket: Socket, isCrowded: boolean, start: () => void): void {
+    socket.once('close', () => {
+      this.#pacer.remove(socket)
+      this.remove(socket)
+    })
+    if (isCrowded || !this.#pacer.hasRoom) this.#enqueue(socket, start)
+    else {
+      this.#pacer.add(socket)
+      start()
+    }
+  }
+
+  /** A silent client gets no turn, so it delays no other client. */
+  #enqueue(socket: Socket, start: () => void): void {
     let hello: Buffer = Buffer.alloc(0)
     const close = () => socket.destroy()
     const timer = this.#clock.after(this.#timeoutMs, close)
@@ -48,17 +77,21 @@ export class HandshakeQueue {
     // An error is followed by `close`.
     socket.on('error', () => {})
     socket.on('data', onData).on('end', close)
-    socket.once('close', () => {
-      timer.cancel()
-      this.remove(socket)
-    })
+    socket.once('close', () => timer.cancel())
   }
 
   /** The handshake on this socket has ended. */
   remove(socket: Socket): void {
     this.#waiting.delete(socket)
     this.#ready.delete(socket)
-    if (this.#running.delete(socket)) this.#startNext()
+    this.#running.delete(socket)
+    this.#startNext()
+  }
+
+  /** The connection on this socket has begun without a large upload, so it leaves its room to others. */
+  settle(socket: Socket): void {
+    this.#pacer.remove(socket)
+    this.#startNext()
   }
 
   /** Closes the waiting connections, since the server would wait for them. */
@@ -67,13 +100,20 @@ export class HandshakeQueue {
   }
 
   #startNext(): void {
-    for (const [socket, begin] of this.#ready) {
-      if (this.#running.size >= handshakesMax) return
+    if (!this.#hasRoom) return
+    // A queue that memory has slowed can be minutes long, so the newest client goes first.
+    for (const [socket, begin] of this.#memory.isTight ? [...this.#ready].reverse() : this.#ready) {
+      if (!this.#hasRoom) return
       this.#ready.delete(socket)
       if (socket.destroyed) continue
       this.#waiting.delete(socket)
       this.#running.add(socket)
+      this.#pacer.add(socket)
       begin()
     }
+  }
+
+  get #hasRoom(): boolean {
+    return this.#running.size < handshakesMax && this.#pacer.hasRoom
   }
 }

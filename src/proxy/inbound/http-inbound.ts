@@ -94,6 +94,8 @@ export interface HttpInboundOptions {
 
 /** Requests that can wait for the current one on a connection. One read of 64 KiB can contain that many. */
 const queuedMax = 2000
+/** Each of these requests takes about 2 KB. */
+const queuedMaxWhenFull = 16
 
 /** Largest read, as in node:net. */
 const readBytes = 64 * 1024
@@ -143,9 +145,10 @@ export class HttpInbound implements Inbound {
     this.#logThrottle = new LogThrottle(options.clock)
     this.#limits = { ...defaultLimits, ...options.limits }
     this.#connectionLimit = options.connectionLimit ?? new ConnectionLimit({ ...options, ...this.#limits })
-    this.#handshakeQueue = new HandshakeQueue(this.#clock, this.#limits.headMs)
+    this.#handshakeQueue = new HandshakeQueue(this.#clock, this.#limits.headMs, this.#connectionLimit.memory)
     this.#replyContext = {
       clock: this.#clock,
+      memory: this.#connectionLimit.memory,
       writes: options.writes ?? new WriteBatch(this.#clock),
       date: new DateLine(this.#clock),
       keepAlive: `Keep-Alive: timeout=${Math.floor(this.#limits.idleMs / 1000)}\r\n`,
@@ -255,6 +258,7 @@ export class HttpInbound implements Inbound {
     this.#counters.add('active', 1)
     this.#counters.add('reading', 1)
     this.#sockets.add(socket)
+    this.#connectionLimit.memory.track(socket)
     socket.once('close', () => this.#sockets.delete(socket))
   }
 
@@ -276,8 +280,7 @@ export class HttpInbound implements Inbound {
         accept(socket)
         this.#onAccept(socket)
       }
-      if (this.#connectionLimit.isExceeded) this.#handshakeQueue.add(socket, start)
-      else start()
+      this.#handshakeQueue.add(socket, this.#connectionLimit.isExceeded, start)
     })
   }
 
@@ -285,8 +288,10 @@ export class HttpInbound implements Inbound {
     this.#handshakes.get(parentOf(socket))?.release()
     this.#handshakes.delete(parentOf(socket))
     this.#handshakeQueue.remove(parentOf(socket))
-    if (socket.alpnProtocol === 'h2' && hasAddress(socket)) this.#http2Connections.add(socket)
-    else this.#serveConnection(socket)
+    if (socket.alpnProtocol === 'h2' && hasAddress(socket)) {
+      this.#handshakeQueue.settle(parentOf(socket))
+      this.#http2Connections.add(socket)
+    } else this.#serveConnection(socket)
   }
 
   #serveConnection(socket: Socket): void {
@@ -372,13 +377,20 @@ export class HttpInbound implements Inbound {
     // Data after the last request of a connection is ignored (RFC 9112, 9.6).
     if (!connection || !socket.writable) return
     if (connection.refusal) {
-      if (connection.ignored++ > queuedMax) socket.destroy()
+      if (connection.ignored++ > this.#queuedMax) socket.destroy()
       return
     }
     const reason = validateHead(request, this.#limits)
     if (reason) this.#refuseHead(connection, reason, request)
     else if (!connection.reply) this.#begin(connection, request, response)
-    else if (connection.queue.push({ request, response }) > queuedMax) this.#refuse(connection, 'pipelined')
+    else if (connection.queue.push({ request, response }) > this.#queuedMax)
+      this.#refuse(connection, 'pipelined')
+  }
+
+  get #queuedMax(): number {
+    const { memory } = this.#connectionLimit
+    memory.check()
+    return memory.isFull ? queuedMaxWhenFull : queuedMax
   }
 
   #begin(connection: ClientConnection, request: IncomingMessage, response: ServerResponse): void {
@@ -400,6 +412,8 @@ export class HttpInbound implements Inbound {
   }
 
   #serve(connection: ClientConnection, reply: ClientReply, incoming: IncomingRequest): void {
+    if (connection.state === 'reading' && this.#tlsServer && !mayBeLarge(incoming))
+      this.#handshakeQueue.settle(parentOf(connection.socket as TLSSocket))
     this.#counters.add('requests', 1)
     this.#enter(connection, 'writing')
     connection.begin(reply)
@@ -594,6 +608,10 @@ export class HttpInbound implements Inbound {
 function sweepMs({ headMs, idleMs, upload, download }: ClientLimits): number {
   const shortestMs = Math.min(headMs, idleMs, upload.graceMs, download.graceMs)
   return Math.min(5000, Math.max(10, shortestMs / 8))
+}
+
+function mayBeLarge({ body, headers }: IncomingRequest): boolean {
+  return body !== null && Number(headers.get('content-length') ?? Infinity) > readBytes / 4
 }
 
 /** A TLS socket can still hold the end of its last response. */

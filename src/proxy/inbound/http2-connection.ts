@@ -197,6 +197,7 @@ export class Http2Connection implements SessionOwner, Occupant {
   }
 
   onProgress(): void {
+    this.#deps.connectionLimit.memory.check()
     if (this.#waiting.length === 0) return
     const waiting = this.#waiting
     this.#waiting = []

@@ -100,6 +100,10 @@ export class Http2Reply implements Reply, StreamObserver {
     return this.#bytesSent
   }
 
+  get movedBytes(): number | undefined {
+    return this.#stream.movedBytes
+  }
+
   writeInformational(status: number, headers: Headers): void {
     if (this.#state === 'open')
       this.#stream.writeHead(this.#count(headOf(status, headers, headerFlags.trailer)))

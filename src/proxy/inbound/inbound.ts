@@ -24,6 +24,8 @@ export interface Reply {
   readonly requestFault?: 'unfinished' | 'malformed' | undefined
   /** Bytes of head and body sent so far. */
   readonly bytesSent: number
+  /** While data waits for a peer, this grows with each byte that moves. Undefined if no data waits. */
+  readonly movedBytes?: number | undefined
   /**
    * Set if the route makes the request a conversation, in which both sides send when they like. Its body has
    * no minimum rate, and nothing needs to move in either direction for this long, or for an upload's grace.

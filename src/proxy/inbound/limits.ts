@@ -45,7 +45,7 @@ export const defaultLimits: ClientLimits = {
 }
 
 export const connectionsRemedy =
-  'raise proxy.connections_max, and `ulimit -n` if it is low, or add workers or nodes'
+  'raise proxy.connections_max, and `ulimit -n` or the memory limit if they are low, or add workers or nodes'
 
 /** Connections that can wait to be accepted. The system caps this at somaxconn, usually 4,096. */
 export const backlog = 4096

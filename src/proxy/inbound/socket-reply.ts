@@ -3,6 +3,8 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
+import { acceptedBytes } from '../../base/node-internals/accepted-bytes.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import type { Flushable, WriteBatch } from '../../base/write-batch.ts'
 import type { Headers } from '../http/headers.ts'
 import type { GatewayResponse } from '../http/request.ts'
@@ -13,6 +15,7 @@ import { resetSocket } from './socket-reset.ts'
 /** Shared by all replies of an inbound. */
 export interface ReplyContext {
   readonly clock: Clock
+  readonly memory: Memory
   readonly writes: WriteBatch
   readonly date: DateLine
   /** The `Keep-Alive` header line, with CRLF. */
@@ -40,6 +43,10 @@ export abstract class SocketReply implements Flushable {
   }
 
   abstract get isOpen(): boolean
+
+  get movedBytes(): number | undefined {
+    return this.socket.writableLength > 0 ? acceptedBytes(this.socket) : undefined
+  }
 
   /** True if writes may wait for the end of this iteration of the event loop. */
   protected abstract get isBatched(): boolean

@@ -153,6 +153,7 @@ export class StreamInbound implements Inbound {
 
   #count(socket: Socket, slot: ConnectionSlot): void {
     this.#sockets.add(socket)
+    this.#connectionLimit.memory.track(socket)
     for (const counter of ['accepted', 'handled', 'active', 'writing'] as const)
       this.#counters.add(counter, 1)
     socket.once('close', () => {

@@ -1,6 +1,8 @@
 // The reply to a client that asks for another protocol. node:http gives up such a connection, so this reply
 // is the last one on it: another protocol, or an HTTP response and the end.
+
 import type { Socket } from 'node:net'
+import { tunnelledBytes } from '../../base/node-internals/accepted-bytes.ts'
 import type { Headers } from '../http/headers.ts'
 import { FastReply } from './fast-reply.ts'
 import { headText } from './head.ts'
@@ -20,6 +22,10 @@ export class UpgradeReply extends FastReply {
   /** Includes the other protocol. */
   override get bytesSent(): number {
     return this.socket.bytesWritten - this.#writtenBefore
+  }
+
+  override get movedBytes(): number | undefined {
+    return this.isUpgraded ? tunnelledBytes(this.socket) : super.movedBytes
   }
 
   endOnHalfClose(): void {

@@ -1,9 +1,11 @@
 // An upstream as connections see it, over any protocol: its address, and the server name that its certificate
 // must match.
+
 import type { LookupAddress } from 'node:dns'
 import { isIP, type LookupFunction, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { type ConnectionOptions, checkServerIdentity, type DetailedPeerCertificate } from 'node:tls'
 import { timerMsMax } from '../../base/clock.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import { StatusRejected } from '../http/errors.ts'
 import type { AttemptRecord, Upstream } from '../http/upstream.ts'
 import type { AddressRotation } from './address-rotation.ts'
@@ -19,6 +21,7 @@ export interface Endpoint {
   /** Undefined if connections go to a fixed address. */
   readonly rotation: AddressRotation | undefined
   readonly tlsContext: UpstreamTlsContext
+  readonly memory: Memory
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { copyBytes } from '../../base/spare-bytes.ts'
 import type { Flushable, WriteBatch } from '../../base/write-batch.ts'
+import { roomWaitMs } from '../http/body-account.ts'
 import { type StatusRejected, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
@@ -211,8 +212,10 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#since ??= now
     const { connectMs, sendMs, readMs } = this.#owner.timeouts
     const waited = now - this.#since
-    if (this.#waiting === 'pool' && waited >= connectMs) {
-      this.#fail('busy', `no connection to the upstream was free within ${connectMs} ms`)
+    // A short connect timeout is meant for a dead service, not for a burst that waits for memory.
+    const poolMs = this.#pool.isAtLimit ? connectMs : Math.max(connectMs, roomWaitMs)
+    if (this.#waiting === 'pool' && waited >= poolMs) {
+      this.#fail('busy', `no connection to the upstream was free within ${poolMs} ms`)
     } else if (this.#waiting === 'connect' && waited >= connectMs) {
       this.#fail('connect-timeout', `the upstream accepted no connection within ${connectMs} ms`, 'all')
     } else if (this.#waiting === 'connect' && this.#request.upstream.target?.memory.isGone) {
@@ -365,7 +368,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#wait('tunnel')
     this.#owner.onStatus(101)
     const client = this.#receiver.onUpgrade(upgrade, headers)
-    if (client) tunnel.join(client)
+    if (client) tunnel.join(client, connection.memory.check)
     else this.abort()
   }
 

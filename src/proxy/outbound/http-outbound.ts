@@ -8,6 +8,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { formatAddress } from '../../base/net/address.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
+import { type Memory, unlimitedMemory } from '../../base/threads/memory-budget.ts'
 import { WriteBatch } from '../../base/write-batch.ts'
 import type { Balancer } from '../balancing/balancer.ts'
 import type { Balancing } from '../balancing/balancing.ts'
@@ -63,6 +64,8 @@ export interface HttpOutboundOptions {
   /** Default: requests are sent again after errors and timeouts. */
   readonly retryRules?: RetryRules
   readonly tlsContext: UpstreamTlsContext
+  /** Default: unlimited. */
+  readonly memory?: Memory | undefined
   /**
    * Connections to one upstream. Each takes a socket on both sides, and an address has about 28,000 ports.
    * Default 4096: further requests wait, and get 503 after the connect timeout.
@@ -248,7 +251,8 @@ export class HttpOutbound implements Outbound {
 
   #endpointOf(upstream: Upstream, site: string | undefined, tlsContext: UpstreamTlsContext): Endpoint {
     const rotation = upstream.target || isIP(upstream.host) !== 0 ? undefined : this.#rotationOf(upstream)
-    return { upstream, site, tlsContext, rotation, lookup: (rotation ?? this.#resolver).lookup }
+    const { memory = unlimitedMemory } = this.#options
+    return { upstream, site, tlsContext, memory, rotation, lookup: (rotation ?? this.#resolver).lookup }
   }
 
   #rotationOf(upstream: Upstream): AddressRotation {
@@ -313,7 +317,7 @@ export class HttpOutbound implements Outbound {
     }
     const traits = this.#traits.get(upstream) ?? new UpstreamTraits()
     this.#traits.set(upstream, traits)
-    return new Pool({ ...common, traits })
+    return new Pool({ ...common, clock, traits })
   }
 
   /** One timer for all requests and connections costs less than a timer for each. */

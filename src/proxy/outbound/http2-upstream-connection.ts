@@ -92,6 +92,7 @@ export class Http2UpstreamConnection implements SessionOwner {
     followAttempts(this.#socket, deps, (address) => {
       this.dialled = address
     })
+    deps.memory.track(this.#socket)
     this.#socket.once(encrypted ? 'secureConnect' : 'connect', () => this.#onConnect())
     this.#socket.on('error', (error) => {
       this.#error ??= error

@@ -1,11 +1,15 @@
 // Connection pool of one HTTP/1.1 upstream. A request takes an idle connection, else opens one, and waits
-// only while `socketsMax` are open. A released connection goes to the request that has waited longest.
+// only while `socketsMax` are open, or while memory paces new connections. A released connection goes
+// to the request that has waited longest.
 //
 // A connection carries one request at a time, so it is never idle and in use at once.
 //
 // The addresses of a name take turns. If the address in turn has no idle connection and another has one, the
 // request takes that, and a spare connection is opened for later turns. So no request waits for a dead
 // address while a connection is idle.
+
+import type { Clock } from '../../base/clock.ts'
+import { ConnectionPacer } from '../../base/threads/connection-pacer.ts'
 import type { UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
@@ -32,6 +36,7 @@ export interface ConnectionWaiter {
 }
 
 export interface PoolOptions extends Endpoint {
+  readonly clock: Clock
   readonly traits: UpstreamTraits
   readonly counters: ProxyCounters
   readonly socketsMax: number
@@ -47,6 +52,7 @@ export interface PoolOptions extends Endpoint {
 }
 
 const idleSocketsMax = 256
+const idleSocketsMaxWhenTight = 32
 
 /** Time for a spare connection to open. */
 const spareConnectMs = 5000
@@ -59,6 +65,7 @@ export class Pool implements ConnectionOwner {
   /** Requests that use the pool, even before they need a connection. */
   openRequests = 0
   readonly #options: PoolOptions
+  readonly #pacer: ConnectionPacer
   readonly #connections = new Set<UpstreamConnection>()
   /**
    * The connection used last is taken first: the upstream is least likely to have closed it, and the others
@@ -82,7 +89,9 @@ export class Pool implements ConnectionOwner {
   #answerCount = 0
 
   constructor(options: PoolOptions) {
+    const { memory, clock } = options
     this.#options = options
+    this.#pacer = new ConnectionPacer({ memory, clock, intervals: 1, onRoom: () => this.#openForWaiters() })
   }
 
   get site(): string | undefined {
@@ -125,12 +134,33 @@ export class Pool implements ConnectionOwner {
     const reserved = this.#reserved.length > 0 ? this.#takeReserved(waiter) : undefined
     const connection = reserved ?? (this.#needsStream(waiter) ? undefined : this.#takeIdle(waiter))
     if (connection) this.#reuse(connection, waiter)
-    else if (this.#connections.size < this.#options.socketsMax) this.#acquireNew(waiter)
+    else if (this.#mayOpen) this.#acquireNew(waiter)
     else {
       this.#waiters.add(waiter)
       // A connection that is idle now is of no use to the waiter. Closing it makes room for one that is.
       const [unusable] = this.#unused
       unusable?.destroy()
+    }
+  }
+
+  /** False if requests wait only because memory paces new connections. */
+  get isAtLimit(): boolean {
+    return this.#connections.size >= this.#options.socketsMax
+  }
+
+  get #mayOpen(): boolean {
+    return !this.isAtLimit && this.#pacer.hasRoom
+  }
+
+  /**
+   * While memory is tight, few connections open, and the newest requests get them. Otherwise a backlog of
+   * downloads would hold up the other services of this upstream.
+   */
+  #openForWaiters(): void {
+    if (this.#waiters.size === 0 || !this.#mayOpen) return
+    for (const waiter of this.#options.memory.isTight ? [...this.#waiters].reverse() : this.#waiters) {
+      if (!this.#mayOpen) return
+      if (this.#waiters.delete(waiter)) this.#acquireNew(waiter)
     }
   }
 
@@ -174,6 +204,7 @@ export class Pool implements ConnectionOwner {
   }
 
   onRelease(connection: UpstreamConnection): void {
+    this.#pacer.remove(connection)
     // A login would be lost with its connection.
     const isSpent = connection.requestCount >= this.#options.requestsMax && !connection.loginOwner
     if (connection.isMoved || isSpent) {
@@ -208,14 +239,14 @@ export class Pool implements ConnectionOwner {
   }
 
   onClose(connection: UpstreamConnection, wasOpen: boolean): void {
-    const { counters, socketsMax } = this.#options
+    const { counters } = this.#options
     if (wasOpen) counters.add('upstreamOpen', -1)
     else counters.add('upstreamNotOpened', 1)
     this.#connections.delete(connection)
+    this.#pacer.remove(connection)
     const unreached = this.#endSpare(connection)
     if (unreached !== undefined) this.#options.rotation?.onUnreachable(unreached)
-    const next = this.#connections.size < socketsMax ? this.#nextWaiter() : undefined
-    if (next) this.#acquireNew(next)
+    this.#openForWaiters()
   }
 
   /** Opens a connection even beyond `socketsMax`, since a repeated request's failed connection is closing. */
@@ -223,6 +254,7 @@ export class Pool implements ConnectionOwner {
     const endpoint = avoidAddresses(this.#options, waiter.failed)
     const connection = new UpstreamConnection(this, endpoint, this.#needsStream(waiter))
     this.#connections.add(connection)
+    this.#pacer.add(connection)
     waiter.onConnection(connection)
   }
 
@@ -253,7 +285,8 @@ export class Pool implements ConnectionOwner {
     const idle = connection.loginOwner ? this.#reserved : this.#idle
     // The client of the oldest login may have gone.
     if (idle === this.#reserved && idle.length >= idleSocketsMax) idle[0]?.destroy()
-    if (idle.length >= idleSocketsMax || connection.parser.idleMs <= 0 || !mayKeep()) {
+    const idleMax = this.#options.memory.isTight ? idleSocketsMaxWhenTight : idleSocketsMax
+    if (idle.length >= idleMax || connection.parser.idleMs <= 0 || !mayKeep()) {
       connection.destroy()
       return
     }

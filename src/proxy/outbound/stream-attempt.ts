@@ -101,6 +101,7 @@ export class StreamAttempt implements UpstreamAttempt {
     const { counters } = this.#context
     this.#isConnecting = false
     this.#timer?.cancel()
+    this.#endpoint.memory.track(socket)
     for (const counter of ['upstreamOpened', 'upstreamOpen', 'upstreamInUse'] as const)
       counters.add(counter, 1)
     socket.once('close', () => {

@@ -25,9 +25,10 @@ export class Tunnel {
   /**
    * Connects both sides. A side that has ended can still receive. When the upstream closes, the client is
    * closed once it has all data. When the client disconnects, its reply calls `close`.
+   * @param onData  called for each chunk in either direction
    */
-  join(client: Duplex): void {
-    client.pipe(this.#socket).pipe(client)
+  join(client: Duplex, onData: () => void): void {
+    client.pipe(this.#socket).on('data', onData).pipe(client).on('data', onData)
     this.#socket.once('close', () => {
       if (this.#socket.readableEnded && !client.writableFinished)
         client.once('finish', () => client.destroy())

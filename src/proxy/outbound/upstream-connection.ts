@@ -5,6 +5,7 @@ import net, { type Socket } from 'node:net'
 import tls, { type ConnectionOptions } from 'node:tls'
 import { readAfterFailedWrite } from '../../base/node-internals/failed-writes.ts'
 import { freeAfterWrite } from '../../base/spare-bytes.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import type { LoginOwner } from './connection-login.ts'
 import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
 import { MalformedResponse, type ParserCallbacks, ResponseParser } from './response-parser.ts'
@@ -45,9 +46,17 @@ export interface ConnectionOwner {
  */
 export const readBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 
+/** A smaller read leaves too little in memory to be worth a look at the budget. */
+const checkedBytesMin = 2048
+
+function readBufferOf(bytes: number): Buffer {
+  return bytes < readBuffer.length ? readBuffer.subarray(0, bytes) : readBuffer
+}
+
 export class UpstreamConnection {
   readonly #owner: ConnectionOwner
   readonly #socket: Socket
+  readonly memory: Memory
   /** Describes the current response, or the last one. */
   readonly parser = new ResponseParser()
   /** True if received data must be copied to be kept. */
@@ -84,12 +93,15 @@ export class UpstreamConnection {
    */
   constructor(owner: ConnectionOwner, endpoint: Endpoint, asStream: boolean) {
     const { encrypted } = endpoint.upstream
-    const onread = { buffer: readBuffer, callback: this.#onRead }
+    const { memory } = endpoint
+    const onread = { buffer: () => readBufferOf(memory.chunkBytes), callback: this.#onRead }
+    this.memory = memory
     this.#owner = owner
     this.sharesBuffer = !encrypted && !asStream
     if (encrypted) this.#socket = this.#connectTls(tlsOptions(endpoint))
     else this.#socket = net.connect({ ...tcpOptions(endpoint), ...(this.sharesBuffer && { onread }) })
     const socket = this.#socket
+    memory.track(socket)
     if (!this.sharesBuffer) socket.on('data', this.#onData)
     socket.once('lookup', (_error, address) => {
       this.address = address
@@ -236,6 +248,7 @@ export class UpstreamConnection {
   readonly #onData = (chunk: Buffer): void => void this.#onRead(chunk.length, chunk)
 
   readonly #onRead = (length: number, bytes: Uint8Array): boolean => {
+    if (length >= checkedBytesMin) this.memory.check()
     try {
       this.parser.read(bytes as Buffer, length)
     } catch (error) {

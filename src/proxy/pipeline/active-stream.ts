@@ -6,6 +6,8 @@ import type { Socket } from 'node:net'
 import type { JsonObject } from '../../base/json.ts'
 import type { LogFields } from '../../base/logs/logger.ts'
 import { formatAddress } from '../../base/net/address.ts'
+import { tunnelledBytes } from '../../base/node-internals/accepted-bytes.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import type { RouteRow, ServiceRow } from '../../model/entity-rows.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
 import type { PluginConnection } from '../../plugins/api/request.ts'
@@ -41,6 +43,7 @@ export interface ActiveStreamDeps
     ActiveRequestDeps,
     'clock' | 'logger' | 'logThrottle' | 'upstreamFailures' | 'counters' | 'fairShare' | 'outbound'
   > {
+  readonly memory: Memory
   readonly sendsProxyHeader: boolean
   /** See `AttemptDeps`. */
   readonly hasUpstream?: ((name: string) => boolean) | undefined
@@ -91,6 +94,17 @@ export class ActiveStream implements OpenRequest {
     if (sockets.length === 0 || !termination.selects(this.#match)) return
     termination.add('connections', Promise.all(sockets.map(waitForClose)))
     for (const socket of sockets) resetSocket(socket)
+  }
+
+  get movedBytes(): number | undefined {
+    return this.#upstream && tunnelledBytes(this.#client)
+  }
+
+  endStalled(): () => void {
+    this.#deps.counters.add('bodiesRefused', 1)
+    this.#log('warn', 'connections closed: they have stalled, and the node is short of memory', {})
+    for (const socket of [this.#client, this.#upstream as Socket]) resetSocket(socket)
+    return () => {}
   }
 
   /** Serves the connection, and returns the HTTP-like status for its log record. */
@@ -171,6 +185,7 @@ export class ActiveStream implements OpenRequest {
     this.#upstream = connected
     this.#claim.endWait()
     const { readMs, sendMs } = upstream.service as ServiceConnection
+    for (const socket of [this.#client, connected]) socket.on('data', this.#deps.memory.check)
     await relay(this.#client, connected, Math.max(readMs, sendMs), clock)
     return 200
   }

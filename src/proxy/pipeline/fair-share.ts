@@ -1,6 +1,8 @@
 // Admits the requests of a worker by the rule of base/admission.ts. Each destination has a share: a service,
 // or one variant of it. See docs/reference/overload.md "Connections and a fair share".
+
 import { admits, type Capacity } from '../../base/admission.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import type { NamedRow } from '../../model/entity-rows.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
 import type { Holder } from '../stats/holder.ts'
@@ -29,6 +31,8 @@ export interface FairShareOptions {
    * Only connections with a request take a slot, since idle connections are closed when the worker is full.
    */
   readonly capacity: Capacity
+  /** Default: unlimited. */
+  readonly memory?: Memory
   readonly counters: ProxyCounters
   readonly subjects: Readonly<Record<SubjectKind, SubjectCounters>>
 }
@@ -101,7 +105,8 @@ export class FairShare {
   #admits({ open, waiting }: Pick<Share, 'open' | 'waiting'>, http2Connection: object | undefined): boolean {
     const taken = http2Connection ? Math.max(this.#connections, this.#http2Requests) : this.#connections
     // A destination that hangs must not fill both limits, since the file descriptors suffice for only one.
-    return admits(this.#options.capacity, Math.max(taken, waiting), open)
+    if (!admits(this.#options.capacity, Math.max(taken, waiting), open)) return false
+    return this.#options.memory?.admits(Math.max(this.#connections, this.#http2Requests), open) !== false
   }
 
   #shareOf(key: string, kind: SubjectKind, row: NamedRow): Share {

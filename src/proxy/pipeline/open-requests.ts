@@ -2,10 +2,10 @@
 // allocates nothing.
 
 import type { OpenCounts } from '../stats/open-counts.ts'
-import type { Upload } from './stalled-uploads.ts'
+import type { Transfer } from './stalled-transfers.ts'
 import type { Termination } from './termination.ts'
 
-export interface OpenRequest extends Upload {
+export interface OpenRequest extends Transfer {
   /** Only `OpenRequests` uses the links. */
   newer: OpenRequest | undefined
   older: OpenRequest | undefined

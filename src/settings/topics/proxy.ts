@@ -155,10 +155,9 @@ export const proxySettings = {
   },
   'proxy.connections_max': {
     type: 'number',
-    defaultText:
-      '3/8 of the open files limit (`ulimit -n`) divided by `workers`; at most 16384, and as many as fit into a memory limit',
+    defaultText: '3/8 of the open files limit (`ulimit -n`) divided by `workers`; at most 16384',
     minimum: 1,
-    help: 'Maximum number of client connections per worker. At this limit, idle connections are closed to make room, and each service gets a [fair share](overload.md#connections-and-a-fair-share); a reserve holds up to 8192 more connections meanwhile. A connection takes about 10 KB and a file descriptor, and its request another descriptor.',
+    help: 'Maximum number of client connections per worker. At this limit, idle connections are closed to make room, and each service gets a [fair share](overload.md#connections-and-a-fair-share); a reserve holds up to 8192 more connections meanwhile. A connection takes about 10 KB and a file descriptor, and its request another descriptor. A node also stops admitting requests when its [memory budget](overload.md#memory) is full.',
   },
   'proxy.response_cache_size': {
     type: 'number',

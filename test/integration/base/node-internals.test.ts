@@ -35,6 +35,18 @@ describe('private parts of Node', () => {
     expect(stdout).to.equal('function\n')
   })
 
+  it('frees dead buffers on request @slow', async () => {
+    const { stdout } =
+      await runModule(`import { collectNow, heldBytes } from 'src/base/node-internals/thread-heap.ts'
+      globalThis.kept = Buffer.alloc(30_000_000)
+      collectNow()
+      const before = heldBytes()
+      globalThis.kept = undefined
+      collectNow()
+      console.log(before - heldBytes())`)
+    expect(Number(stdout)).to.be.above(29_000_000)
+  })
+
   it('collects in steps, without a warning @slow', async () => {
     const ran = await runModule(`import { ownHeap } from 'src/base/node-internals/thread-heap.ts'
       const alive = setInterval(() => {}, 1000)

@@ -47,9 +47,9 @@ class WatchedFile extends BlockFile {
     await super.write(block, offset, parts)
   }
 
-  override async read(block: number, target: Buffer): Promise<void> {
+  override async read(block: number, offset: number, target: Buffer): Promise<void> {
     for (let at = 0; at < target.length; at += blockBytes) await this.beforeRead?.(block + at / blockBytes)
-    await super.read(block, target)
+    await super.read(block, offset, target)
   }
 }
 

@@ -22,7 +22,7 @@ export interface TestGatewayOptions
     | 'budgetBytes'
     | 'diskBytes'
     | 'bodyFile'
-    | 'uploadRoom'
+    | 'memory'
     | 'callsMax'
     | 'freshness'
     | 'headers'

@@ -20,8 +20,8 @@ export class MemoryFile extends BlockFile {
     this.#bytes.set(Buffer.concat(parts), block * blockBytes + offset)
   }
 
-  override async read(block: number, target: Buffer): Promise<void> {
+  override async read(block: number, offset: number, target: Buffer): Promise<void> {
     await Promise.resolve()
-    this.#bytes.copy(target, 0, block * blockBytes)
+    this.#bytes.copy(target, 0, block * blockBytes + offset)
   }
 }

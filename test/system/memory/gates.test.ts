@@ -23,6 +23,9 @@ const holdMs = 3000
 /** Paused clients wait this long for the others, which a node may hold back until it has room. */
 const gatherMs = 15_000
 
+/** With their buffers in the kernel, about 600 paused TLS downloads fit into 256 MB. */
+const beyondRoom = /^(503 \S|cut short|no response)/
+
 /** A log record contains the request's headers. */
 const padding = Object.fromEntries([1, 2, 3].map((i) => [`x-padding-${i}`, textOf(i, 7000).toString()]))
 const recordBytes = 21_000
@@ -50,15 +53,21 @@ for (const { downloads, streams, ...size } of sizes)
     afterEach(() => releases?.disposeAsync())
     after(() => suiteReleases.disposeAsync())
 
-    /** Expects that all requests of `load` complete, and that neither the node nor a bystander is harmed. */
-    async function expectServed(load: () => Promise<Outcome[]>): Promise<void> {
+    /**
+     * Expects that the requests of `load` complete, and that neither the node nor a bystander is harmed.
+     * @param excess  the other outcomes that at most half of the requests may have
+     */
+    async function expectServed(load: () => Promise<Outcome[]>, excess?: RegExp): Promise<void> {
       const bystander = await Bystander.start(node, services.url, ['http', 'keep-alive'])
       const outcomes = await inTime(load(), 'the end of the load').finally(async () => {
         await bystander.stop()
         console.log(`      ${await node.peak()}; ${bystander.summary}`)
       })
       await node.expectUnharmed()
-      expect(tally(outcomes)).to.deep.equal({ complete: outcomes.length })
+      const served = outcomes.filter((outcome) => !excess?.test(outcome))
+      expect(tally(served)).to.deep.equal({ complete: served.length })
+      expect(served.length, 'complete requests').to.be.at.least(outcomes.length / 2)
+      if (excess) console.log(`      ${JSON.stringify(tally(outcomes))}`)
       expect(tally(bystander.failures), 'failures of the bystander').to.deep.equal({})
     }
 
@@ -70,32 +79,35 @@ for (const { downloads, streams, ...size } of sizes)
         }),
       ))
 
-    it('completes the downloads of 1000 TLS clients that pause in 1 MB', () =>
-      expectServed(async () => {
-        const resumed = Promise.withResolvers<void>()
-        const stops: Promise<unknown>[] = []
-        const outcomes = atOnce(1000, (offset) => {
-          const paused = Promise.withResolvers<void>()
-          const pause = () => {
-            paused.resolve()
-            return resumed.promise
-          }
-          const order = orderOf({ offset, responseBytes: 1_000_000 })
-          const outcome = transfer(clients, {
-            protocol: 'https',
-            path: '/load/',
-            order,
-            stop: 'download',
-            pause,
+    it('survives 1000 TLS clients that pause in a download of 1 MB', () =>
+      expectServed(
+        async () => {
+          const resumed = Promise.withResolvers<void>()
+          const stops: Promise<unknown>[] = []
+          const outcomes = atOnce(1000, (offset) => {
+            const paused = Promise.withResolvers<void>()
+            const pause = () => {
+              paused.resolve()
+              return resumed.promise
+            }
+            const order = orderOf({ offset, responseBytes: 1_000_000 })
+            const outcome = transfer(clients, {
+              protocol: 'https',
+              path: '/load/',
+              order,
+              stop: 'download',
+              pause,
+            })
+            stops.push(Promise.race([paused.promise, outcome]))
+            return outcome
           })
-          stops.push(Promise.race([paused.promise, outcome]))
-          return outcome
-        })
-        await Promise.race([Promise.all(stops), setTimeout(gatherMs, undefined, { ref: false })])
-        await setTimeout(holdMs)
-        resumed.resolve()
-        return outcomes
-      }))
+          await Promise.race([Promise.all(stops), setTimeout(gatherMs, undefined, { ref: false })])
+          await setTimeout(holdMs)
+          resumed.resolve()
+          return outcomes
+        },
+        size.limitMb === 256 ? beyondRoom : undefined,
+      ))
 
     it('completes 800 concurrent uploads of 300 kB over TLS', () =>
       expectServed(() =>

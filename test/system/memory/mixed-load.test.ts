@@ -26,6 +26,20 @@ const needsGauges = isLimited && !process.env.TEST_RELEASE
 /** Longer than the time for which a log queue gathers a batch. */
 const settleMs = 1500
 
+const countedGauges = [
+  'held_body_bytes',
+  'disk_body_bytes',
+  'bodies_waiting',
+  'service_open_requests',
+  'connections',
+  'upstream_connections',
+  'plugin_calls_open',
+  'plugin_records_queued',
+]
+
+/** Compiled code, caches and half-empty pages remain after the load. */
+const remainderMb = 45
+
 describe('a node in 256 MB under ten times the load that fits', () => {
   const suiteReleases = new AsyncDisposableStack()
   let releases: AsyncDisposableStack
@@ -51,6 +65,7 @@ describe('a node in 256 MB under ten times the load that fits', () => {
       )
       await services.reviveReceivers()
       const idle = await settledUse(stage)
+      const idleMb = needsGauges ? await measuredMb(node) : 0
       services.failReceivers()
 
       const bystander = await Bystander.start(node, services.url, ['keep-alive'])
@@ -73,10 +88,12 @@ describe('a node in 256 MB under ten times the load that fits', () => {
         [],
       )
       await node.expectUnharmed()
-      if (needsGauges) {
-        expect((await node.metrics()).value('troop_memory_budget_bytes')).to.be.within(1, 256 * 2 ** 20)
-        expect(Object.keys(idle), 'kinds of troop_memory_budget_used_bytes').to.not.be.empty
-      }
+      if (!needsGauges) return
+      const usedMb = await askUntil(
+        () => setTimeout(settleMs).then(() => measuredMb(node)),
+        (usedMb) => usedMb <= idleMb + remainderMb,
+      )
+      console.log(`      the budget's use was ${idleMb} MB before the load, and ${usedMb} MB after it`)
     })
 })
 
@@ -118,10 +135,13 @@ async function settledUse({ node, services, clients }: Stage): Promise<Record<st
   return (await askUntil(sampleTwice, ({ before, after }) => isDeepStrictEqual(before, after))).after
 }
 
-/** Returns the bytes of each kind but the cache, which may stay filled. */
+/** Returns the parts of the budget that the node counts itself. */
 async function budgetUse(node: LimitedNode): Promise<Record<string, number>> {
-  const samples = (await node.metrics()).samples('troop_memory_budget_used_bytes')
-  return Object.fromEntries(
-    samples.filter(({ labels }) => labels.kind !== 'cache').map(({ labels, value }) => [labels.kind, value]),
-  )
+  const metrics = await node.metrics()
+  const sumOf = (name: string) => metrics.samples(`troop_${name}`).reduce((sum, { value }) => sum + value, 0)
+  return Object.fromEntries(countedGauges.map((name) => [name, sumOf(name)]))
+}
+
+async function measuredMb(node: LimitedNode): Promise<number> {
+  return Math.round(Number((await node.metrics()).value('troop_memory_budget_used_bytes')) / 2 ** 20)
 }

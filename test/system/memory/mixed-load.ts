@@ -151,19 +151,24 @@ export class MixedLoad {
         end === 'refused' ? performance.now() - startMs : this.#waitedMs(plan, startMs),
       )
       if (!end) this.#addFault(outcome, describe(plan))
-      else if (end === outcome || waitedMs <= rejectionMsMax) ends.push(end)
+      else if (end === outcome || end === 'cut' || waitedMs <= rejectionMsMax) ends.push(end)
       else this.#addFault(`late ${outcome}`, `${describe(plan)}, after ${waitedMs} ms`)
     })
     this.#open.set(plan, ended)
   }
 
-  /** A connection may be refused only before its request has reached a service. */
-  #allowedEnd({ order }: DrawnTransfer, outcome: Outcome): string | undefined {
+  /**
+   * A connection may be refused only before its request has reached a service. A transfer may be cut only if
+   * one of its peers has stalled.
+   */
+  #allowedEnd({ order, pace }: DrawnTransfer, outcome: Outcome): string | undefined {
     if (outcome === 'complete' || outcome === 'aborted') return outcome
     if (/^(413|503) \S/.test(outcome)) return outcome.slice(0, 3)
-    return outcome.startsWith(noResponse) && !this.#stage.services.seen.has(order.offset)
-      ? 'refused'
-      : undefined
+    const isBroken = outcome.startsWith(noResponse) || outcome.startsWith('cut short')
+    const isUnseen = outcome.startsWith(noResponse) && !this.#stage.services.seen.has(order.offset)
+    const isStalled = pace.ms === untilReleased && (pace.client !== undefined || pace.service === 'request')
+    if (isUnseen && !(isStalled && pace.client === 'upload')) return 'refused'
+    return isBroken && isStalled ? 'cut' : undefined
   }
 
   /** Returns the time for which a transfer has waited for the node alone. */

@@ -36,6 +36,7 @@ const snapshot: MetricsSnapshot = {
   uptimeMs: 1500,
   targetLookups: new ProxyCounters(),
   closedRows: 0,
+  memoryBudget: { bytes: 200, usedBytes: 100 },
   assumesNoLag: false,
   droppedLines: 0,
   permits: { held: 0, waiting: 0, fallbacks: 0, refused: { full: 0, timeout: 0, unanswered: 0 } },

@@ -1,12 +1,6 @@
 import { expect } from 'chai'
 import { loadConfig } from '../../../src/settings/config.ts'
-import {
-  cacheShare,
-  copyQueueBytes,
-  diskBacklogBytes,
-  reserveWithin,
-  semiSpaceMb,
-} from '../../../src/settings/memory-plan.ts'
+import { cacheShare, copyQueueBytes, memoryStages, semiSpaceMb } from '../../../src/settings/memory-plan.ts'
 
 const mb = 2 ** 20
 
@@ -28,25 +22,22 @@ describe('the settings under a memory limit', () => {
 
   it('keep the released defaults without a limit', async () => {
     expect(await sizesIn(Infinity, {})).to.deep.equal([128, 128, 16_384])
-    expect([semiSpaceMb(Infinity), diskBacklogBytes(Infinity)]).to.deep.equal([8, 64 * mb])
+    expect(semiSpaceMb(Infinity)).to.equal(8)
     expect([cacheShare(Infinity), copyQueueBytes(Infinity)]).to.deep.equal([1, 256 * mb])
   })
 
-  it('have one worker, small caches and fewer connections in 256 MB', async () => {
+  it('have one worker, small caches and all connections in 256 MB', async () => {
     expect((await load(256)).config.workers).to.equal(1)
-    expect(await sizesIn(256, {})).to.deep.equal([10, 10, 1296])
-    expect([semiSpaceMb(256 * mb), diskBacklogBytes(256 * mb)]).to.deep.equal([4, 16 * mb])
+    expect(await sizesIn(256, {})).to.deep.equal([10, 10, 16_384])
+    expect(semiSpaceMb(256 * mb)).to.equal(4)
     expect([cacheShare(256 * mb), copyQueueBytes(256 * mb)]).to.deep.equal([10 / 128, 64 * mb])
   })
 
-  it('divide the connections among the workers', async () => {
-    expect(await sizesIn(512, { TROOP_WORKERS: '2' })).to.deep.equal([53, 53, 2256])
-  })
-
-  it('leave a reserve of connections that fits also if all are in a TLS handshake', () => {
-    expect(reserveWithin(256 * mb, 1, 1296)).to.equal(324)
-    expect(reserveWithin(256 * mb, 1, 500)).to.equal(796)
-    expect(reserveWithin(Infinity, 1, 16_384)).to.equal(Infinity)
+  it('leave room for the program beyond the stages of the budget', () => {
+    const stagesMb = (limitMb: number) =>
+      Object.values(memoryStages(limitMb * mb)).map((bytes) => Math.round(bytes / mb))
+    expect(stagesMb(256)).to.deep.equal([168, 196, 206, 216])
+    expect(stagesMb(512)).to.deep.equal([408, 446, 459, 472])
   })
 
   it('fit by default from 256 MB on, with the most workers that a machine could get', async () => {
@@ -62,7 +53,6 @@ describe('the settings under a memory limit', () => {
     expect(await warningsIn(256, own)).to.deep.equal([
       'workers: the memory is limited to 256 MB, and a busy node can take 400: 120 for the node, 110 for workers, ' +
         '128 for memory_cache_size, 10 for proxy.response_cache_size, 32 for proxy.body_budget',
-      'proxy.connections_max: 9000 may be too many: the memory is limited to 256 MB, which leaves room for 682 in each worker',
     ])
   })
 

@@ -1,12 +1,14 @@
 // Writes the lines of the access logs and of file-log. A node has one writer, in its agent, to which all
 // workers send.
+
 import type { LogTarget, WriteLines } from '../../../base/logs/line-buffer.ts'
 import { LineSink, type LineSource } from '../../../base/logs/line-sink.ts'
 import type { LogFile } from '../../../base/logs/logger.ts'
 import { outputName, StandardStream } from '../../../base/logs/standard-stream.ts'
+import type { Backlog } from '../../../base/threads/memory-budget.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { FailureLog } from '../failure-log.ts'
-import { droppedSentence } from './record-queue.ts'
+import { droppedSentence, memoryIsTight } from './record-queue.ts'
 import { RotatedFile } from './rotated-file.ts'
 
 type Services = Pick<PluginHost, 'clock' | 'logger'>
@@ -29,7 +31,7 @@ interface Output {
   usedAt: number
 }
 
-export class LogWriter {
+export class LogWriter implements Backlog {
   readonly #services: Services
   readonly #nodeLog: Pick<LogFile, 'name' | 'sink'> | undefined
   readonly #outputs = new Map<string, Output>()
@@ -52,6 +54,16 @@ export class LogWriter {
     output.usedAt = this.#services.clock.monotonic()
     if (reopen && this.#owns(output)) output.sink.destination.reopen?.()
     output.sink.write(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), output.source)
+  }
+
+  size(): number {
+    return this.#outputs.values().reduce((sum, { sink, source }) => sum + sink.waitingBytesOf(source), 0)
+  }
+
+  /** Each destination keeps an equal part, so that one slow reader does not cost the others their lines. */
+  shrinkTo(bytes: number): void {
+    const waiting = [...this.#outputs.values()].filter(({ sink }) => !sink.isEmpty)
+    for (const { sink, source } of waiting) sink.dropOldest(source, bytes / waiting.length, memoryIsTight)
   }
 
   /** Begins new files at once, in place of the ones that were moved away. */

@@ -38,6 +38,8 @@ export const droppedSentence = 'log records dropped: receiver does not accept th
 const fullEntries = 'the queue is full: see queue.max_entries, and queue.max_batch_size to send faster'
 const fullBytes = 'the queue is full: see queue.max_bytes'
 
+export const memoryIsTight = 'the node is short of memory'
+
 /** Transport to one receiver. */
 export interface RecordSender<Item = string> {
   /** Log fields that name the receiver. */
@@ -120,6 +122,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   readonly #charsKept: number
   readonly #policy: QueuePolicy | undefined
   readonly #waiting: Throttle
+  readonly #leaveBudget: (() => void) | undefined
   #queued: Item[] = []
   /** Text queued and being sent. */
   #chars = 0
@@ -152,6 +155,10 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
       const fields = { ...this.#sender.receiver, waiting: this.#queued.length, error: this.#failure }
       if (this.#queued.length > 0) host.logger.warn('log records queued: receiver failed', fields)
     })
+    // A size that the user has set wins over the memory budget.
+    const backlog = { size: () => this.#chars, shrinkTo: (chars: number) => this.#shrinkTo(chars) }
+    this.#leaveBudget =
+      policy && sender.charsKept !== undefined ? undefined : host.memory?.addBacklog(backlog)
   }
 
   /** Time since the last append; 0 while records are pending. */
@@ -205,6 +212,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     this.#dispatch()
     await this.#closing.promise
     late.cancel()
+    this.#leaveBudget?.()
     this.#sender.close()
     this.#dropped.log()
   }
@@ -232,6 +240,13 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
       const oldest = this.#queued.splice(0, Math.ceil(this.#queued.length * roomPart))
       this.#drop(oldest, hasMany ? fullEntries : fullBytes)
     }
+  }
+
+  #shrinkTo(charsMax: number): void {
+    let count = 0
+    for (let chars = this.#chars; chars > charsMax && count < this.#queued.length; count++)
+      chars -= (this.#queued[count] as Item).length
+    if (count > 0) this.#drop(this.#queued.splice(0, count), memoryIsTight)
   }
 
   #dispatch(): void {

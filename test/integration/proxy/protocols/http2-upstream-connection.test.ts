@@ -4,6 +4,7 @@ import { createServer } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
+import { unlimitedMemory } from '../../../../src/base/threads/memory-budget.ts'
 import { WriteBatch } from '../../../../src/base/write-batch.ts'
 import {
   Http2UpstreamConnection,
@@ -20,6 +21,7 @@ describe('Http2UpstreamConnection', () => {
     const deps = {
       upstream: { isGrpc: true, encrypted: false, host: '127.0.0.1', port, authority: 'a' },
       counters: new ProxyCounters(counters),
+      memory: unlimitedMemory,
       exactNow: () => 0,
       requests: new Set(),
       writes: new WriteBatch(systemClock),

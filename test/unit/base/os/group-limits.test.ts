@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect } from 'chai'
-import { cpuLimit, groupMemoryBytes } from '../../../../src/base/os/group-limits.ts'
+import { cpuLimit, groupMemoryBytes, groupSocketBytes } from '../../../../src/base/os/group-limits.ts'
 
 describe('the CPU limit', () => {
   it('is read from control groups of version 2', async () => {
@@ -18,6 +18,24 @@ describe('the CPU limit', () => {
 
   it('is unknown without control groups', async () => {
     expect(await limitWith({})).to.equal(undefined)
+  })
+})
+
+describe('the socket buffers of a group', () => {
+  const bytesWith = (membership: string, files: Files) =>
+    withFiles(files, (root) => groupSocketBytes(root, membership)())
+
+  it('are read from the statistics of version 2, also if the group is mounted as the root', async () => {
+    const stat = 'anon 5\nsock 4096\nsock_throttled 7'
+    expect(await bytesWith('0::/a', { 'a/memory.stat': stat, 'memory.stat': 'sock 1' })).to.equal(4096)
+    expect(await bytesWith('0::/kubepods/a', { 'memory.stat': stat })).to.equal(4096)
+  })
+
+  it('are read from their own file in version 1, and are 0 without a group', async () => {
+    expect(await bytesWith('4:memory:/a', { 'memory/a/memory.kmem.tcp.usage_in_bytes': '8192' })).to.equal(
+      8192,
+    )
+    expect(await bytesWith('', {})).to.equal(0)
   })
 })
 

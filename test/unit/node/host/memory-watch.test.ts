@@ -1,50 +1,45 @@
 import { expect } from 'chai'
 import { quietMs } from '../../../../src/base/threads/memory-release.ts'
-import { trimRegularly, watchLimit } from '../../../../src/node/host/memory-watch.ts'
+import { limitWatch, trimRegularly } from '../../../../src/node/host/memory-watch.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
 
 const mb = 2 ** 20
 
 describe('the memory of a process', () => {
   /** The process takes each of the sizes for a second. */
-  function watch(limitMb: number, sizesMb: readonly number[]) {
+  function watch(sizesMb: readonly number[]) {
     const clock = new ManualClock()
     const lines: Parameters<typeof collect>[0] = []
     const saving: string[] = []
-    let usedMb = 0
-    watchLimit({
-      limitBytes: limitMb * mb,
+    const memory = new ScriptedMemory(clock)
+    const onMeasured = limitWatch({
+      limitBytes: 256 * mb,
       clock,
       logger: collect(lines),
-      usedBytes: () => usedMb * mb,
-      save: (isOn) => saving.push(`${isOn ? 'on' : 'off'} at ${usedMb}`),
+      save: (isOn) => saving.push(`${isOn ? 'on' : 'off'} at ${memory.usedBytes / mb}`),
     })
-    for (usedMb of sizesMb) clock.advance(1000)
-    return {
-      saving,
-      warnings: lines.map(({ fields }) => [fields.usedMb, fields.limitMb]),
-      timers: clock.pending,
+    for (const usedMb of sizesMb) {
+      memory.use.usedBytes = usedMb * mb
+      clock.advance(1000)
+      onMeasured(memory)
     }
+    return { saving, warnings: lines.map(({ fields }) => [fields.usedMb, fields.limitMb]) }
   }
 
   it('is saved only near the limit', () => {
-    expect(watch(256, [90, 160, 175, 200, 150])).to.deep.include({
+    expect(watch([90, 160, 175, 195, 150])).to.deep.equal({
       saving: ['on at 175', 'off at 150'],
       warnings: [],
     })
   })
 
-  it('causes one warning a minute while the program has no room', () => {
-    const { warnings } = watch(256, [200, 220, ...Array(70).fill(230)])
-    expect(warnings).to.deep.equal([
+  it('causes one warning a minute while the budget is full', () => {
+    expect(watch([190, 220, ...Array(70).fill(230)]).warnings).to.deep.equal([
       [220, 256],
       [230, 256],
     ])
-  })
-
-  it('is not watched without a limit', () => {
-    expect(watch(Infinity, [100_000])).to.deep.equal({ saving: [], warnings: [], timers: 0 })
   })
 
   it('is trimmed regularly, by a function that is loaded once and late', () => {

@@ -6,7 +6,13 @@ describe('OpenRequests', () => {
     it(`lists the rest, and unlinks requests that finish in the order ${order}`, async () => {
       const open = new OpenRequests()
       const requests = [0, 1, 2].map(
-        (): OpenRequest => ({ newer: undefined, older: undefined, endIfSelected() {} }),
+        (): OpenRequest => ({
+          newer: undefined,
+          older: undefined,
+          movedBytes: undefined,
+          endStalled: () => () => {},
+          endIfSelected() {},
+        }),
       )
       for (const request of requests) open.add(request)
       const emptied = open.waitUntilEmpty()

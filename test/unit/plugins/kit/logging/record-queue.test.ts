@@ -1,8 +1,10 @@
 // The queue in front of a receiver, with a receiver that does what the test says and a clock that the test
 // moves.
+
 import { expect } from 'chai'
 import type { LogFields } from '../../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../../src/base/random.ts'
+import type { Memory } from '../../../../../src/base/threads/memory-budget.ts'
 import { PluginCounters } from '../../../../../src/plugins/api/plugin-counters.ts'
 import {
   NotSent,
@@ -13,6 +15,7 @@ import {
 } from '../../../../../src/plugins/kit/logging/record-queue.ts'
 import { noWriter } from '../../../../../src/testing/in-process-proxy.ts'
 import { ManualClock } from '../../../../support/base/manual-clock.ts'
+import { ScriptedMemory } from '../../../../support/base/scripted-memory.ts'
 import { testCounters } from '../../../../support/limits/counters.ts'
 import { collect } from '../../../../support/proxy/gateway.ts'
 
@@ -85,7 +88,7 @@ describe('RecordQueue', () => {
 
   beforeEach(() => start())
 
-  function start(options: ScriptedOptions = {}): void {
+  function start(options: ScriptedOptions = {}, memory?: Memory): void {
     clock = new ManualClock()
     lines = []
     carrier = new ScriptedCarrier(options)
@@ -97,6 +100,7 @@ describe('RecordQueue', () => {
       counters: testCounters(),
       writer: noWriter,
       pluginCounters,
+      memory,
     })
   }
 
@@ -108,6 +112,26 @@ describe('RecordQueue', () => {
   const dropped = () => lines.map(({ fields }) => fields.dropped).filter((count) => count !== undefined)
   /** The longest that a receiver is left alone. */
   const rest = () => clock.advance(5000)
+
+  for (const charsKept of [undefined, 20 * 2 ** 20])
+    it(`${charsKept ? 'keeps queue.max_bytes' : 'drops its oldest records'} when memory is full`, async () => {
+      const memory = new ScriptedMemory(new ManualClock(), { relieve: () => true })
+      const policy = {
+        recordsMax: 100,
+        batch: 1,
+        gatherMs: 0,
+        pause: { initialMs: 1, maxMs: 1 },
+        retryMs: 1000,
+      }
+      start({ policy, ...(charsKept && { charsKept }) }, memory)
+      append(...[...'abcdefgh'].map((letter) => letter.repeat(2 ** 20)))
+      memory.enter('full')
+      while (carrier.underWay > 0) await carrier.settle()
+      expect(carrier.carried.map(([record]) => record?.[0]).join('')).to.equal(
+        charsKept ? 'abcdefgh' : 'afgh',
+      )
+      expect(pluginCounters.get('recordsDropped')).to.equal(charsKept ? 0 : 4)
+    })
 
   it('sends a record at once, and the next one after it', async () => {
     append('a', 'b', 'c')

@@ -1,11 +1,14 @@
-// Stalled uploads on a node that is short of memory. `npm run bench -- uploads` measures a real one.
+// Stalled transfers on a node that is short of memory. test/system/memory has real nodes.
+import type { ServerResponse } from 'node:http'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
+import { sweepMs } from '../../../src/base/threads/memory-budget.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
-import { stalledSweeps, uploadSweepMs } from '../../../src/proxy/pipeline/stalled-uploads.ts'
+import { stalledSweeps } from '../../../src/proxy/pipeline/stalled-transfers.ts'
 import { type Counter, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { ScriptedMemory } from '../../support/base/scripted-memory.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { route } from '../../support/proxy/models.ts'
 import { forEachProtocol } from '../../support/proxy/protocol-variants.ts'
@@ -18,18 +21,20 @@ const reads = definePlugin({
   phases: { access: async (request) => void (await request.readBody()) },
 })
 
-forEachProtocol('stalled uploads', (way) => {
+forEachProtocol('stalled transfers', (way) => {
   let upstream: Upstream
   let gateway: TestGateway
   let clock: ManualClock
-  let isMemoryShort: boolean
+  let memory: ScriptedMemory
 
   beforeEach(async () => {
-    isMemoryShort = true
     clock = new ManualClock()
+    memory = new ScriptedMemory(clock)
+    // Two transfers count as the cause, so that no test needs dozens.
+    memory.isFilledBy = (taken) => memory.isFull && taken > 1
+    memory.enter('short')
     upstream = await new Upstream().start()
-    const uploadRoom = { uploadsKept: 1, isMemoryShort: () => isMemoryShort }
-    gateway = await new TestGateway({ lane: way.lane, clock, uploadRoom, plugins: [reads] }).start()
+    gateway = await new TestGateway({ lane: way.lane, clock, memory, plugins: [reads] }).start()
   })
   afterEach(async () => {
     await eventually(() => expect([count('open'), count('heldBodyBytes')]).deep.equal([0, 0]))
@@ -51,7 +56,7 @@ forEachProtocol('stalled uploads', (way) => {
   }
 
   function sweep(times: number): void {
-    for (let i = 0; i < times; i++) clock.advance(uploadSweepMs)
+    for (let i = 0; i < times; i++) clock.advance(sweepMs)
   }
 
   async function complete(upload: PendingExchange): Promise<number> {
@@ -63,15 +68,16 @@ forEachProtocol('stalled uploads', (way) => {
     it(`refuses the longest stalled upload once memory is short${hasPlugin ? ', in a plugin' : ''}`, async () => {
       const subject = forward()
       if (hasPlugin) subject.addPlugin('reads')
-      isMemoryShort = false
+      memory.enter('full')
       const [older, silent] = [await begin(), await begin()]
       sweep(2 * stalledSweeps)
       await send(older)
       sweep(2 * stalledSweeps)
       expect(count('bodiesRefused')).equal(0)
-      isMemoryShort = true
+      memory.enter('short')
       sweep(1)
       expect(await answeredTo(silent)).include({ status: 503 })
+      memory.enter('tight')
       sweep(1)
       expect(await complete(older)).equal(200)
     })
@@ -86,20 +92,27 @@ forEachProtocol('stalled uploads', (way) => {
     expect(await Promise.all(uploads.map(complete))).deep.equal([200, 200])
   })
 
-  it('spares uploads that wait for their service to read @slow', async () => {
-    forward()
-    const readers: (() => void)[] = []
-    upstream.answer = (request, response) =>
-      readers.push(() => request.resume().on('end', () => response.end()))
-    // The buffers of the system take a few megabytes.
-    const body = 'x'.repeat(12_000_000)
-    const asked = [1, 2].map(() => way.ask(gateway, '/', { method: 'POST', body }))
-    await until(() => readers.length === asked.length)
-    // Each turn of the event loop moves the uploads on, until these buffers are full.
+  /** Each turn of the event loop moves the transfers on, until the buffers of the system are full. */
+  async function fillBuffers(): Promise<void> {
     for (let turn = 0; turn < 2000; turn++) await setImmediate()
-    sweep(2 * stalledSweeps)
-    for (const read of readers) read()
-    expect((await Promise.all(asked)).map(({ status }) => status)).deep.equal([200, 200])
+  }
+
+  it('ends a download that its client does not read, and spares an idle stream @slow', async () => {
+    forward()
+    const responses: ServerResponse[] = []
+    upstream.answer = ({ url }, response) => {
+      responses.push(response)
+      response.write(url === '/large' ? Buffer.alloc(64_000_000) : 'first')
+    }
+    const idle = await way.begin(gateway, '/idle').answer
+    const stalled = await way.begin(gateway, '/large').answer
+    const rest = stalled.body.on('error', () => {})
+    await fillBuffers()
+    sweep(stalledSweeps + 2)
+    expect(count('bodiesRefused')).equal(1)
+    for (const response of responses) response.end()
+    expect((await idle.body.toArray()).join('')).equal('first')
+    expect(await rest.toArray().catch(() => 'cut')).equal('cut')
   })
 
   it('spares complete requests that wait for their service', async () => {

@@ -1,0 +1,20 @@
+// The functions of glibc for which Node has no call.
+import { createRequire } from 'node:module'
+import { once } from './packages.ts'
+
+/** Undefined with another C library, or if the optional package koffi is missing. */
+export const loadLibc = once(() => {
+  try {
+    const libc = (createRequire(import.meta.url)('koffi') as typeof import('koffi')).load('libc.so.6')
+    return {
+      trim: libc.func('int malloc_trim(size_t pad)'),
+      advise: libc.func('int madvise(uintptr_t address, size_t length, int advice)'),
+      // Setting no bytes only returns their address.
+      memset: libc.func('uintptr_t memset(void *bytes, int value, size_t length)'),
+      setSocketOption: libc.func('int setsockopt(int fd, int level, int name, int *value, uint32_t length)'),
+      pageBytes: libc.func('int getpagesize()')() as number,
+    }
+  } catch {
+    return undefined
+  }
+})

@@ -1,0 +1,64 @@
+// Spreads new connections over time, so that no more of them open at once than memory has room for. What a
+// connection takes shows only later, when its first body arrives.
+import type { Clock } from '../clock.ts'
+import { type Memory, sweepMs } from './memory-budget.ts'
+
+/** So many connections may open in each interval even without room, so that none waits for good. */
+const connectionsMin = 8
+
+export interface ConnectionPacerOptions {
+  readonly memory: Memory
+  readonly clock: Clock
+  /** A connection counts as new for this many intervals of `sweepMs`. */
+  readonly intervals: number
+  /** Called at the end of an interval. */
+  readonly onRoom: () => void
+}
+
+export class ConnectionPacer {
+  readonly #options: ConnectionPacerOptions
+  /** The new connections, oldest first, each with the interval in which it opened. */
+  readonly #new = new Map<object, number>()
+  #interval = 0
+  #addedInInterval = 0
+  #isScheduled = false
+
+  constructor(options: ConnectionPacerOptions) {
+    this.#options = options
+  }
+
+  get hasRoom(): boolean {
+    return this.#addedInInterval < connectionsMin || this.#new.size < this.#options.memory.newConnectionsMax
+  }
+
+  add(connection: object): void {
+    if (this.#options.memory.newConnectionsMax === Number.POSITIVE_INFINITY) return
+    this.#new.set(connection, this.#interval)
+    this.#addedInInterval++
+    this.#schedule()
+  }
+
+  /** For a connection that has closed, or has shown that it takes little. */
+  remove(connection: object): void {
+    if (this.#new.get(connection) === this.#interval) this.#addedInInterval--
+    this.#new.delete(connection)
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#new.size === 0) return
+    this.#isScheduled = true
+    this.#options.clock.after(sweepMs, () => this.#endInterval())
+  }
+
+  #endInterval(): void {
+    const { intervals, memory, onRoom } = this.#options
+    this.#isScheduled = false
+    this.#addedInInterval = 0
+    this.#interval++
+    for (const [connection, opened] of this.#new)
+      if (opened + intervals <= this.#interval) this.#new.delete(connection)
+    memory.check()
+    onRoom()
+    this.#schedule()
+  }
+}

@@ -1,0 +1,20 @@
+// Connects a worker's memory budget to the measures that concern the whole thread.
+
+import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream'
+import type { Memory, MemoryBudget } from '../../base/threads/memory-budget.ts'
+import { type MemoryMeterOptions, startMemoryBudget } from '../host/memory-watch.ts'
+import { ReadBrake } from './read-brake.ts'
+import { SocketSqueeze } from './socket-squeeze.ts'
+
+export function startWorkerMemory(options: MemoryMeterOptions): Memory {
+  const brake = new ReadBrake(options.clock)
+  const squeeze = new SocketSqueeze()
+  const usualHighWaterMark = getDefaultHighWaterMark(false)
+  const onMeasured = (memory: MemoryBudget) => {
+    // New sockets and streams then ask for a pause after one chunk.
+    setDefaultHighWaterMark(false, Math.min(usualHighWaterMark, memory.chunkBytes))
+    squeeze.follow(memory)
+    brake.follow(memory)
+  }
+  return startMemoryBudget(options, onMeasured, (socket) => squeeze.add(socket))
+}

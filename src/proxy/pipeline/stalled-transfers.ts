@@ -1,0 +1,69 @@
+// Ends stalled transfers before they take the last memory of a node. Backpressure bounds what each of them
+// holds, but not their sum: after a large read or write, node:tls keeps about 100 kB until the connection
+// closes.
+import type { Clock } from '../../base/clock.ts'
+import { type Memory, sweepMs } from '../../base/threads/memory-budget.ts'
+
+export interface Transfer {
+  /**
+   * Grows while a body or a tunnel moves. Undefined if no data is in transit, as for an idle WebSocket or a
+   * request that waits for its service.
+   */
+  readonly movedBytes: number | undefined
+  /** Responds with 503 if it still can, and returns a function that closes the connection or stream. */
+  endStalled(): () => void
+}
+
+/** A transfer has stalled after this many sweeps without a byte. A busy worker sweeps, and judges, later. */
+export const stalledSweeps = 12
+
+/** Each sweep ends this part of the transfers, since only the next measurement shows what that has freed. */
+const endedPart = 1 / 16
+
+interface Progress {
+  readonly bytes: number
+  silentSweeps: number
+}
+
+export class StalledTransfers {
+  readonly #memory: Memory
+  readonly #clock: Clock
+  readonly #list: () => readonly Transfer[]
+  readonly #progress = new WeakMap<Transfer, Progress>()
+  #isEnding = false
+  readonly stop: () => void
+
+  constructor(memory: Memory, clock: Clock, list: () => readonly Transfer[]) {
+    this.#memory = memory
+    this.#clock = clock
+    this.#list = list
+    this.stop = memory.onTight(() => this.#sweep())
+  }
+
+  #sweep(): void {
+    const all = this.#list()
+    const stalled = all.filter((transfer) => this.#countSilence(transfer) >= stalledSweeps)
+    // Once begun, the ending goes on until the whole reserve is free again for other services.
+    this.#isEnding = this.#isEnding ? this.#memory.isFull : this.#memory.isShort
+    // A node with few transfers is short of memory for another reason, such as its configuration.
+    if (!this.#isEnding || !this.#memory.isFilledBy(all.length)) return
+    const silenceOf = (transfer: Transfer) => (this.#progress.get(transfer) as Progress).silentSweeps
+    const closers = stalled
+      .sort((a, b) => silenceOf(b) - silenceOf(a))
+      .slice(0, Math.ceil(all.length * endedPart))
+      .map((transfer) => transfer.endStalled())
+    // A rejected client has this long to read its response.
+    this.#clock.after(sweepMs, () => {
+      for (const close of closers) close()
+    })
+  }
+
+  #countSilence(transfer: Transfer): number {
+    const bytes = transfer.movedBytes
+    const progress = this.#progress.get(transfer)
+    if (progress && progress.bytes === bytes) return ++progress.silentSweeps
+    if (bytes === undefined) this.#progress.delete(transfer)
+    else this.#progress.set(transfer, { bytes, silentSweeps: 0 })
+    return 0
+  }
+}

@@ -1,0 +1,173 @@
+import { expect } from 'chai'
+import { ConnectionPacer } from '../../../../src/base/threads/connection-pacer.ts'
+import { GarbageRelief } from '../../../../src/base/threads/garbage-relief.ts'
+import { graceMs, sweepMs } from '../../../../src/base/threads/memory-budget.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
+
+const mb = 2 ** 20
+
+describe('the memory budget', () => {
+  let clock: ManualClock
+  let memory: ScriptedMemory
+
+  beforeEach(() => {
+    clock = new ManualClock()
+    memory = new ScriptedMemory(clock)
+  })
+
+  it('rejects nothing while it has room', () => {
+    memory.enter('tight')
+    clock.advance(60_000)
+    expect(memory.admits(10_000, 10_000)).to.equal(true)
+  })
+
+  it('lets a burst use the reserve, and then admits only destinations with little', () => {
+    memory.enter('full')
+    expect(memory.admits(1000, 900)).to.equal(true)
+    clock.advance(graceMs)
+    expect([900, 100, 50].map((held) => memory.admits(1000, held))).to.deep.equal([false, false, true])
+  })
+
+  it('keeps a few requests for every destination when the reserve is gone', () => {
+    memory.enter('exhausted')
+    expect([4, 3].map((held) => memory.admits(1000, held))).to.deep.equal([false, true])
+  })
+
+  it('rejects nothing if the traffic is too light to be the cause', () => {
+    memory.enter('exhausted')
+    expect(memory.admits(63, 63)).to.equal(true)
+  })
+
+  it('measures again before traffic can have used up the room', () => {
+    memory.use.usedBytes = 230 * mb
+    memory.check()
+    expect(memory.isTight).to.equal(false)
+    clock.advance(34)
+    memory.check()
+    expect(memory.isExhausted).to.equal(true)
+  })
+
+  it('shrinks chunks as transfers crowd the room that is left', () => {
+    const chunkKbOf = (transfers: number) => {
+      memory.use.transfers = transfers
+      memory.measure()
+      return memory.chunkBytes / 1024
+    }
+    expect([0, 400, 800, 100_000].map(chunkKbOf)).to.deep.equal([64, 64, 32, 16])
+  })
+
+  describe('with backlogs', () => {
+    function backlogsOf(memory: ScriptedMemory, sizesMb: number[]) {
+      for (const i of sizesMb.keys())
+        memory.addBacklog({
+          size: () => (sizesMb[i] as number) * mb,
+          shrinkTo(bytes) {
+            sizesMb[i] = Math.round(bytes / mb)
+          },
+        })
+      return sizesMb
+    }
+
+    it('drops no records if a collection makes enough room', () => {
+      const relieved = new ScriptedMemory(clock, {
+        measure: () => memory.use,
+        relieve() {
+          memory.enter('roomy')
+          return true
+        },
+      })
+      const sizesMb = backlogsOf(relieved, [16, 16])
+      memory.enter('tight')
+      relieved.measure()
+      expect(sizesMb).to.deep.equal([16, 16])
+    })
+
+    it('halves the long ones while it is tight, and leaves them their share when it is full', () => {
+      const memory = new ScriptedMemory(clock, { relieve: () => true })
+      const sizesMb = backlogsOf(memory, [16, 1, 0])
+      memory.enter('tight')
+      expect(sizesMb).to.deep.equal([8, 1, 0])
+      memory.enter('full')
+      expect(sizesMb).to.deep.equal([2, 1, 0])
+    })
+  })
+
+  describe('with new connections', () => {
+    let rooms: number
+    let pacer: ConnectionPacer
+
+    beforeEach(() => {
+      rooms = 0
+      pacer = new ConnectionPacer({ memory, clock, intervals: 2, onRoom: () => rooms++ })
+    })
+
+    function openAll(): object[] {
+      const opened: object[] = []
+      while (pacer.hasRoom) pacer.add(opened[opened.push({}) - 1] as object)
+      return opened
+    }
+
+    it('opens as many as the room allows, and more once those are no longer new', () => {
+      expect(openAll()).to.have.length(256)
+      clock.advance(sweepMs)
+      expect(openAll()).to.have.length(8)
+      clock.advance(sweepMs)
+      expect(openAll()).to.have.length(248)
+      expect(rooms).to.equal(2)
+    })
+
+    it('does not slow short connections, even without room', () => {
+      memory.enter('exhausted')
+      for (const connection of openAll()) pacer.remove(connection)
+      expect(openAll()).to.have.length(8)
+    })
+  })
+})
+
+describe('the relief of garbage', () => {
+  const tight = { isTight: true, isFull: false, usedBytes: 180 * mb }
+
+  function start() {
+    const clock = new ManualClock()
+    const state = { heldMb: 20, transfers: 100, calls: [] as string[] }
+    const heap = {
+      heldBytes: () => state.heldMb * mb,
+      collectNow() {
+        state.calls.push('collect')
+        clock.advance(50)
+      },
+      trim: () => void state.calls.push('trim'),
+    }
+    const relief = new GarbageRelief({ clock, heap, transfers: () => state.transfers })
+    const relieve = (memory = tight) => {
+      relief.relieve(memory)
+      return state.calls.splice(0).join()
+    }
+    return { clock, state, relieve }
+  }
+
+  it('does nothing while there is room, or while nothing changes', () => {
+    const { clock, relieve } = start()
+    expect([relieve({ ...tight, isTight: false }), relieve()]).to.deep.equal(['', 'collect,trim'])
+    clock.advance(60_000)
+    expect(relieve({ ...tight, isFull: true })).to.equal('')
+  })
+
+  it('pauses after a collection, unless the budget is full', () => {
+    const { state, relieve } = start()
+    relieve()
+    state.heldMb += 10
+    expect([relieve(), relieve({ ...tight, isFull: true })]).to.deep.equal(['', 'collect,trim'])
+  })
+
+  it('collects after many transfers have ended, and only trims after growth outside the heap', () => {
+    const { clock, state, relieve } = start()
+    relieve()
+    clock.advance(1000)
+    state.transfers = 10
+    expect(relieve()).to.equal('collect,trim')
+    clock.advance(1000)
+    expect([relieve(), relieve({ ...tight, usedBytes: 190 * mb })]).to.deep.equal(['', 'trim'])
+  })
+})
