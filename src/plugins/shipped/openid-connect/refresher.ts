@@ -1,6 +1,7 @@
 // Renews the tokens of sessions. An issuer that rotates refresh tokens ends the session if a token is used
 // twice, so one worker of the cluster takes a lease in the session's row, and the others wait for its result.
 import type { PluginHost } from '../../api/host.ts'
+import { Refusal } from '../../api/plugin.ts'
 import { GrantRefused, IssuerAway } from '../../kit/openid/errors.ts'
 import { IssuerClient } from '../../kit/openid/issuer-client.ts'
 import type { Issuers } from '../../kit/openid/issuers.ts'
@@ -18,13 +19,15 @@ const retryMs = 10_000
 const awayMs = 60_000
 /** A refresh calls the issuer for its document, the tokens, its keys and the user info. */
 const callsMax = 4
+/** The document and the keys are usually cached, so a refresh is overdue after the time for two calls. */
+const callsUsual = 2
 const lookAgainMs = 50
 /** The pause before a failed write of a refresh's result is repeated. */
 const rewriteMs = 250
 /** Such a write is repeated for this long. That outlasts a failover, and bounds the tokens in memory. */
 const rewritingMs = 300_000
-/** Requests wait at least this long for another worker's result, which allows for a repeated write. */
-const waitMinMs = 1000
+/** Requests wait this long for an overdue result, which allows for a repeated write. */
+const graceMs = 1000
 
 type Write = () => Promise<Stored | undefined>
 
@@ -43,8 +46,8 @@ export class Refresher {
   }
 
   /**
-   * Returns the session with valid tokens, or with its old ones while the issuer or the lease's holder is
-   * away; undefined if it has ended.
+   * Returns the session with valid tokens, or with its old ones while the issuer is away; undefined if it has
+   * ended. Rejects with 503 if the lease's holder is overdue, since the issuer may have refused the refresh.
    */
   current(stored: Stored, settings: Settings): Stored | undefined | Promise<Stored | undefined> {
     const { session } = stored
@@ -72,8 +75,10 @@ export class Refresher {
     for (;;) {
       const stored = await this.#store.read(known)
       const now = clock.now()
-      if (!stored || stored.session.grantedAt !== known.session.grantedAt || !isDue(stored.session, now))
-        return stored
+      if (!stored || !isDue(stored.session, now)) return stored
+      const { grantedAt, leasedUntil = 0 } = stored.session
+      // Tokens whose write was delayed can have expired before this request arrived.
+      if (grantedAt !== known.session.grantedAt && expiryOf(stored.session) >= startedAt) return stored
       const unsaved = this.#unsaved.get(stored.id)
       if (unsaved) await unsaved()
       else if (!isLeased(stored.session, now)) {
@@ -81,8 +86,9 @@ export class Refresher {
         if (leased) return this.#save(leased.id, await this.#refresh(leased, settings))
       } else {
         // The holder may have died. Its lease must still run out, since it may also just be slow.
-        const overdueAt = (stored.session.leasedUntil ?? 0) - leaseMs + settings.timeout
-        if (now >= Math.max(overdueAt, startedAt + waitMinMs)) return stored
+        const overdueAt = leasedUntil - leaseMs + callsUsual * settings.timeout
+        if (now >= Math.max(overdueAt, startedAt) + graceMs)
+          throw new Refusal(503, 'The session could not be renewed')
       }
       await clock.sleep(lookAgainMs)
     }

@@ -961,6 +961,15 @@ describe('sign-in by OpenID Connect', () => {
           expect(issuer.count('token')).equal(2)
         })
 
+      it('admits no token that has expired before it was stored', async () => {
+        issuer.granted = { expires_in: 60 }
+        expect(await statusOf(cookie)).equal(503)
+        clock.advance(120_000)
+        issuer.refreshTokens.clear()
+        writer.onWrite = () => {}
+        expect((await send()).result).equal(302)
+      })
+
       it('ends the session later if the issuer has refused', async () => {
         issuer.refreshTokens.clear()
         expect(await statusOf(cookie)).equal(503)
@@ -977,7 +986,7 @@ describe('sign-in by OpenID Connect', () => {
         expect(await send()).deep.equal({ result: 'Bearer access-3', waitedMs: 0 })
       })
 
-      it('uses the old tokens if the holder of the lease is gone', async () => {
+      it('admits no expired token while the holder of the lease is silent', async () => {
         // The lease is stored, but its holder never learns that.
         writer.onWrite = () => {}
         const update = writer.update.bind(writer)
@@ -987,10 +996,11 @@ describe('sign-in by OpenID Connect', () => {
           throw Object.assign(new Error('away'), { code: 'write-failed' })
         }
         expect(await statusOf(cookie)).equal(503)
-        clock.advance(10_000)
-        expect(await send()).deep.equal({ result: 'Bearer access-2', waitedMs: 1000 })
+        clock.advance(19_500)
+        expect(await send()).deep.equal({ result: 503, waitedMs: 1500 })
+        expect(await send()).deep.equal({ result: 503, waitedMs: 1000 })
         expect(issuer.count('token')).equal(1)
-        clock.advance(40_000)
+        clock.advance(28_000)
         expect(await send()).deep.equal({ result: 'Bearer access-3', waitedMs: 0 })
       })
     })
