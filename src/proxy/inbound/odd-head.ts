@@ -24,12 +24,10 @@ export function mendHead(
   earlier: Buffer | undefined,
 ): Buffer | 'incomplete' | undefined {
   const isTarget = isUnencodedTarget(first)
-  if (!isTarget && codeOf(first) !== 'HPE_INVALID_HEADER_TOKEN') return undefined
-  if (!earlier)
-    return isTarget && last === first ? withEncodedTarget(last.rawPacket, last.bytesParsed) : undefined
+  if (!earlier || (!isTarget && codeOf(first) !== 'HPE_INVALID_HEADER_TOKEN')) return undefined
   const bytes = Buffer.concat([earlier, last.rawPacket])
   if (!/\n\r?\n/.test(bytes.toString('latin1', Math.max(0, earlier.length - 2)))) return 'incomplete'
-  return isTarget ? withEncodedTarget(bytes, '\r\n'.length) : withMendedLines(bytes)
+  return isTarget ? withEncodedTarget(bytes) : withMendedLines(bytes)
 }
 
 function withMendedLines(bytes: Buffer): Buffer | undefined {

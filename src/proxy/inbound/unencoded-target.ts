@@ -23,12 +23,9 @@ export function isUnencodedTarget(error: Error): boolean {
   return codeOf(error) === 'HPE_INVALID_URL' && (rawPacket[bytesParsed] ?? 0) > 0x7f
 }
 
-/**
- * Returns the bytes with their first line encoded, or undefined unless that is a whole request line.
- * @param from  an index in the line that has the error
- */
-export function withEncodedTarget(bytes: Buffer, from: number): Buffer | undefined {
-  const line = bytes.toString('latin1', 0, bytes.indexOf('\n', from) + 1)
+/** Returns the bytes with their first line encoded, or undefined unless that is a whole request line. */
+export function withEncodedTarget(bytes: Buffer): Buffer | undefined {
+  const line = bytes.toString('latin1', 0, bytes.indexOf('\n', '\r\n'.length) + 1)
   if (!requestLine.test(line)) return undefined
   return Buffer.concat([Buffer.from(encodeHighBytes(line)), bytes.subarray(line.length)])
 }

@@ -94,6 +94,13 @@ inEachLaneAndModel('odd header lines', (lane, model) => {
     expect((await upstream.take()).map(({ line }) => line)).deep.equal(['GET /first', 'GET /second'])
   })
 
+  it('takes no part of a method for a request', async () => {
+    const socket = await connect(gateway.port)
+    expect(await statusOf(socket, `${head('GET /first', 'A[0]: b')}PROP`)).equal('200')
+    expect(await statusOf(socket, head('PATCH /\xe9'))).equal('400')
+    expect((await upstream.take()).map(({ line }) => line)).deep.equal(['GET /first'])
+  })
+
   it('takes no part of a body for a request', async () => {
     const socket = await connect(gateway.port)
     const body = head('GET /smuggled', 'A[0]: b')
