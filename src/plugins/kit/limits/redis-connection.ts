@@ -84,6 +84,7 @@ export class RedisConnection {
         onLate(message)
       })
       try {
+        gatherWrites(client)
         return (await client.eval(script, keys.length, ...keys, ...values)) as number[]
       } catch (error) {
         if (!isReplyError(error)) throw new Error(this.#describe(this.#cause ?? error))
@@ -257,4 +258,11 @@ export class RedisConnection {
     const { host, port } = this.#settings
     return `Redis at ${host}:${port} cannot be used: ${describeError(cause)}`
   }
+}
+
+/** Sends the scripts of a batch in one system call. */
+function gatherWrites({ stream }: Redis): void {
+  if (stream.writableCorked > 0) return
+  stream.cork()
+  process.nextTick(() => stream.uncork())
 }
