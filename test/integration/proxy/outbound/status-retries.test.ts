@@ -14,7 +14,7 @@ import { DnsServer } from '../../../support/network/dns-server.ts'
 import { freePort } from '../../../support/network/free-port.ts'
 import { addTo, passiveChecks, targetRows, upstreamRow } from '../../../support/proxy/balanced.ts'
 import { collect, TestGateway } from '../../../support/proxy/gateway.ts'
-import { ask } from '../../../support/proxy/raw-http.ts'
+import { ask, connect } from '../../../support/proxy/raw-http.ts'
 import { nextEvent, until } from '../../../support/wait.ts'
 
 /** A status, or a function that returns one for a path. */
@@ -135,6 +135,26 @@ describe('retries after a status', function () {
       await serveTargets([behavior, behavior, behavior])
       expect([await get(20, 20), totalAttempts()]).deep.equal([{ 503: 20 }, 30])
     })
+
+  it('releases a waiting response once its client has left', async () => {
+    const closed = Promise.withResolvers<void>()
+    let open = 0
+    // The retries never end, so the requests beyond the budget keep waiting.
+    const seen = new Set<string>()
+    const behavior = (path: string) => (seen.size < seen.add(path).size ? 503 : new Promise<number>(() => {}))
+    await serveTargets([behavior, behavior, behavior])
+    for (const server of servers)
+      server.on('connection', (socket) => {
+        open++
+        socket.once('close', () => --open === 0 && closed.resolve())
+      })
+    const clients = await Promise.all(Array.from({ length: 20 }, () => connect(gateway.port)))
+    for (const [i, client] of clients.entries()) client.write(`GET /${i} HTTP/1.1\r\nHost: test\r\n\r\n`)
+    await until(() => totalAttempts() === 25)
+    for (const client of clients) client.resetAndDestroy()
+    await closed.promise
+    expect(totalAttempts()).equal(25)
+  })
 
   it('does not return to an address after its 429 if the other one refuses', async () => {
     const addresses = await serve('orders.test', [429])
