@@ -107,6 +107,10 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     return this.#body === undefined && isIdempotent(this.#request.method)
   }
 
+  get service(): object | undefined {
+    return this.#request.upstream.service
+  }
+
   get failed(): readonly AttemptRecord[] | undefined {
     return this.#owner.failed
   }

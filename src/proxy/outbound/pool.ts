@@ -25,6 +25,8 @@ export interface ConnectionWaiter {
   readonly isUpgrade: boolean
   /** True if the request may be sent again when the upstream closes the connection without a response. */
   readonly isRepeatable: boolean
+  /** The same object for all requests of a service. */
+  readonly service: object | undefined
   /** See `AttemptOwner`. */
   readonly failed: readonly AttemptRecord[] | undefined
   /** True if the request comes from this client. */
@@ -152,16 +154,18 @@ export class Pool implements ConnectionOwner {
     return !this.isAtLimit && this.#pacer.hasRoom
   }
 
-  /**
-   * While memory is tight, few connections open, and the newest requests get them. Otherwise a backlog of
-   * downloads would hold up the other services of this upstream.
-   */
   #openForWaiters(): void {
     if (this.#waiters.size === 0 || !this.#mayOpen) return
-    for (const waiter of this.#options.memory.isTight ? [...this.#waiters].reverse() : this.#waiters) {
+    for (const waiter of this.#options.memory.isTight ? this.#waitersOfSmallServicesFirst : this.#waiters) {
       if (!this.#mayOpen) return
       if (this.#waiters.delete(waiter)) this.#acquireNew(waiter)
     }
+  }
+
+  /** While few connections open, one service's backlog must not hold up the others at the same address. */
+  get #waitersOfSmallServicesFirst(): ConnectionWaiter[] {
+    const byService = Map.groupBy(this.#waiters, ({ service }) => service)
+    return [...byService.values()].sort((a, b) => a.length - b.length).flat()
   }
 
   /** Ends the wait of a request that no longer needs a connection. */

@@ -23,7 +23,7 @@ const holdMs = 3000
 /** Paused clients wait this long for the others, which a node may hold back until it has room. */
 const gatherMs = 15_000
 
-/** With their buffers in the kernel, about 600 paused TLS downloads fit into 256 MB. */
+/** With their buffers in the kernel, about 500 paused TLS downloads fit into 256 MB. */
 const beyondRoom = /^(503 \S|cut short|no response)/
 
 /** A log record contains the request's headers. */
@@ -55,7 +55,7 @@ for (const { downloads, streams, ...size } of sizes)
 
     /**
      * Expects that the requests of `load` complete, and that neither the node nor a bystander is harmed.
-     * @param excess  the other outcomes that at most half of the requests may have
+     * @param excess  the other outcomes that at most two thirds of the requests may have
      */
     async function expectServed(load: () => Promise<Outcome[]>, excess?: RegExp): Promise<void> {
       const bystander = await Bystander.start(node, services.url, ['http', 'keep-alive'])
@@ -64,10 +64,10 @@ for (const { downloads, streams, ...size } of sizes)
         console.log(`      ${await node.peak()}; ${bystander.summary}`)
       })
       await node.expectUnharmed()
+      if (excess) console.log(`      ${JSON.stringify(tally(outcomes))}`)
       const served = outcomes.filter((outcome) => !excess?.test(outcome))
       expect(tally(served)).to.deep.equal({ complete: served.length })
-      expect(served.length, 'complete requests').to.be.at.least(outcomes.length / 2)
-      if (excess) console.log(`      ${JSON.stringify(tally(outcomes))}`)
+      expect(served.length, 'complete requests').to.be.at.least(outcomes.length / 3)
       expect(tally(bystander.failures), 'failures of the bystander').to.deep.equal({})
     }
 

@@ -21,6 +21,8 @@ export interface Size {
 
 export const isLimited = !process.env.TEST_UNLIMITED
 
+const countsSockets = !process.env.TEST_FREE_SOCKETS
+
 /** Scales the number of clients and requests. */
 export const loadShare = Number(process.env.TEST_LOAD ?? 1)
 
@@ -64,7 +66,7 @@ export class LimitedNode {
     await database.query('drop schema public cascade; create schema public')
     // A node ignores a limit above the memory of its machine.
     const group = await MemoryGroup.make(isLimited ? limitMb * 2 ** 20 : 2 * totalmem(), releases)
-    await group.countSockets()
+    if (countsSockets) await group.countSockets()
     const how = { ...program, through: group.through }
     const process = await NodeProcess.start(database, { workers, ...settings }, how)
     releases.defer(() => process.remove())
