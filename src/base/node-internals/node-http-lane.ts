@@ -34,11 +34,21 @@ const noBytes = Buffer.alloc(0)
 export class NodeHttpLane {
   readonly #accept: Accept
   readonly #headBytesMax: number
+  readonly #onHeadKept: () => void
   readonly #readings = new WeakMap<Socket, Reading>()
 
-  /** @param connected  the event by which the server would take every connection itself */
-  constructor(server: Server, connected: 'connection' | 'secureConnection', headBytesMax: number) {
+  /**
+   * @param connected   the event by which the server would take every connection itself
+   * @param onHeadKept  called after each read that leaves a head incomplete
+   */
+  constructor(
+    server: Server,
+    connected: 'connection' | 'secureConnection',
+    headBytesMax: number,
+    onHeadKept: () => void,
+  ) {
     this.#headBytesMax = headBytesMax
+    this.#onHeadKept = onHeadKept
     this.#accept = takeNodeListener(server, connected)
   }
 
@@ -63,6 +73,7 @@ export class NodeHttpLane {
       else if (reading.head) {
         const head = Buffer.concat([reading.head, read ?? parser.getCurrentBuffer()])
         reading.head = head.length <= this.#headBytesMax ? head : undefined
+        this.#onHeadKept()
       }
     }
     parser[kOnMessageBegin] = () => {

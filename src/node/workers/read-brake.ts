@@ -10,6 +10,12 @@ import { type MemoryBudget, sweepMs } from '../../base/threads/memory-budget.ts'
 /** An exhausted node may grow by this much between two stops, so that transfers can still finish. */
 const stepBytes = 2 ** 20
 
+/**
+ * A read moves bytes from the kernel into the process, and the kernel's count falls only later. So while
+ * socket buffers drain, the use may rebound by this part of them.
+ */
+const reboundPart = 1 / 4
+
 /** Sockets that are read again in one turn. */
 const socketsPerTurn = 32
 
@@ -25,9 +31,10 @@ export class ReadBrake {
   }
 
   /** Call it after each measurement. */
-  follow(budget: Pick<MemoryBudget, 'isExhausted' | 'usedBytes' | 'sockets'>): void {
-    const { isExhausted, usedBytes, sockets } = budget
-    this.#allowedBytes = Math.min(this.#allowedBytes, usedBytes + stepBytes)
+  follow(budget: Pick<MemoryBudget, 'isExhausted' | 'usedBytes' | 'socketBytes' | 'sockets'>): void {
+    const { isExhausted, usedBytes, socketBytes, sockets } = budget
+    const slackBytes = isExhausted ? Math.max(stepBytes, socketBytes * reboundPart) : stepBytes
+    this.#allowedBytes = Math.min(this.#allowedBytes, usedBytes + slackBytes)
     if (this.#isHolding || !isExhausted || usedBytes <= this.#allowedBytes) return
     for (const socket of sockets) {
       suspendReads(socket)
@@ -36,7 +43,7 @@ export class ReadBrake {
     this.#isHolding = true
     this.#clock.after(sweepMs, () => {
       this.#isHolding = false
-      this.#allowedBytes = budget.usedBytes + stepBytes
+      this.#allowedBytes = Math.max(this.#allowedBytes, budget.usedBytes + stepBytes)
       this.#release()
     })
   }

@@ -175,7 +175,8 @@ export class ConnectionLimit {
   #evict(queue: SlotQueue): void {
     const slot = queue.oldest as ConnectionSlot
     const activity = queue === this.#slots.idle ? slot.occupant.activity : undefined
-    if (activity === 'sends-head') slot.markOpening()
+    // Thousands of incomplete heads can exhaust the memory before their time as new connections is over.
+    if (activity === 'sends-head' && !this.memory.isExhausted) slot.markOpening()
     // The end of the response is lost if the connection closes. Its timeouts bound it from now on.
     else if (activity === 'reads-response') slot.markBusy()
     else {

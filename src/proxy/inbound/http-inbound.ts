@@ -168,6 +168,7 @@ export class HttpInbound implements Inbound {
       this.#server,
       tls ? 'secureConnection' : 'connection',
       serverOptions.maxHeaderSize as number,
+      this.#connectionLimit.memory.check,
     )
     this.#fastLane = options.fastLane === false ? undefined : this.#createFastLane()
     this.#http2Connections = this.#createHttp2Connections()

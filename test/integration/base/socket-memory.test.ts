@@ -54,6 +54,22 @@ describe('the sockets of a worker without memory', () => {
     expect(String(await once(braked.accepted, 'data'))).to.equal('third')
   })
 
+  it('are read on while the use rebounds from draining socket buffers', async () => {
+    const { client, accepted } = await connectPair()
+    const brake = new ReadBrake(clock)
+    memory.track(accepted)
+    const followMb = (usedMb: number) => {
+      Object.assign(memory.use, { usedBytes: usedMb * 2 ** 20, socketBytes: 80 * 2 ** 20 })
+      memory.measure()
+      brake.follow(memory)
+    }
+    followMb(230)
+    clock.advance(sweepMs)
+    for (const usedMb of [222, 226]) followMb(usedMb)
+    client.write('first')
+    expect(String(await once(accepted, 'data'))).to.equal('first')
+  })
+
   it('get narrow buffers while the buffers of all take much of the budget', async function () {
     if (!loadLibc() || !execFileSync('sh', ['-c', 'command -v ss || true']).length)
       skipWithout(this, 'glibc and ss')

@@ -1,0 +1,52 @@
+// Open connections that each hold a part of a head, on a node that runs out of memory.
+import { once } from 'node:events'
+import type { Socket } from 'node:net'
+import { expect } from 'chai'
+import { evictionSweepMs, idleAfterMs } from '../../../src/proxy/inbound/connection-limit.ts'
+import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
+import { ManualClock } from '../../support/base/manual-clock.ts'
+import { ScriptedMemory, usedMbOf } from '../../support/base/scripted-memory.ts'
+import { TestGateway } from '../../support/proxy/gateway.ts'
+import { connect } from '../../support/proxy/raw-http.ts'
+import { until } from '../../support/wait.ts'
+
+describe('incomplete heads', () => {
+  let clock: ManualClock
+  let memory: ScriptedMemory
+  let gateway: TestGateway
+  let socket: Socket
+
+  beforeEach(async () => {
+    clock = new ManualClock()
+    memory = new ScriptedMemory(clock)
+    gateway = await new TestGateway({ clock, memory }).start()
+    socket = await connect(gateway.port)
+    socket.write('GET / HTTP/1.1\r\nHost: test\r\n\r\n')
+    await once(socket, 'data')
+  })
+  afterEach(async () => {
+    socket.destroy()
+    const stopped = gateway.stop()
+    clock.advance(1000)
+    await stopped
+  })
+
+  /** No timer measures meanwhile, so only the head can make the budget notice its use. */
+  async function sendPartIn(stage: keyof typeof usedMbOf): Promise<void> {
+    memory.use.usedBytes = usedMbOf[stage] * 2 ** 20
+    clock.advance(100)
+    socket.write('GET / HTTP/1.1\r\nHost: te')
+    await until(() => memory.isFull)
+  }
+
+  for (const [stage, evicted] of [
+    ['short', 0],
+    ['exhausted', 1],
+  ] as const)
+    it(`are measured, and ${evicted ? 'closed' : 'kept'} while memory is ${stage}`, async () => {
+      memory.isFilledBy = (taken) => memory.isFull && taken > 0
+      await sendPartIn(stage)
+      for (let ms = 0; ms < 2 * idleAfterMs; ms += evictionSweepMs) clock.advance(evictionSweepMs)
+      expect(new ProxyCounters(gateway.counters).get('evicted')).to.equal(evicted)
+    })
+})
