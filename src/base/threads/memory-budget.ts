@@ -133,6 +133,8 @@ export class MemoryBudget implements Memory {
   readonly #backlogs = new Set<Backlog>()
   readonly #untrack: (this: Socket) => void
   #transfers = 0
+  /** The use when the node last had hardly any traffic. */
+  #restingBytes = 0
   #validUntil = 0
   #hadRoomAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
@@ -159,7 +161,7 @@ export class MemoryBudget implements Memory {
   }
 
   get newConnectionsMax(): number {
-    return (this.stages.fullBytes - this.usedBytes) / bytesPerNewConnection
+    return (this.#filledBytes - this.usedBytes) / bytesPerNewConnection
   }
 
   readonly check = (): void => {
@@ -190,7 +192,7 @@ export class MemoryBudget implements Memory {
   }
 
   isFilledBy(taken: number): boolean {
-    return this.isFull && taken >= takenMin && !this.#isInGrace
+    return this.usedBytes > this.#filledBytes && taken >= takenMin && !this.#isInGrace
   }
 
   track(socket: Socket): void {
@@ -219,6 +221,12 @@ export class MemoryBudget implements Memory {
     }
   }
 
+  /** The use from which traffic is the cause. Beside a large configuration, it may also use the reserves. */
+  get #filledBytes(): number {
+    const { fullBytes, exhaustedBytes } = this.stages
+    return Math.min(exhaustedBytes, Math.max(fullBytes, this.#restingBytes + exhaustedBytes - fullBytes))
+  }
+
   get #isInGrace(): boolean {
     return !this.isShort && this.#options.clock.monotonic() - this.#hadRoomAt < graceMs
   }
@@ -233,6 +241,7 @@ export class MemoryBudget implements Memory {
     this.usedBytes = usedBytes
     this.socketBytes = socketBytes
     this.#transfers = transfers
+    if (transfers < takenMin || usedBytes < this.#restingBytes) this.#restingBytes = usedBytes
     this.isTight = this.usedBytes > tightBytes
     this.isFull = this.usedBytes > fullBytes
     if (!this.isFull) this.#hadRoomAt = this.#options.clock.monotonic()

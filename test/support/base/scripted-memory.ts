@@ -18,7 +18,9 @@ export class ScriptedMemory extends MemoryBudget {
     this.start()
   }
 
-  enter(stage: keyof typeof usedMbOf): void {
+  /** @param transfers  by default, enough to be the cause of the use */
+  enter(stage: keyof typeof usedMbOf, transfers = 64): void {
+    this.use.transfers = transfers
     this.use.usedBytes = usedMbOf[stage] * mb
     this.measure()
   }

@@ -39,6 +39,15 @@ describe('the memory budget', () => {
     expect(memory.admits(63, 63)).to.equal(true)
   })
 
+  it('lets traffic use the reserves if the node is full without it', () => {
+    memory.enter('full', 0)
+    clock.advance(graceMs)
+    memory.enter('short')
+    expect(memory.admits(150, 150)).to.equal(true)
+    memory.enter('exhausted')
+    expect(memory.admits(150, 150)).to.equal(false)
+  })
+
   it('measures again before traffic can have used up the room', () => {
     memory.use.usedBytes = 230 * mb
     memory.check()
