@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import type { Timer } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
 import { StatusRejected, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
@@ -36,6 +37,7 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
   readonly freshness: Deadline | undefined
   /** Undefined: each request gets all `retries` of its service. */
   readonly retryBudget?: RetryBudget | undefined
+  readonly memory?: Memory | undefined
   /** For the requests to services that speak HTTP/1.1. */
   readonly retryRules: RetryRules
   readonly counters: ProxyCounters
@@ -253,7 +255,9 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       this.body.discard()
       return
     }
-    if (!isHarmless) this.#balanced?.onFailure(error)
+    // An exhausted worker suspends its reads, so the target may have answered in time.
+    const isUnread = this.#context.memory?.isExhausted && error.reason.endsWith('-timeout')
+    if (!isHarmless && !isUnread) this.#balanced?.onFailure(error)
     this.failed ??= []
     this.failed.push({ ...this.#current, failure: { error, at: this.#balancing.clock.monotonic() } })
     const records = this.#lookUpRecords(failure)

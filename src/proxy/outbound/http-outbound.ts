@@ -159,6 +159,7 @@ export class HttpOutbound implements Outbound {
       counters,
       readAhead: { clock, heldBytesMax, ms: uploadPauseMs },
       retryBudget: options.retryBudget,
+      memory: options.memory,
       retryRules: options.retryRules ?? usualRetryRules,
       freshness: options.freshness,
       http: {

@@ -100,6 +100,10 @@ export class Http2UpstreamConnection implements SessionOwner {
     this.#socket.once('close', () => this.#onClose())
   }
 
+  onProgress(): void {
+    this.#deps.memory.check()
+  }
+
   /** True once the upstream's SETTINGS have allowed a request. */
   get isOpen(): boolean {
     return this.#state === 'open'

@@ -24,6 +24,8 @@ import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { deafServer } from '../../../support/network/deaf-server.ts'
 import { DnsServer } from '../../../support/network/dns-server.ts'
@@ -80,6 +82,7 @@ describe('balancing', () => {
   let dns: DnsServer
   let targets: Target[]
   let freshness: Deadline
+  let memory: ScriptedMemory
   const lines: { sentence: string; fields: LogFields }[] = []
 
   beforeEach(async () => {
@@ -102,7 +105,9 @@ describe('balancing', () => {
     const tlsContext = new UpstreamTlsContext({ authorities: certificate, verify: true })
     freshness = new Deadline(deadlineBuffer(), fairClock)
     freshness.set({ monotonic: Number.POSITIVE_INFINITY, wall: Number.POSITIVE_INFINITY })
-    gateway = await new TestGateway({ outbound: { balancing, freshness, tlsContext, resolver } }).start()
+    memory = new ScriptedMemory(new ManualClock())
+    const outbound = { balancing, freshness, tlsContext, resolver, memory }
+    gateway = await new TestGateway({ outbound }).start()
     const service = gateway.add('services', {
       host: 'up',
       retries: 2,
@@ -532,6 +537,18 @@ describe('balancing', () => {
     expect(healths()).to.deep.equal(['UNHEALTHY', 'HEALTHY', 'HEALTHY'])
     for (let i = 0; i < 8; i++) await send()
     expect(counts()[2]).to.equal(4)
+  })
+
+  it('blames no target for a timeout while memory is exhausted', async () => {
+    const [first] = targets as [Target]
+    configure([100], { healthchecks: { passive: passiveChecks(1) } })
+    first.respond = () => {}
+    memory.enter('exhausted')
+    expect((await send(post)).status).to.equal(504)
+    expect(healths()).to.deep.equal(['HEALTHY'])
+    memory.enter('roomy')
+    expect((await send(post)).status).to.equal(504)
+    await until(() => healths()[0] === 'UNHEALTHY')
   })
 
   it('probes targets: out when one fails, and back when it answers', async () => {
