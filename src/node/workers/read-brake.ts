@@ -12,7 +12,7 @@ const stepBytes = 2 ** 20
 
 /**
  * A read moves bytes from the kernel into the process, and the kernel's count falls only later. So while
- * socket buffers drain, the use may rebound by this part of them.
+ * socket buffers drain, the use may rebound by this part of them, as long as the process itself has room.
  */
 const reboundPart = 1 / 4
 
@@ -31,9 +31,12 @@ export class ReadBrake {
   }
 
   /** Call it after each measurement. */
-  follow(budget: Pick<MemoryBudget, 'isExhausted' | 'usedBytes' | 'socketBytes' | 'sockets'>): void {
-    const { isExhausted, usedBytes, socketBytes, sockets } = budget
-    const slackBytes = isExhausted ? Math.max(stepBytes, socketBytes * reboundPart) : stepBytes
+  follow(
+    budget: Pick<MemoryBudget, 'isExhausted' | 'usedBytes' | 'socketBytes' | 'sockets' | 'stages'>,
+  ): void {
+    const { isExhausted, usedBytes, socketBytes, sockets, stages } = budget
+    const mayRebound = isExhausted && usedBytes - socketBytes < stages.fullBytes
+    const slackBytes = mayRebound ? Math.max(stepBytes, socketBytes * reboundPart) : stepBytes
     this.#allowedBytes = Math.min(this.#allowedBytes, usedBytes + slackBytes)
     if (this.#isHolding || !isExhausted || usedBytes <= this.#allowedBytes) return
     for (const socket of sockets) {
