@@ -74,7 +74,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import { cacheShare } from '../../settings/memory-plan.ts'
+import { cacheShare, memoryLimit } from '../../settings/memory-plan.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
 import {
   createResolver,
@@ -478,6 +478,7 @@ class ProxyWorker implements WorkerMethods {
         freshness,
         tlsContext: this.#upstreamTls,
         memory: this.#memory,
+        windowBytesMax: Math.min(windowBytesMaxDefault, memoryLimit() / 16 / config.workers),
         // Idle connections use descriptors that requests to other upstreams may need.
         keptMax: Math.ceil(config['proxy.connections_max'] / 2),
         heldBytesMax,

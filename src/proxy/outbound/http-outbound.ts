@@ -96,6 +96,8 @@ export interface HttpOutboundOptions {
    * one address. Lower takes more handshakes. Default 60,000.
    */
   readonly ageMs?: number
+  /** Bytes that gRPC servers may send to this thread before clients take them. Default 128 MiB. */
+  readonly windowBytesMax?: number
   /** The setting `proxy.held_body_max`. Default 8 MiB. */
   readonly heldBytesMax?: number | undefined
   /** The setting `proxy.upload_pause`, or Infinity. Default 10,000. */
@@ -314,7 +316,8 @@ export class HttpOutbound implements Outbound {
     }
     if (upstream.isGrpc) {
       const { connectMs } = upstream.service ?? timeouts
-      return new Http2Pool({ ...common, connectMs, ageMs, requests: http2.open, writes: http.writes })
+      const limits = { connectMs, ageMs, windowBytesMax: this.#options.windowBytesMax }
+      return new Http2Pool({ ...common, ...limits, requests: http2.open, writes: http.writes })
     }
     const traits = this.#traits.get(upstream) ?? new UpstreamTraits()
     this.#traits.set(upstream, traits)

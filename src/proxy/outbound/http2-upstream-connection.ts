@@ -14,6 +14,8 @@ import type { Http2RequestHead } from './http2-request-head.ts'
 import { readBuffer } from './upstream-connection.ts'
 
 export interface Http2UpstreamDeps extends Endpoint {
+  /** See `HttpOutboundOptions`. */
+  readonly windowBytesMax?: number | undefined
   readonly counters: ProxyCounters
   readonly writes: WriteBatch
   readonly exactNow: () => number
@@ -176,7 +178,7 @@ export class Http2UpstreamConnection implements SessionOwner {
 
   /** Called for each request and by every sweep, since the window of a stream depends on all of them. */
   adjustWindow(): void {
-    if (this.isOpen) adjustWindow(this.#session, this.#deps.requests.size)
+    if (this.isOpen) adjustWindow(this.#session, this.#deps.requests.size, this.#deps.windowBytesMax)
   }
 
   /**
@@ -263,7 +265,11 @@ export class Http2UpstreamConnection implements SessionOwner {
     if (this.#socket instanceof tls.TLSSocket) this.#socket.disableRenegotiation()
     // node:tls ignores the option.
     this.#socket.setNoDelay()
-    const limits = { streamsMax: 0, windowBytes: streamWindow(requests.size), headers: headerLimits }
+    const limits = {
+      streamsMax: 0,
+      windowBytes: streamWindow(requests.size, this.#deps.windowBytesMax),
+      headers: headerLimits,
+    }
     this.#io = new SessionSocket(this.#socket, { role: 'client', ...limits, writes, now }, this)
   }
 

@@ -1,4 +1,5 @@
 // Opens requests to a node, in the same shape for each version of HTTP.
+import { spawnSync } from 'node:child_process'
 import { Agent, type IncomingHttpHeaders, request } from 'node:http'
 import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2 } from 'node:http2'
 import type { Socket } from 'node:net'
@@ -40,6 +41,7 @@ export interface ClientOptions {
 
 interface Session {
   readonly http2: ClientHttp2Session
+  readonly socket: Socket
   started: number
   ended: number
 }
@@ -54,6 +56,7 @@ export class Clients implements Disposable {
   readonly #sockets = new Set<Socket>()
   readonly #agent = new Agent({ keepAlive: true })
   #session: Session | undefined
+  readonly #sessions: Session[] = []
 
   constructor(node: NodeProcess, options: ClientOptions = {}) {
     this.#options = options
@@ -134,18 +137,32 @@ export class Clients implements Disposable {
     return { body, reply, abort: () => aborter.abort() }
   }
 
+  /** Describes the HTTP/2 connections that have open streams, as the client and the kernel see them. */
+  describeSessions(): string[] {
+    return this.#sessions
+      .filter(({ started, ended }) => ended < started)
+      .map(({ http2: { connecting, closed, destroyed }, socket, started, ended }) => {
+        const { bytesRead, bytesWritten, localPort = 0 } = socket
+        const state = { started, ended, connecting, closed, destroyed, bytesRead, bytesWritten, localPort }
+        const kernel = spawnSync('ss', ['-tnaoH', `sport = :${localPort} or dport = :${localPort}`]).stdout
+        return `${JSON.stringify({ ...state, isSocketDestroyed: socket.destroyed })}\n${kernel}`
+      })
+  }
+
   #sessionWithRoom(): Session {
     const last = this.#session
     if (last && last.started < streamsPerSession && !last.http2.closed && !last.http2.destroyed) return last
+    const socket = this.#connectSecurely('h2')
     const http2 = connectHttp2('https://localhost', {
-      createConnection: () => this.#connectSecurely('h2'),
+      createConnection: () => socket,
       settings: { initialWindowSize: this.#options.windowBytes ?? 6 * 2 ** 20 },
       maxSessionMemory: 1000,
     })
     // The streams of a session report its failure.
     http2.on('error', () => {})
     http2.on('connect', () => http2.destroyed || http2.setLocalWindowSize(15 * 2 ** 20))
-    this.#session = { http2, started: 0, ended: 0 }
+    this.#session = { http2, socket, started: 0, ended: 0 }
+    this.#sessions.push(this.#session)
     return this.#session
   }
 }

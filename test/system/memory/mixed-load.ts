@@ -127,7 +127,9 @@ export class MixedLoad {
     this.#releasedMs = performance.now()
     this.#stage.services.release()
     await Promise.race([Promise.all(this.#open.values()), setTimeout(drainMsMax, undefined, { ref: false })])
-    if (this.#open.size > 0) this.#inFlight = [...this.#open.keys()]
+    if (this.#open.size === 0) return
+    this.#inFlight = [...this.#open.keys()]
+    for (const session of this.#stage.clients.describeSessions()) this.#addFault('open connection', session)
     for (const plan of this.#open.keys()) this.#addFault('hangs', describe(plan))
   }
 
