@@ -2,19 +2,37 @@
 // effect on the sockets that node:http and node:tls read themselves.
 import type { Socket } from 'node:net'
 
-/** Undocumented members of a socket. */
-interface SocketInternals {
-  readonly _handle: { readonly reading?: boolean; readStop?(): void; readStart?(): void } | null
+interface Handle {
+  readonly reading?: boolean
+  /** The TCP handle below a TLS handle. */
+  readonly _parent?: Handle
+  readStop?(): void
+  readStart?(): void
 }
+
+/** Holds TCP handles, since a TLS socket and the socket that carries it are suspended together. */
+const suspended = new WeakSet<Handle>()
 
 /** Leaves the stream's state alone, so its owner can still pause and resume it. */
 export function suspendReads(socket: Socket): void {
-  const handle = (socket as unknown as SocketInternals)._handle
-  if (handle?.reading) handle.readStop?.()
+  const handle = handleOf(socket)
+  if (!handle?.reading) return
+  handle.readStop?.()
+  suspended.add(handle._parent ?? handle)
 }
 
-/** Does nothing if the socket's owner has paused it meanwhile. */
+/** Reads nothing if the socket's owner has paused it meanwhile. */
 export function continueReads(socket: Socket): void {
-  const handle = (socket as unknown as SocketInternals)._handle
+  const handle = handleOf(socket)
+  if (handle) suspended.delete(handle._parent ?? handle)
   if (handle?.reading) handle.readStart?.()
+}
+
+export function isSuspended(socket: object): boolean {
+  const handle = handleOf(socket)
+  return handle !== undefined && suspended.has(handle._parent ?? handle)
+}
+
+function handleOf(socket: object): Handle | undefined {
+  return (socket as { readonly _handle?: Handle | null })._handle ?? undefined
 }

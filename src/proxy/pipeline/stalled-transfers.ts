@@ -10,6 +10,8 @@ export interface Transfer {
    * request that waits for its service.
    */
   readonly movedBytes: number | undefined
+  /** True while the transfer may wait for input that the worker has stopped reading. */
+  readonly isBraked?: boolean
   /** Responds with 503 if it still can, and returns a function that closes the connection or stream. */
   endStalled(): () => void
 }
@@ -61,7 +63,8 @@ export class StalledTransfers {
   #countSilence(transfer: Transfer): number {
     const bytes = transfer.movedBytes
     const progress = this.#progress.get(transfer)
-    if (progress && progress.bytes === bytes) return ++progress.silentSweeps
+    if (progress && progress.bytes === bytes)
+      return transfer.isBraked ? progress.silentSweeps : ++progress.silentSweeps
     if (bytes === undefined) this.#progress.delete(transfer)
     else this.#progress.set(transfer, { bytes, silentSweeps: 0 })
     return 0

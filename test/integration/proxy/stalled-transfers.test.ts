@@ -1,7 +1,9 @@
 // Stalled transfers on a node that is short of memory. test/system/memory has real nodes.
+
 import type { ServerResponse } from 'node:http'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
+import { continueReads, suspendReads } from '../../../src/base/node-internals/suspended-reads.ts'
 import { sweepMs } from '../../../src/base/threads/memory-budget.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { stalledSweeps } from '../../../src/proxy/pipeline/stalled-transfers.ts'
@@ -81,6 +83,15 @@ forEachProtocol('stalled transfers', (way) => {
       sweep(1)
       expect(await complete(older)).equal(200)
     })
+
+  it('spares uploads that the worker itself has stopped reading', async () => {
+    forward()
+    const uploads = [await begin(), await begin()]
+    for (const socket of memory.sockets) suspendReads(socket)
+    sweep(2 * stalledSweeps)
+    for (const socket of memory.sockets) continueReads(socket)
+    expect(await Promise.all(uploads.map(complete))).deep.equal([200, 200])
+  })
 
   it('spares uploads that move', async () => {
     forward()

@@ -7,7 +7,7 @@ import { PassThrough, type Readable, type Writable } from 'node:stream'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { WebSocket } from 'ws'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { connectNarrowly } from './narrow-sockets.ts'
+import { connectNarrowly, wasReset } from './narrow-sockets.ts'
 
 /** With `http`, `https` and `tcp`, each request has a connection of its own. `tcp` uses a stream route. */
 export type Protocol = 'http' | 'keep-alive' | 'https' | 'http2' | 'tcp'
@@ -158,6 +158,7 @@ export class Clients implements Disposable {
       settings: { initialWindowSize: this.#options.windowBytes ?? 6 * 2 ** 20 },
       maxSessionMemory: 1000,
     })
+    closeAfterReset(socket, http2)
     // The streams of a session report its failure.
     http2.on('error', () => {})
     http2.on('connect', () => http2.destroyed || http2.setLocalWindowSize(15 * 2 ** 20))
@@ -165,6 +166,18 @@ export class Clients implements Disposable {
     this.#sessions.push(this.#session)
     return this.#session
   }
+}
+
+/**
+ * Node's HTTP/2 client reads nothing while a write is under way, and can miss a reset that comes meanwhile.
+ * Its streams would then stay open for good. The second check leaves it time to read what has arrived.
+ */
+function closeAfterReset(socket: Socket, http2: ClientHttp2Session): void {
+  let checksFailed = 0
+  const timer = setInterval(() => {
+    if (wasReset(socket) && ++checksFailed > 1) http2.destroy(new Error('the connection was reset'))
+  }, 1000).unref()
+  http2.once('close', () => clearInterval(timer))
 }
 
 /** Node's iterator fails on an HTTP/2 stream that has closed before it is read, even if it is complete. */

@@ -3,7 +3,9 @@
 import { connect, type Server, type Socket } from 'node:net'
 import koffi from 'koffi'
 
-const setsockopt = koffi.load('libc.so.6').func('int setsockopt(int, int, int, const int *, int)')
+const libc = koffi.load('libc.so.6')
+const getpeername = libc.func('int getpeername(int, void *, int *)')
+const setsockopt = libc.func('int setsockopt(int, int, int, const int *, int)')
 
 /** Level, name and value, as in socket(7) and tcp(7). The kernel doubles the buffer sizes. */
 const options = {
@@ -24,4 +26,10 @@ export function connectNarrowly(port: number): Socket {
   const localAddress = `127.0.1.${1 + Math.floor(Math.random() * 250)}`
   const socket = connect({ host: '127.0.0.1', port, localAddress, noDelay: true })
   return socket.once('connectionAttempt', () => narrow(socket))
+}
+
+/** True if the kernel no longer has the socket's connection. */
+export function wasReset(socket: Socket): boolean {
+  const fd = socket.connecting ? undefined : Reflect.get(socket, '_handle')?.fd
+  return fd !== undefined && getpeername(fd, Buffer.alloc(128), [128]) !== 0
 }
