@@ -18,12 +18,15 @@ const burstBytes = 16 * 2 ** 20
 /** One turn of the event loop can read this much, so even a fast disk falls that far behind. */
 const diskBacklogBytes = 64 * 2 ** 20
 
+/** A node that is short of memory lets larger bodies wait. */
+const largeBodyBytes = 512 * 1024
+
 /** ProxyCounters explains the names. */
 type BodyCounter = 'heldBodyBytes' | 'diskBodyBytes' | 'bodiesWaiting' | 'bodiesNotHeld' | 'bodiesRefused'
 
 export interface BodyCounters {
   add(counter: BodyCounter | DiskLack, amount: number): void
-  get(counter: BodyCounter | DiskLack): number
+  get(counter: BodyCounter | DiskLack | 'open'): number
 }
 
 /** The file system of the bodies, which all workers share. */
@@ -105,6 +108,7 @@ export class BodyBudget {
     this.clock = clock
     this.counters = counters
     this.queue = new BodyQueue(clock, bytesMax)
+    memory.onTight(() => this.queue.wake())
     this.#capacity = capacityOf(bytesMax)
     this.#reducedCapacity = capacityOf(bytesMax / 4)
     this.uploadBytesMax = uploadBytesMax
@@ -148,6 +152,8 @@ export class BodyBudget {
     }
     // Uploads can stall for minutes, so they leave memory to the bodies that cannot go to disk.
     if (urgency === 'movable' && this.#heldBytes + bytes > this.#capacity.limit / 2) return false
+    // A plugin takes several times a body's size at once, faster than any stage can react.
+    if (bytes > 0 && balance.bytes + bytes > largeBodyBytes && this.#isShortOfMemory) return false
     const hasRoom = bytes <= 0 || balance === this.#overdrawn || this.#fits(balance.destination, bytes)
     const mayOverdraw = urgency === 'needed' || balance.bytes === this.#heldBytes
     if (!hasRoom && !(mayOverdraw && this.#overdraw(balance))) return false
@@ -171,6 +177,10 @@ export class BodyBudget {
   #fits(destination: string, bytes: number): boolean {
     const capacity = this.memory.isFull ? this.#reducedCapacity : this.#capacity
     return admits(capacity, this.#sharedBytes, this.#bytesByDestination.get(destination) ?? 0, bytes)
+  }
+
+  get #isShortOfMemory(): boolean {
+    return this.memory.isShort && this.memory.isFilledBy(this.counters.get('open'))
   }
 
   /** While memory is tight, a few optional bodies still stay in it, so that light traffic avoids the disk. */

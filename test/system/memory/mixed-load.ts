@@ -161,15 +161,16 @@ export class MixedLoad {
 
   /**
    * A connection may be refused only before its request has reached a service. A transfer may be cut only if
-   * one of its peers has stalled.
+   * one of its peers has stalled, or if Lua's `body_filter` finds no room, since that runs after the head.
    */
-  #allowedEnd({ order, pace }: DrawnTransfer, outcome: Outcome): string | undefined {
+  #allowedEnd({ order, pace, route }: DrawnTransfer, outcome: Outcome): string | undefined {
     if (outcome === 'complete' || outcome === 'aborted') return outcome
     if (/^(413|503) \S/.test(outcome)) return outcome.slice(0, 3)
     const isBroken = outcome.startsWith(noResponse) || outcome.startsWith('cut short')
     const isUnseen = outcome.startsWith(noResponse) && !this.#stage.services.seen.has(order.offset)
     const isStalled = pace.ms === untilReleased && (pace.client !== undefined || pace.service === 'request')
     if (isUnseen && !(isStalled && pace.client === 'upload')) return 'refused'
+    if (route === 'post-function' && outcome.startsWith('cut short')) return 'cut'
     return isBroken && isStalled ? 'cut' : undefined
   }
 

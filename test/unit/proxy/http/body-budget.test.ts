@@ -7,6 +7,7 @@ import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { defaultBodyBudget } from '../../../../src/settings/memory-plan.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
 
 const mb = 2 ** 20
 
@@ -45,6 +46,20 @@ describe('the budget for bodies', () => {
   let worker: Worker
   beforeEach(() => {
     worker = new Worker()
+  })
+
+  it('lets a large body wait while traffic has made the node short of memory', async () => {
+    const { clock, counters } = worker
+    const memory = new ScriptedMemory(clock)
+    const budget = new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters })
+    const need = (bytes: number) => outcomeOf(new BodyAccount(budget, 'a').hold().need(bytes))
+    memory.enter('short')
+    expect(await need(mb)).to.equal('at once')
+    counters.add('open', 100)
+    const [small, large] = [need(mb / 4), need(mb)]
+    memory.enter('tight')
+    clock.advance(1000)
+    expect([await small, await large]).to.deep.equal(['at once', 'waited'])
   })
 
   it('gives one route all, further ones a part of the reserve, and one request an overdraft', () => {
