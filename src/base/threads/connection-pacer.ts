@@ -1,5 +1,5 @@
-// Spreads new connections over time, so that no more of them open at once than memory has room for. What a
-// connection takes shows only later, when its first body arrives.
+// Limits the rate of new TLS handshakes and upstream connections to what the memory budget has room for. A
+// connection's memory use shows only later, when its first body arrives.
 import type { Clock } from '../clock.ts'
 import { type Memory, sweepMs } from './memory-budget.ts'
 

@@ -5,10 +5,10 @@ import { collectNow, heldBytes } from '../node-internals/thread-heap.ts'
 import { loadTrim } from '../os/allocator.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 
-/** Less growth since the last time is not worth the work. */
+/** Less growth than this since the last garbage collection or trim does not justify another. */
 const growthBytesMin = 6 * 2 ** 20
 
-/** So many ended transfers leave about as much garbage, without any growth. */
+/** This many closed sockets leave about `growthBytesMin` of garbage, although the heap has not grown. */
 const endedTransfersMin = 64
 
 /** Unless the budget is full, collections take at most a tenth of the thread's time. */

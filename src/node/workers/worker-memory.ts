@@ -1,4 +1,4 @@
-// Connects a worker's memory budget to the measures that concern the whole thread.
+// Connects a worker's memory budget to the read brake, the socket buffers and the streams' high-water mark.
 
 import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream'
 import type { Memory, MemoryBudget } from '../../base/threads/memory-budget.ts'

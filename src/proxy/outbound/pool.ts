@@ -1,5 +1,5 @@
 // Connection pool of one HTTP/1.1 upstream. A request takes an idle connection, else opens one, and waits
-// only while `socketsMax` are open, or while memory paces new connections. A released connection goes
+// only while `socketsMax` are open, or while `ConnectionPacer` delays new ones. A released connection goes
 // to the request that has waited longest.
 //
 // A connection carries one request at a time, so it is never idle and in use at once.

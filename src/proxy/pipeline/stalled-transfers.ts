@@ -1,6 +1,6 @@
-// Ends stalled transfers before they take the last memory of a node. Backpressure bounds what each of them
-// holds, but not their sum: after a large read or write, node:tls keeps about 100 kB until the connection
-// closes.
+// Ends stalled uploads, downloads and tunnels when the memory budget is short. Backpressure bounds the memory
+// of one transfer, but not the sum: after a large read or write, node:tls keeps about 100 kB until the
+// connection closes.
 import type { Clock } from '../../base/clock.ts'
 import { type Memory, sweepMs } from '../../base/threads/memory-budget.ts'
 
@@ -19,7 +19,7 @@ export interface Transfer {
 /** A transfer has stalled after this many sweeps without a byte. A busy worker sweeps, and judges, later. */
 export const stalledSweeps = 12
 
-/** Each sweep ends this part of the transfers, since only the next measurement shows what that has freed. */
+/** The fraction of open transfers that one sweep may end. The next measurement shows if more must go. */
 const endedPart = 1 / 16
 
 interface Progress {
@@ -45,7 +45,7 @@ export class StalledTransfers {
   #sweep(): void {
     const all = this.#list()
     const stalled = all.filter((transfer) => this.#countSilence(transfer) >= stalledSweeps)
-    // Once begun, the ending goes on until the whole reserve is free again for other services.
+    // Once it has begun, keep ending transfers until the budget's reserve is free for other services.
     this.#isEnding = this.#isEnding ? this.#memory.isFull : this.#memory.isShort
     // A node with few transfers is short of memory for another reason, such as its configuration.
     if (!this.#isEnding || !this.#memory.isFilledBy(all.length)) return

@@ -30,7 +30,7 @@ export interface KnownCount {
   readonly isCurrent: boolean
 }
 
-/** The methods for plugins take times of this node, and those for the sender take times of the store. */
+/** Plugins pass timestamps from the node's clock. The sender passes them from the counter store's clock. */
 export class KnownCounts {
   readonly #limits: KnownLimits
   readonly #clock: StoreClock

@@ -28,7 +28,7 @@ export interface KnownLimit {
   readonly ageMs: number
   readonly seconds: number
   readonly leftMs: number
-  /** Those of the estimate; see `WindowCount`. */
+  /** The `marks` of the estimated count; see `WindowCount`. */
   marks: readonly number[]
 }
 
