@@ -93,7 +93,7 @@ function readNode(node: FeatureNode): Omit<MetricsSnapshot, 'heaps' | 'series' |
       pools: node.datastore.database?.pools() ?? {},
     },
     files: { open: openFiles(), max: openFilesMax() },
-    memoryBudget: { bytes: node.memory.stages.fullBytes, usedBytes: node.memory.measure() },
+    memoryBudget: { bytes: Math.floor(node.memory.stages.fullBytes), usedBytes: node.memory.measure() },
     residentBytes: process.memoryUsage.rss(),
     cpuMicroseconds: process.cpuUsage(),
   }
