@@ -47,6 +47,11 @@ export interface Memory {
   admits(taken: number, held: number): boolean
   /** True if the budget is full, and so many requests or connections can be the cause. */
   isFilledBy(taken: number): boolean
+  /**
+   * True if one synchronous step may allocate `bytes`. No stage can react before that step ends.
+   * @param taken  the number of open requests
+   */
+  admitsSpike(taken: number, bytes: number): boolean
   /** Lets the budget suspend reads from a socket that carries traffic, until it closes. */
   track(socket: Socket): void
   /** Calls `listener` every `sweepMs` while memory is tight. Returns a function that removes it. */
@@ -69,6 +74,7 @@ export const unlimitedMemory: Memory = {
   check() {},
   admits: () => true,
   isFilledBy: () => false,
+  admitsSpike: () => true,
   track() {},
   onTight: () => () => {},
   addBacklog: () => () => {},
@@ -193,6 +199,15 @@ export class MemoryBudget implements Memory {
 
   isFilledBy(taken: number): boolean {
     return this.usedBytes > this.#filledBytes && taken >= takenMin && !this.#isInGrace
+  }
+
+  /** A spike is garbage at once, so it may briefly exceed the last stage by one reserve. */
+  admitsSpike(taken: number, bytes: number): boolean {
+    const { shortBytes, exhaustedBytes } = this.stages
+    const reserveBytes = exhaustedBytes - shortBytes
+    const isTrafficToBlame = taken >= takenMin && this.usedBytes > this.#restingBytes + 2 * reserveBytes
+    if (!this.isTight || !isTrafficToBlame) return true
+    return !this.isShort && this.usedBytes + bytes <= exhaustedBytes + reserveBytes
   }
 
   track(socket: Socket): void {

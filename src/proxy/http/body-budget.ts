@@ -18,8 +18,11 @@ const burstBytes = 16 * 2 ** 20
 /** One turn of the event loop can read this much, so even a fast disk falls that far behind. */
 const diskBacklogBytes = 64 * 2 ** 20
 
-/** A node that is short of memory lets larger bodies wait. */
+/** Larger bodies wait until the node has room to process them. */
 const largeBodyBytes = 512 * 1024
+
+/** A plugin that joins, decodes, parses and encodes a body allocates this many times its size. */
+const processingFactor = 6
 
 /** ProxyCounters explains the names. */
 type BodyCounter = 'heldBodyBytes' | 'diskBodyBytes' | 'bodiesWaiting' | 'bodiesNotHeld' | 'bodiesRefused'
@@ -108,7 +111,10 @@ export class BodyBudget {
     this.clock = clock
     this.counters = counters
     this.queue = new BodyQueue(clock, bytesMax)
-    memory.onTight(() => this.queue.wake())
+    memory.onTight(() => {
+      if (memory.isFilledBy(counters.get('open'))) this.queue.refuseOverdue()
+      this.queue.wake()
+    })
     this.#capacity = capacityOf(bytesMax)
     this.#reducedCapacity = capacityOf(bytesMax / 4)
     this.uploadBytesMax = uploadBytesMax
@@ -152,8 +158,7 @@ export class BodyBudget {
     }
     // Uploads can stall for minutes, so they leave memory to the bodies that cannot go to disk.
     if (urgency === 'movable' && this.#heldBytes + bytes > this.#capacity.limit / 2) return false
-    // A plugin takes several times a body's size at once, faster than any stage can react.
-    if (bytes > 0 && balance.bytes + bytes > largeBodyBytes && this.#isShortOfMemory) return false
+    if (bytes > 0 && !this.#canProcess(balance.bytes + bytes)) return false
     const hasRoom = bytes <= 0 || balance === this.#overdrawn || this.#fits(balance.destination, bytes)
     const mayOverdraw = urgency === 'needed' || balance.bytes === this.#heldBytes
     if (!hasRoom && !(mayOverdraw && this.#overdraw(balance))) return false
@@ -179,8 +184,10 @@ export class BodyBudget {
     return admits(capacity, this.#sharedBytes, this.#bytesByDestination.get(destination) ?? 0, bytes)
   }
 
-  get #isShortOfMemory(): boolean {
-    return this.memory.isShort && this.memory.isFilledBy(this.counters.get('open'))
+  #canProcess(bytes: number): boolean {
+    return (
+      bytes <= largeBodyBytes || this.memory.admitsSpike(this.counters.get('open'), bytes * processingFactor)
+    )
   }
 
   /** While memory is tight, a few optional bodies still stay in it, so that light traffic avoids the disk. */

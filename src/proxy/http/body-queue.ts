@@ -38,7 +38,7 @@ export class BodyQueue {
   readonly #destinationLengthMax: number
   readonly #destinations = new Map<string, DestinationQueue>()
   /** Oldest first, each with the timer that refuses it. */
-  readonly #waiters = new Map<Waiter, Timer>()
+  readonly #waiters = new Map<Waiter, { readonly since: number; readonly timer: Timer }>()
   #isWakeScheduled = false
 
   /** @param budgetBytes  the waiting bodies of a destination may take as much memory again */
@@ -61,8 +61,10 @@ export class BodyQueue {
     const [oldest = waiter] = queue.waiters
     if (waiter.isSmall && queue.waiters.size >= this.#destinationLengthMax) this.remove(oldest, false)
     queue.waiters.add(waiter)
-    const waitUntil = (at: number) =>
-      this.#waiters.set(waiter, this.#clock.after(Math.min(at, now + ms) - this.#clock.monotonic(), check))
+    const waitUntil = (at: number) => {
+      const timer = this.#clock.after(Math.min(at, now + ms) - this.#clock.monotonic(), check)
+      this.#waiters.set(waiter, { since: now, timer })
+    }
     const check = () => {
       const endsAt = Math.min(queue.movedAt + standstillMs, now + ms)
       if (endsAt > this.#clock.monotonic()) waitUntil(endsAt)
@@ -73,13 +75,20 @@ export class BodyQueue {
   }
 
   remove(waiter: Waiter, hasRoom: boolean): void {
-    this.#waiters.get(waiter)?.cancel()
+    this.#waiters.get(waiter)?.timer.cancel()
     this.#waiters.delete(waiter)
     const queue = this.#destinations.get(keyOf(waiter)) as DestinationQueue
     if (hasRoom) queue.movedAt = this.#clock.monotonic()
     queue.waiters.delete(waiter)
     if (queue.waiters.size === 0) this.#destinations.delete(keyOf(waiter))
     waiter.onEnd(hasRoom)
+  }
+
+  /** Refuses the large bodies that have waited for `standstillMs`, even if their queue moves. */
+  refuseOverdue(): void {
+    const now = this.#clock.monotonic()
+    for (const [waiter, { since }] of this.#waiters)
+      if (!waiter.isSmall && now - since >= standstillMs) this.remove(waiter, false)
   }
 
   /**

@@ -62,6 +62,36 @@ describe('the budget for bodies', () => {
     expect([await small, await large]).to.deep.equal(['at once', 'waited'])
   })
 
+  it('lets a body wait until the node has room for a plugin to process it', async () => {
+    const { clock, counters } = worker
+    const memory = new ScriptedMemory(clock)
+    const budget = new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters })
+    const need = (bytes: number) => outcomeOf(new BodyAccount(budget, 'a').hold().need(bytes))
+    counters.add('open', 100)
+    memory.enter('full')
+    const [medium, large] = [need(2 * mb), need(6 * mb)]
+    memory.enter('tight')
+    clock.advance(1000)
+    expect([await medium, await large]).to.deep.equal(['at once', 'waited'])
+  })
+
+  it('refuses a body in a moving queue after 5 s if traffic has filled the memory', async () => {
+    const { clock, counters } = worker
+    const memory = new ScriptedMemory(clock)
+    const budget = new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters })
+    const need = (bytes: number) => outcomeOf(new BodyAccount(budget, 'a').hold().need(bytes))
+    counters.add('open', 100)
+    memory.enter('short')
+    const [medium, large] = [need(2 * mb), need(6 * mb)]
+    clock.advance(standstillMs - 1000)
+    memory.enter('full')
+    clock.advance(500)
+    expect(await medium).to.equal('waited')
+    clock.advance(750)
+    expect(counters.get('bodiesWaiting')).to.equal(0)
+    expect(await large).to.equal('body-budget')
+  })
+
   it('gives one route all, further ones a part of the reserve, and one request an overdraft', () => {
     expect(['a', 'b', 'c'].map((route) => worker.fill(route).length)).deep.equal([64 + 1, 8, 3])
   })
