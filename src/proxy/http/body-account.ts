@@ -198,6 +198,7 @@ class Hold implements UploadHold {
       destination: account.destination,
       bytes,
       isSmall: bytes <= smallBodyBytes,
+      waitedMs: roomWaitMs - account.waitLeftMs,
       isWithdrawn: false,
       promise,
       retry: () => this.#resize(wait.bytes, 'needed'),

@@ -20,6 +20,8 @@ export interface Waiter {
   readonly destination: string
   /** True for an upload that would need no room if it ended now. Such uploads have a queue of their own. */
   readonly isSmall: boolean
+  /** The time that its request has waited before. A body in chunks waits for each of them. */
+  readonly waitedMs: number
   /** Returns true if the body has got its room. */
   retry(): boolean
   /** Called once, when the body has left the queue. */
@@ -63,7 +65,7 @@ export class BodyQueue {
     queue.waiters.add(waiter)
     const waitUntil = (at: number) => {
       const timer = this.#clock.after(Math.min(at, now + ms) - this.#clock.monotonic(), check)
-      this.#waiters.set(waiter, { since: now, timer })
+      this.#waiters.set(waiter, { since: now - waiter.waitedMs, timer })
     }
     const check = () => {
       const endsAt = Math.min(queue.movedAt + standstillMs, now + ms)
@@ -84,7 +86,7 @@ export class BodyQueue {
     waiter.onEnd(hasRoom)
   }
 
-  /** Refuses the large bodies that have waited for `standstillMs`, even if their queue moves. */
+  /** Refuses the large bodies that have waited for `standstillMs` in all, even if their queue moves. */
   refuseOverdue(): void {
     const now = this.#clock.monotonic()
     for (const [waiter, { since }] of this.#waiters)

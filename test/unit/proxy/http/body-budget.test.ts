@@ -92,6 +92,23 @@ describe('the budget for bodies', () => {
     expect(await large).to.equal('body-budget')
   })
 
+  it('adds up the waits of a body that grows while the memory is full', async () => {
+    const { clock, counters } = worker
+    const memory = new ScriptedMemory(clock)
+    const hold = new BodyAccount(new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters }), 'a').hold()
+    counters.add('open', 100)
+    memory.enter('short')
+    const first = outcomeOf(hold.need(mb))
+    clock.advance(standstillMs - 1000)
+    memory.enter('full')
+    clock.advance(250)
+    expect(await first).to.equal('waited')
+    const second = outcomeOf(hold.need(6 * mb))
+    clock.advance(1500)
+    expect(counters.get('bodiesWaiting')).to.equal(0)
+    expect(await second).to.equal('body-budget')
+  })
+
   it('gives one route all, further ones a part of the reserve, and one request an overdraft', () => {
     expect(['a', 'b', 'c'].map((route) => worker.fill(route).length)).deep.equal([64 + 1, 8, 3])
   })
