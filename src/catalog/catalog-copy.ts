@@ -7,6 +7,9 @@ import type { RowChange } from '../event-log/event.ts'
 import type { Table } from '../model/tables/define.ts'
 import type { Query } from './keys.ts'
 
+/** A copy that is asked first and takes longer than this is no faster than a far datastore. */
+export const copyFirstLimitMs = 200
+
 /** The copy's view of the catalog. */
 export interface CopySource {
   entities(): Iterable<Table>

@@ -1,0 +1,72 @@
+// Reads the datastore for the catalog, and checks the stamp of each result against the applied history.
+import type { Stamped } from '../base/stamp.ts'
+import type { FoundRows, ReadSource, Relation, StampedReader } from '../datastore/rows/store.ts'
+import type { Lookup } from '../model/tables/define.ts'
+import type { AppliedHistory, LogFollower } from './applied-history.ts'
+import { DatastoreMarkedDown } from './errors.ts'
+import type { Query } from './keys.ts'
+
+export interface CheckedReadsDeps {
+  readonly store: StampedReader
+  readonly history: AppliedHistory
+  readonly follower: LogFollower
+  readonly isAway: () => boolean
+  readonly relationsOf: (lookup: Lookup) => readonly Relation[]
+  /** Must reset the history. */
+  readonly onOtherHistory: () => void
+}
+
+export class CheckedReads {
+  readonly #deps: CheckedReadsDeps
+
+  constructor(deps: CheckedReadsDeps) {
+    this.#deps = deps
+  }
+
+  /** Only the first round of a lookup tries the replica. The result can be ahead of the applied position. */
+  async find(query: Query, round: number): Promise<FoundRows> {
+    if (this.#deps.isAway()) throw new DatastoreMarkedDown()
+    const replicated = round === 0 ? await this.findInReplica(query, 'replica') : undefined
+    return replicated ?? this.#checkHistory(() => this.#findIn('primary', query))
+  }
+
+  /**
+   * Returns undefined if the replica is behind this node or ahead of it. Only the primary can show that a
+   * newer position belongs to the same history.
+   */
+  async findInReplica(query: Query, source: ReadSource): Promise<FoundRows | undefined> {
+    const { history } = this.#deps
+    const sent = history.stamp
+    const read = await this.#findIn(source, query)
+    const isUsable = read.stamp.position <= history.stamp.position && !history.contradicts(read.stamp, sent)
+    return isUsable ? read : undefined
+  }
+
+  /** Reads from the primary, and returns the result once its position is applied. */
+  async applied<T>(read: (store: StampedReader) => Promise<Stamped<T>>): Promise<Stamped<T>> {
+    const { store, history, isAway } = this.#deps
+    if (isAway()) throw new DatastoreMarkedDown()
+    const { resets } = history
+    const result = await this.#checkHistory(() => read(store))
+    const { position } = result.stamp
+    if (position > history.stamp.position) await history.waitForPosition(position, resets)
+    return result
+  }
+
+  #findIn(source: ReadSource, { entity, lookup, values }: Query): Promise<FoundRows> {
+    const { store, relationsOf } = this.#deps
+    return store.find(entity, lookup, [values], source, relationsOf(lookup))
+  }
+
+  /** Reads from the primary, and starts a full reload if the stamp shows another history. */
+  async #checkHistory<T extends Stamped<unknown>>(read: () => Promise<T>): Promise<T> {
+    const { history, follower, onOtherHistory } = this.#deps
+    const { stamp: sent, resets } = history
+    const result = await read()
+    // After a reset the result is not used: the reset repeats all reads.
+    if (resets !== history.resets) return result
+    if (history.contradicts(result.stamp, sent)) onOtherHistory()
+    else follower.checkHead(sent, result.stamp)
+    return result
+  }
+}
