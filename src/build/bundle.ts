@@ -21,6 +21,7 @@ const entryPoints = [
   'commands/index.ts',
   'src/node/workers/worker.ts',
   'src/catalog/local-copy/sqlite-thread.ts',
+  'src/catalog/local-copy/reader-thread.ts',
   'src/features/config-files/configuration-child.ts',
   'src/plugins/api/module-hooks.ts',
   'src/index.ts',

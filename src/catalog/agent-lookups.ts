@@ -122,12 +122,12 @@ export class AgentLookups {
     }
   }
 
-  async #readAnySource({ query, round }: LoadAttempt<CachedValue, Query>): Promise<FoundRows> {
+  async #readAnySource({ key, query, round }: LoadAttempt<CachedValue, Query>): Promise<FoundRows> {
     const { copy, reads, history, logger } = this.#deps
-    if (copy?.isFirstFor(query.entity)) {
+    if (copy?.isFirstFor(query.entity, key)) {
       const copied = await copy.find(query, copyFirstLimitMs)
       // A purge may have come during the read.
-      if (copied && copy.isFirstFor(query.entity)) return copied
+      if (copied && copy.isFirstFor(query.entity, key)) return copied
     }
     const { resets } = history
     try {

@@ -1,5 +1,6 @@
 // The catalog's view of the local copy (src/catalog/local-copy), which has all logged rows on the node's
 // disk.
+import { type ReaderPort } from './reader-protocol.ts'
 import type { Row } from '../base/json.ts'
 import type { Stamp, Stamped } from '../base/stamp.ts'
 import type { KeyPage, TakeRows } from '../datastore/rows/store.ts'
@@ -16,6 +17,20 @@ export interface CopySource {
   applied(): Stamp
   /** Reads a page from the primary and resolves once its stamp is applied here. */
   read(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>>
+  /** Called in the tick in which `CatalogCopy.readable` changes. */
+  onReadable(readable: ReadableCopy | undefined): void
+  /** Called if the copy has differed from Postgres. Everything that was read from it may be wrong. */
+  onDifference(): void
+  /** Called when the large tables have been checked in the background. */
+  onChecked(): void
+}
+
+/** The part of the copy that workers may read by themselves (direct-reads.ts). */
+export interface ReadableCopy {
+  /** By prefix, the index of each lookup among those of its entity. */
+  readonly lookups: ReadonlyMap<string, number>
+  /** These cache keys must be read from Postgres. */
+  readonly purgedKeys: ReadonlySet<string>
 }
 
 export interface ScannedCopy {
@@ -28,6 +43,10 @@ export interface ScannedCopy {
 export interface CatalogCopy {
   /** An estimate of the rows that a new copy would have to read. */
   readonly rows: number
+  /** Undefined unless the copy is complete, and large enough to be worth a reader thread. */
+  readonly readable: ReadableCopy | undefined
+  /** Returns a port for a worker while the copy is `readable`. */
+  connect(): ReaderPort | undefined
   /** Begins a new copy at the applied position, and fills it in the background. */
   begin(source: CopySource): void
   /**
@@ -44,12 +63,14 @@ export interface CatalogCopy {
   apply(changes: readonly RowChange[], stamp: Stamp): void
   /** Fills the entities that the source has added. */
   updateEntities(): void
-  /** Learns that cached rows of one entity, or of all, are to be read from Postgres again. */
+  /** Checks the copy against Postgres. Returns true if a part of that ends later, with `onChecked`. */
+  onJoin(): boolean
+  /** Learns that the rows of one entity, or of all, are to be read from Postgres again. */
   onPurge(entity?: string): void
-  /** Learns that rows of the entity differed from Postgres. */
-  onRepair(entity: string): void
+  /** Learns that the rows under one cache key are to be read from Postgres again. */
+  onKeyPurge(entity: string, key: string): void
   /** True if lookups ask the copy before Postgres. Its rows were then read after the last purge or repair. */
-  isFirstFor(entity: Table): boolean
+  isFirstFor(entity: Table, key?: string): boolean
   /**
    * Returns the rows at the applied position or a later one; undefined if they are unknown, or not read
    * within `limitMs`.
@@ -57,7 +78,7 @@ export interface CatalogCopy {
   find(query: Query, limitMs: number): Promise<Stamped<readonly Row[]> | undefined>
   /**
    * Returns whole rows for the key filter, at a position that was applied during the call. Undefined unless
-   * this is a data plane, `isFirstFor` the entity, and the disk answers.
+   * `isFirstFor` the entity, and the disk answers.
    */
   page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]> | undefined>
 }

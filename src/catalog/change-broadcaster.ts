@@ -9,17 +9,16 @@
 import type { Clock } from '../base/clock.ts'
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import type { Row } from '../base/json.ts'
-import type { Position } from '../base/stamp.ts'
+import type { Position, Stamp } from '../base/stamp.ts'
 import type { CacheOperation } from './apply.ts'
 import type { InspectedThread } from './cache-inspector.ts'
+import type { ReadableCopy } from './catalog-copy.ts'
 import type { SharedFilter } from './key-filter.ts'
 import { type PackedRows, packRows } from './packed-rows.ts'
 import type { Patch, ProjectedTables } from './projected-tables.ts'
 
-/** The changes of one or several transactions, which take effect together. */
-export interface Changes {
-  /** The position of its last event. */
-  readonly position: Position
+/** The changes of one or several transactions, which take effect together, with their last stamp. */
+export interface Changes extends Stamp {
   readonly operations: readonly CacheOperation[]
   readonly patches: readonly Patch[]
   /** Whether the listener has the rows from `sendAhead`, and `patches` only the deleted ones. */
@@ -27,8 +26,7 @@ export interface Changes {
 }
 
 /** Ends a snapshot. */
-export interface CatalogSnapshot {
-  readonly position: Position
+export interface CatalogSnapshot extends Stamp {
   /** Rows that changed after they were sent. */
   readonly patches: readonly Patch[]
 }
@@ -50,6 +48,8 @@ export type ChangeMessage =
    * whose keys the previous filter lacks.
    */
   | { readonly kind: 'filter'; readonly filter: SharedFilter | undefined }
+  /** Says what workers may read from the local copy. After a snapshot that is nothing. */
+  | { readonly kind: 'copy'; readonly readable: ReadableCopy | undefined }
 
 export interface ChangeListener {
   /** Called in the tick of the change. */
@@ -61,10 +61,11 @@ export interface ChangeListener {
 }
 
 export interface SnapshotSource {
-  position(): Position
+  stamp(): Stamp
   /** The projected tables, current until `beginLoad`. */
   tables(): ProjectedTables
   filter(): SharedFilter | undefined
+  readable(): ReadableCopy | undefined
 }
 
 /**
@@ -212,9 +213,11 @@ export class ChangeBroadcaster {
 
   #endSnapshot(listener: ChangeListener, patches: readonly Patch[]): void {
     this.#listeners.set(listener, 'synced')
-    listener.receive({ kind: 'snapshot', position: this.#source.position(), patches })
+    listener.receive({ kind: 'snapshot', ...this.#source.stamp(), patches })
     const filter = this.#source.filter()
     if (filter) listener.receive({ kind: 'filter', filter })
+    const readable = this.#source.readable()
+    if (readable) listener.receive({ kind: 'copy', readable })
   }
 }
 

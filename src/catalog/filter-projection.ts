@@ -22,7 +22,7 @@ export interface AppliedChange {
 
 export interface FilterOptions {
   /**
-   * Reads a page from the primary, or from a data plane's copy, and resolves once its stamp is applied here.
+   * Reads a page from the primary, or from the local copy, and resolves once its stamp is applied here.
    */
   readonly read: (entity: Table, page: KeyPage) => Promise<Stamped<readonly Row[]>>
   /** Called when `shared` has changed, before any later change is sent to workers. */

@@ -1,5 +1,6 @@
 // The catalog of one worker: its own entries (L1) and projections. The agent sends every change, and the
 // worker applies all of them before it returns anything.
+import { nextTurn } from '../base/event-loop.ts'
 import type { Clock } from '../base/clock.ts'
 import { detachText } from '../base/detach-text.ts'
 import { TroopError } from '../base/errors.ts'
@@ -18,12 +19,14 @@ import {
 import { CacheInspector } from './cache-inspector.ts'
 import type { Catalog, Projection, View } from './catalog.ts'
 import type { CatalogSnapshot, Changes } from './change-broadcaster.ts'
+import { DirectReads, type DirectReadsDeps } from './direct-reads.ts'
 import { LookupUnavailable } from './errors.ts'
 import { KeyFilter } from './key-filter.ts'
 import { findableKey, type Query } from './keys.ts'
 import { PendingLoad } from './pending-load.ts'
 import { PositionWaiters } from './position-waiters.ts'
 import { type Patch, ProjectedTables } from './projected-tables.ts'
+import { RecentChanges } from './recent-changes.ts'
 import { type CatalogMessage, type Reply, type WorkerEnd, WorkerLink } from './worker-link.ts'
 
 export interface WorkerCatalogOptions {
@@ -37,6 +40,8 @@ export interface WorkerCatalogOptions {
   readonly counters?: Float64Array | undefined
   /** Bounds the requests that wait for lookups. Default 10,000. */
   readonly waitersMax?: number
+  /** See `DirectReadsDeps`. The simulation has its own. */
+  readonly defer?: DirectReadsDeps['defer']
 }
 
 /**
@@ -44,7 +49,7 @@ export interface WorkerCatalogOptions {
  */
 interface State {
   readonly position: Position
-  /** Counts snapshots and purges. */
+  /** Counts snapshots and purges, also those of one key. */
   readonly epoch: number
 }
 
@@ -56,6 +61,8 @@ export class WorkerCatalog implements Catalog {
   readonly #flights: SingleFlight<CachedValue, Query>
   readonly #inspector: CacheInspector
   readonly #link: WorkerLink
+  readonly #direct: DirectReads
+  #recent = new RecentChanges({ position: 0, digest: '' })
   readonly #positionWaiters: PositionWaiters
   /** Lookups without a reply of the agent yet, by id. */
   readonly #attempts = new Map<number, LoadAttempt<CachedValue, Query>>()
@@ -71,21 +78,31 @@ export class WorkerCatalog implements Catalog {
     peek: (key) => this.#cache.peek(key),
     peekStale: (key) => this.#cache.peekStale(key),
     isAbsent: (query) => this.#isAbsent(query),
+    isUnchanged: (key, { lookup }, since) => this.#recent.isUnchanged(key, lookup.prefix, since),
   }
   #filter: KeyFilter | undefined
   #state: State = { position: 0, epoch: 0 }
   #lastId = 0
 
-  constructor({ end, projections, clock, maxBytes, counters, waitersMax = 10_000 }: WorkerCatalogOptions) {
+  constructor(options: WorkerCatalogOptions) {
+    const { end, projections, clock, maxBytes, counters, waitersMax = 10_000 } = options
     this.#clock = clock
     this.ready = this.#ready.promise
     this.ready.catch(() => undefined)
     this.#projections = new Map(Object.entries(projections))
     this.#loading = this.#beginLoading()
     this.#cache = new Cache({ maxBytes, counters })
+    this.#direct = new DirectReads({
+      catchUp: () => this.#stateIfAvailable()?.position,
+      recent: () => this.#recent,
+      askAgent: (attempt) => this.#askAgent(attempt),
+      requestReader: () => this.#link.send({ kind: 'connect' }),
+      defer: options.defer ?? ((call) => void nextTurn().then(call)),
+      clock,
+    })
     this.#flights = this.#cache.createSingleFlight({
       position: () => this.#state.position,
-      send: (attempt) => this.#send(attempt),
+      send: (attempt) => this.#direct.load(attempt),
       // The agent bounds the reads of the datastore.
       flightsMax: waitersMax,
       waitersMax,
@@ -99,6 +116,7 @@ export class WorkerCatalog implements Catalog {
       (message) => this.#receive(message),
       (error) => {
         this.#attempts.clear()
+        this.#direct.close()
         this.#flights.rejectAll(error)
         this.#positionWaiters.releaseAll()
         this.#ready.reject(error)
@@ -167,7 +185,7 @@ export class WorkerCatalog implements Catalog {
     return this.#filter?.isAbsent(lookup, values) === true && this.#link.isCaughtUp
   }
 
-  #send(attempt: LoadAttempt<CachedValue, Query>): void {
+  #askAgent(attempt: LoadAttempt<CachedValue, Query>): void {
     const { lookup, values } = attempt.query
     const id = ++this.#lastId
     this.#attempts.set(id, attempt)
@@ -201,10 +219,17 @@ export class WorkerCatalog implements Catalog {
         this.#cache.purge(message.position)
         break
       case 'delete':
+        this.#state = { ...this.#state, epoch: this.#state.epoch + 1 }
         this.#cache.delete(message.key)
         break
       case 'filter':
         this.#filter = message.filter && new KeyFilter(message.filter)
+        break
+      case 'copy':
+        this.#direct.readable = message.readable
+        break
+      case 'reader':
+        this.#direct.connect(message.port)
         break
       case 'found':
         this.#takeAttempt(message.id)?.resolve(message.value, message.position, message.isStale)
@@ -239,11 +264,13 @@ export class WorkerCatalog implements Catalog {
     return new PendingLoad(new Map(builders), this.#clock)
   }
 
-  #endLoading({ position, patches }: CatalogSnapshot): void {
+  #endLoading({ position, digest, patches }: CatalogSnapshot): void {
     this.#tables = this.#loading.finish()
     this.#loading = this.#beginLoading()
     for (const patch of patches) this.#patch(patch)
     this.#filter = undefined
+    this.#direct.readable = undefined
+    this.#recent = new RecentChanges({ position, digest })
     this.#state = { position, epoch: this.#state.epoch + 1 }
     this.#cache.reset()
     this.#attempts.clear()
@@ -252,8 +279,9 @@ export class WorkerCatalog implements Catalog {
     this.#ready.resolve()
   }
 
-  #apply({ position, operations, patches, isAhead }: Changes): void {
+  #apply({ position, digest, operations, patches, isAhead }: Changes): void {
     this.#state = { ...this.#state, position }
+    this.#recent.add({ position, digest }, operations)
     for (const operation of operations) applyOperation(operation, this.#cache)
     if (isAhead) this.#addReceived()
     for (const patch of patches) this.#patch(patch)
@@ -280,6 +308,8 @@ interface ViewSource {
   peek(key: string): Entry<CachedValue> | undefined
   peekStale(key: string): Entry<CachedValue> | undefined
   isAbsent(query: Query): boolean
+  /** See `RecentChanges`. */
+  isUnchanged(key: string, query: Query, since: Position): boolean
 }
 
 interface ViewRead {
@@ -329,7 +359,10 @@ class WorkerView implements View {
     const state = this.#source.state()
     if (state === undefined) return false
     if (state === this.#opened) return true
+    const { epoch, position } = this.#opened
     return this.#reads.every(({ key, query, value, isStale }) => {
+      // An eviction changes nothing, and a small cache may evict an entry while its request is still open.
+      if (state.epoch === epoch && this.#source.isUnchanged(key, query, position)) return true
       const entry = this.#source.peek(key) ?? (isStale ? this.#source.peekStale(key) : undefined)
       if (entry === undefined) return value === null && this.#source.isAbsent(query)
       return entry.value === value

@@ -1,6 +1,7 @@
 // Carries every change from the agent to one worker, and the worker's lookups back. The agent counts its
 // messages in shared memory, and the worker reads all of them before each lookup. So once a node has
 // acknowledged a change, every later lookup on it sees the change.
+import { type ReaderPort } from './reader-protocol.ts'
 import { endianness } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { codeOf, describeError } from '../base/errors.ts'
@@ -40,6 +41,7 @@ export type CatalogMessage =
       readonly isStale: boolean
     }
   | { readonly kind: 'failed'; readonly id: number; readonly code: string; readonly message: string }
+  | { readonly kind: 'reader'; readonly port: ReaderPort }
   /** The worker replies once all rows that it has are in its tables. */
   | { readonly kind: 'build'; readonly id: number }
   /** `list` calls `CacheInspector.page`, and `inspect` calls `CacheInspector.inspect`. */
@@ -55,6 +57,8 @@ export type CatalogRequest =
   | LookupRequest
   /** Requests wait for this position. There is no reply but the changes. */
   | { readonly kind: 'wait'; readonly position: Position }
+  /** Asks for a `reader` of the local copy. There is no reply unless workers may read it. */
+  | { readonly kind: 'connect' }
   /** Answers `build`, `list` or `inspect`, with the same id. */
   | { readonly kind: 'reply'; readonly id: number; readonly reply: Reply }
 
@@ -144,7 +148,10 @@ export class AgentLink {
 
   #post(message: CatalogMessage): void {
     if (this.#closed) return
-    this.#options.end.port.postMessage(message)
+    this.#options.end.port.postMessage(
+      message,
+      message.kind === 'reader' ? [message.port as MessagePort] : [],
+    )
     // The count rises after the message is posted, so a worker that sees the count finds the message.
     const count = Atomics.add(this.#counts, posted, 1n) + 1n
     if (count - Atomics.load(this.#counts, taken) <= behindMax) return
@@ -172,6 +179,11 @@ export class AgentLink {
       case 'wait':
         this.#options.catalog.requestPosition(message.position)
         break
+      case 'connect': {
+        const port = this.#closed ? undefined : this.#options.catalog.connectReader()
+        if (port) this.#post({ kind: 'reader', port })
+        break
+      }
       case 'reply':
         this.#questions.get(message.id)?.(message.reply)
         this.#questions.delete(message.id)

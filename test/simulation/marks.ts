@@ -9,6 +9,7 @@ export const situations: readonly string[] = [
   ...['write', 'push', 'notify', 'pull', 'peer'].map((path) => `came by: ${path}`),
   'fill: refused by its floor',
   'entry: evicted',
+  'copy: read by a worker',
   'member: accused',
   'member: refuted',
   'commit: shared',

@@ -713,7 +713,9 @@ export class Oracle {
     if (this.#world.isDisturbed(node.host)) return
     for (const key of keysFor(state, question)) {
       if (isReadSince(record, key) || wasKnownAbsent(record, key)) continue
-      if (node.settings.copy?.isAskedFirst && isReadSince(record, copyOf(tableOf(key)))) continue
+      if (node.directory.disk && isReadSince(record, copyOf(tableOf(key)))) continue
+      // A large table is checked later, and the key filter is rebuilt after that.
+      if (wasLarge(node, record, valueAt(state, key) === null ? undefined : tableOf(key))) continue
       return this.fail(
         'C6',
         `${what()}; ${key} was not read again since the join at ${joined.state.position}`,
@@ -896,6 +898,14 @@ function tableOf(key: string): string {
 
 function hasLoadedFromDatastore({ reads }: Record): boolean {
   return reads.has('apis')
+}
+
+/** True if this table, or any, has been a large one for the node's copy. */
+function wasLarge({ directory, settings }: SimulatedNode, { states }: Record, table?: string): boolean {
+  const rowsMax = (directory.disk && settings.copy?.smallRowsMax) ?? Number.POSITIVE_INFINITY
+  return states.some(({ tables }) =>
+    [...tables].some(([name, { size }]) => size > rowsMax && name === (table ?? name)),
+  )
 }
 
 function isReadSince({ reads, joined }: Record, key: string): boolean {

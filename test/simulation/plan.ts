@@ -236,7 +236,7 @@ function copySettingsOf(random: Random, { faults = [], hybrid }: PlanOptions): C
   if (random.fraction() < 0.5 && !faults.some(needsCopy)) return undefined
   const settings = {
     start: pick(random, ['counted', 'counted', 'counted', 'always'] as const),
-    isAskedFirst: random.fraction() < 0.3,
+    smallRowsMax: pick(random, [0, 0, 2, 1000]),
     pageRows: pick(random, [2, 1000]),
     queueBytesMax: pick(random, [1_000_000, 1_000_000, 6000]),
     waitsAtStart: random.fraction() < 0.7,

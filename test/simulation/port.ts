@@ -74,7 +74,7 @@ type Copies = Map<object, object>
  * As `structuredClone`, at a fifth of what that takes for what is plain: nearly everything that is posted.
  */
 function copyOf(value: unknown, copies: Copies): unknown {
-  if (typeof value !== 'object' || value === null) return value
+  if (typeof value !== 'object' || value === null || value instanceof SimulatedPort) return value
   const known = copies.get(value)
   if (known) return known
   const copy = isPlain(value) ? copyOfParts(value, copies) : structuredClone(value)

@@ -1,16 +1,12 @@
 // The local copy and the receipt of one process, on the simulated disk of its machine.
+import { type CopyQuestion, type ReaderPort, toReply } from '../../src/catalog/reader-protocol.ts'
 import type { Keyring } from '../../src/base/keyring.ts'
 import type { Stamped } from '../../src/base/stamp.ts'
-import type {
-  CopyRows,
-  CopyStorage,
-  RowWrite,
-  StoredCopy,
-  StoredRow,
-} from '../../src/catalog/local-copy/copy-storage.ts'
+import { type CopyRows, type CopyStorage, type RowWrite, type StoredCopy, type StoredRow } from '../../src/catalog/local-copy/copy-storage.ts'
 import { CopyKeyMissing } from '../../src/catalog/local-copy/errors.ts'
 import type { Receipt, ReceiptStorage } from '../../src/catalog/local-copy/receipt.ts'
 import type { Disk } from './disk.ts'
+import { SimulatedPort } from './port.ts'
 import type { Process } from './process.ts'
 
 export interface CopiedRow {
@@ -29,6 +25,8 @@ export interface CopyFile {
 
 export interface CopyWatcher {
   onCommit(file: CopyFile): void
+  /** Called for each batch of a worker. */
+  onRead(file: CopyFile): void
   /** Called just before a copy is replaced without being set aside. */
   onDelete(file: CopyFile, successor: CopyFile): void
 }
@@ -48,9 +46,12 @@ export class SimulatedCopyStorage implements CopyStorage {
    * same.
    */
   #successor: { file?: CopyFile } | undefined
+  readonly #chance: () => number
+  readonly #readers: SimulatedPort[] = []
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(disk: Disk, process: Process, watcher: CopyWatcher, keyring: Keyring) {
+  constructor(disk: Disk, process: Process, watcher: CopyWatcher, keyring: Keyring, chance: () => number) {
+    this.#chance = chance
     this.#keyring = keyring
     this.#disk = disk
     this.#process = process
@@ -63,7 +64,25 @@ export class SimulatedCopyStorage implements CopyStorage {
     return state
   }
 
+  /** A read sees the commit that was the last when it began, so its reply can be overtaken. */
+  connect(): ReaderPort {
+    const [reader, worker] = SimulatedPort.pair(this.#process, this.#chance)
+    this.#readers.push(reader)
+    reader.on('message', async (request: string) => {
+      const file = this.#disk.peek<CopyFile>('copy')
+      try {
+        await this.#disk.access(this.#process, 'copy', 'read')
+        this.#watcher.onRead(existing(file))
+        reader.postMessage(replyOf(existing(file), request))
+      } catch {
+        reader.postMessage(null)
+      }
+    })
+    return worker.link
+  }
+
   beginSuccessor(): Promise<void> {
+    for (const reader of this.#readers.splice(0)) reader.close()
     return this.#inOrder(() => {
       this.#successor = {}
       return this.#disk.access(this.#process, 'copy', 'write')
@@ -140,19 +159,27 @@ function existing(file: CopyFile | undefined): CopyFile {
   return file
 }
 
-function findIn({ state, tables }: CopyFile, entity: string, lookup: number, keys: readonly string[]) {
+export function replyOf(file: CopyFile, request: string): string {
+  const value = (JSON.parse(request) as CopyQuestion[]).map((question) => findIn(file, ...question).value)
+  return toReply({ value, stamp: file.state.stamp })
+}
+
+export function findIn({ state, tables }: CopyFile, entity: string, lookup: number, keys: readonly string[]) {
   const rows = [...(tables.get(entity)?.values() ?? [])]
   const found = rows.filter((row) => keys.includes(row.keys[lookup] as string))
   return { value: found.map(({ image }) => image), stamp: state.stamp }
 }
 
-function pageOf({ tables }: CopyFile, entity: string, after: string | null, size: number) {
+export function pageOf({ tables }: CopyFile, entity: string, after: string | null, size: number) {
   const rows = [...(tables.get(entity) ?? [])].map(([id, { image }]) => ({ id, image }))
   const behind = rows.filter(({ id }) => after === null || id > after)
   return behind.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, size)
 }
 
-function written(before: CopyFile['tables'] | undefined, writes: readonly RowWrite[]): CopyFile['tables'] {
+export function written(
+  before: CopyFile['tables'] | undefined,
+  writes: readonly RowWrite[],
+): CopyFile['tables'] {
   const tables = new Map(before)
   for (const [entity, own] of Map.groupBy(writes, ({ entity }) => entity)) {
     const rows = new Map(tables.get(entity))

@@ -219,6 +219,7 @@ export class World {
       },
       copyWatcher: {
         onCommit: (copy) => checkCommit(this, node, copy),
+        onRead: () => this.marks.note('copy: read by a worker'),
         onDelete: (copy, successor) => this.oracle.restores.checkDeletion(node, copy, successor),
       },
     })

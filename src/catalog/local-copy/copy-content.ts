@@ -8,10 +8,11 @@ import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
+import { Throttle } from '../../base/throttle.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import { byCreation } from '../apply.ts'
-import type { CopySource } from '../catalog-copy.ts'
-import { cacheKey, type Query } from '../keys.ts'
+import type { CopySource, ReadableCopy } from '../catalog-copy.ts'
+import { cacheKey, copiedKeys, type Query } from '../keys.ts'
 import { CommitQueue } from './commit-queue.ts'
 import { findMissingColumn, findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
 import type { CopiedEntity, CopyReads, CopyRows, StoredCopy } from './copy-storage.ts'
@@ -21,6 +22,9 @@ import { TableCopy } from './table-copy.ts'
 export interface ContentDeps {
   readonly source: CopySource
   readonly pageRows: number
+  readonly smallRowsMax: number
+  /** Returns the pause after each page of a check in the background. */
+  readonly checkPauseMs: () => number
   readonly queueBytesMax: number
   readonly clock: Clock
   readonly random: Random
@@ -31,12 +35,14 @@ export interface CopyContentOptions extends ContentDeps {
   readonly storage: CopyRows
   /** No commit is sent before it resolves. */
   readonly prepared?: Promise<void>
-  /** True if the stored rows are not read from Postgres again before the next purge. */
-  readonly isConfirmed?: boolean
-  /** Called when `isComplete` may have changed. */
+  /** The sizes of the stored tables, by name. See `TableCopy`. */
+  readonly storedRows?: ReadonlyMap<string, number>
+  /** Called when `isComplete` or `readable` may have changed. */
   readonly onChange?: () => void
   /** Called with the number of rows that a reread has corrected. */
   readonly onDifferences?: (rows: number) => void
+  /** Called when a check in the background has ended. */
+  readonly onChecked?: () => void
   /** Called in place of a correction that would delete rows. It must close the content. */
   readonly onRowsMissing?: () => void
   /** Called if the storage fails. The content is closed by then. */
@@ -50,6 +56,9 @@ export interface CopyContentOptions extends ContentDeps {
 export const awayRetry = { initialMs: 100, maxMs: 5000 }
 /** Other errors back off for minutes: they need an operator, and each attempt logs a warning. */
 const faultRetry = { initialMs: 1000, maxMs: 300_000 }
+
+/** Joins cause at most one check of the large tables in this time. */
+const largeCheckGapMs = 3_600_000
 
 export class CopyContent {
   readonly id: string
@@ -68,6 +77,9 @@ export class CopyContent {
   #isFilling = false
   #retries = 0
   #retry: Timer | undefined
+  /** Defined between two pages of a check in the background. */
+  #pause: Timer | undefined
+  readonly #largeCheck: Throttle
   #fault: unknown
   #phase: 'open' | 'stopped' | 'closed' = 'open'
 
@@ -81,8 +93,13 @@ export class CopyContent {
     this.#stamp = state.stamp
     this.#rows = state.rows
     this.#isStoredComplete = isStored
-    for (const entity of loggedOf(source.entities()))
-      this.#tables.set(entity.name, new TableCopy(entity, isStored, options.isConfirmed))
+    for (const entity of loggedOf(source.entities())) {
+      const rows = isStored ? (options.storedRows?.get(entity.name) ?? 0) : undefined
+      this.#tables.set(entity.name, new TableCopy(entity, options.smallRowsMax, rows))
+    }
+    this.#largeCheck = new Throttle(options.clock, largeCheckGapMs, () =>
+      this.#reread(({ isLarge }) => isLarge),
+    )
     this.#queue = new CommitQueue(
       {
         storage,
@@ -119,6 +136,19 @@ export class CopyContent {
     return this.#queue.settled
   }
 
+  /** True if a table that no thread has in memory is large. */
+  get isLarge(): boolean {
+    return this.#tables.values().some(({ entity, isLarge }) => isLarge && !entity.whole)
+  }
+
+  get readable(): ReadableCopy {
+    const trusted = [...this.#tables.values()].filter(({ isTrusted }) => isTrusted)
+    return {
+      lookups: new Map(trusted.flatMap(({ shape }) => shape.lookups.map(({ prefix }, i) => [prefix, i]))),
+      purgedKeys: new Set(trusted.flatMap(({ purgedKeys }) => purgedKeys)),
+    }
+  }
+
   table(name: string): TableCopy | undefined {
     return this.#tables.get(name)
   }
@@ -127,7 +157,7 @@ export class CopyContent {
   updateEntities(): void {
     for (const entity of loggedOf(this.#options.source.entities())) {
       if (isDeepStrictEqual(this.#tables.get(entity.name)?.shape, shapeOf(entity))) continue
-      this.#tables.set(entity.name, new TableCopy(entity, false))
+      this.#tables.set(entity.name, new TableCopy(entity, this.#options.smallRowsMax))
       this.#isStoredComplete = false
       this.#queue.add([])
     }
@@ -149,7 +179,7 @@ export class CopyContent {
   }
 
   apply(changes: readonly RowChange[], stamp: Stamp): void {
-    const wasComplete = this.isComplete
+    const { isComplete: wasComplete, isLarge: wasLarge } = this
     const writes = changes.flatMap((change) => this.#tables.get(change.entity)?.apply(change) ?? [])
     for (const { entity, old, new: row } of changes) {
       if (this.#tables.has(entity)) this.#rows += Number(row !== null) - Number(old !== null)
@@ -157,15 +187,24 @@ export class CopyContent {
     this.#stamp = stamp
     this.#digests?.add(stamp.digest)
     this.#queue.add(writes)
-    if (wasComplete && !this.isComplete) this.#options.onChange?.()
+    if (wasComplete !== this.isComplete || wasLarge !== this.isLarge) this.#options.onChange?.()
     this.fill()
   }
 
   /** Reads the rows of one entity, or of all, from Postgres again, and corrects this copy in place. */
-  reread(name?: string): void {
-    for (const table of this.#tables.values())
-      if (name === undefined || name === table.entity.name) table.requestReread()
-    this.fill()
+  purge(name?: string): void {
+    this.#reread(({ entity }) => name === undefined || name === entity.name, { isUrgent: true })
+  }
+
+  /** Only this key is looked up in Postgres meanwhile, unless its table is small. */
+  purgeKey(name: string, key: string): void {
+    this.#reread(({ entity }) => name === entity.name, { key })
+  }
+
+  /** Compares the small tables with Postgres now, and the large ones as soon as `largeCheckGapMs` allows. */
+  check(): void {
+    this.#reread(({ isLarge }) => !isLarge)
+    if (this.#tables.values().some(({ isLarge }) => isLarge)) this.#largeCheck.call()
   }
 
   /**
@@ -176,7 +215,7 @@ export class CopyContent {
     const table = this.#tables.get(entity.name)
     const index = table?.shape.lookups.findIndex(({ prefix }) => prefix === lookup.prefix) ?? -1
     if (!table?.isComplete || index < 0) return undefined
-    const keys = [cacheKey(lookup, values), ...(lookup.everywhere ? [lookup.prefix] : [])]
+    const keys = copiedKeys(lookup, cacheKey(lookup, values))
     const found = await this.#readStorage(async (storage) => {
       const { value: images, stamp } = await storage.find(entity.name, index, keys)
       return { value: images.map((image) => JSON.parse(image) as Row).sort(byCreation), stamp }
@@ -215,6 +254,8 @@ export class CopyContent {
   stop(): Promise<void> {
     if (this.#phase === 'open') this.#phase = 'stopped'
     this.#retry?.cancel()
+    this.#pause?.cancel()
+    this.#largeCheck.cancel()
     return this.#queue.settled
   }
 
@@ -238,10 +279,18 @@ export class CopyContent {
     this.#options.onChange?.()
   }
 
-  /** Incomplete tables come first: the others can answer already. */
+  #reread(isChosen: (table: TableCopy) => boolean, reason?: Parameters<TableCopy['requestReread']>[0]): void {
+    for (const table of this.#tables.values().filter(isChosen)) table.requestReread(reason)
+    this.#options.onChange?.()
+    this.fill()
+  }
+
+  /** Incomplete tables come first, and trusted ones last. Those are checked one at a time, with pauses. */
   #dueTables(): readonly TableCopy[] {
-    const due = [...this.#tables.values()].filter(({ isConfirmed }) => !isConfirmed)
-    return due.sort((a, b) => Number(a.isComplete) - Number(b.isComplete))
+    const due = [...this.#tables.values()].filter(({ isDue }) => isDue)
+    const urgent = due.filter(({ isTrusted }) => !isTrusted)
+    const checked = this.#pause ? [] : due.filter(({ isTrusted }) => isTrusted).slice(0, 1)
+    return [...urgent.sort((a, b) => Number(a.isComplete) - Number(b.isComplete)), ...checked]
   }
 
   /** A table that fails does not hold up the others. */
@@ -273,6 +322,7 @@ export class CopyContent {
   /** Reads the next page only after the last one is committed, so memory does not grow with the table. */
   async #fillTable(table: TableCopy): Promise<void> {
     for (let isLast = false; !isLast && this.#phase === 'open'; ) {
+      const isInBackground = table.isTrusted
       try {
         isLast = await this.#fillPage(table)
       } finally {
@@ -280,7 +330,21 @@ export class CopyContent {
         this.#digests = undefined
       }
       await this.#queue.settled
+      table.isWriting = false
+      if (this.#phase !== 'open') return
+      this.#options.onChange?.()
+      if (isInBackground) return this.#pauseCheck()
     }
+  }
+
+  #pauseCheck(): void {
+    const { clock, checkPauseMs, onChecked } = this.#options
+    if (!this.#tables.values().some(({ isDue, isLarge }) => isDue && isLarge)) onChecked?.()
+    this.#pause?.cancel()
+    this.#pause = clock.after(checkPauseMs(), () => {
+      this.#pause = undefined
+      this.fill()
+    })
   }
 
   /** Returns true if the pass has ended. */
@@ -301,8 +365,10 @@ export class CopyContent {
       return true
     }
     this.#rows += added
-    if (writes.length > 0 || table.isComplete !== wasComplete) this.#queue.add(writes)
+    table.isWriting = writes.length > 0 || table.isComplete !== wasComplete
+    if (table.isWriting) this.#queue.add(writes)
     if (wasComplete && writes.length > 0) {
+      this.#options.onChange?.()
       logger.warn('local copy differed from the datastore', { entity: entity.name, rows: writes.length })
       onDifferences?.(writes.length)
     }

@@ -1,5 +1,6 @@
 // The disk behind the local copy. It stores texts under keys, and knows nothing of events. Its callers see
 // clear texts, also if the copy is sealed.
+import { type ReaderPort } from '../reader-protocol.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import type { Lookup } from '../../model/tables/define.ts'
 
@@ -57,7 +58,12 @@ export interface CopyStorage extends CopyRows {
    * rejects if the copy's key is missing.
    */
   readState(): Promise<StoredCopy | undefined>
-  /** Begins an empty successor, and deletes an earlier one. */
+  /**
+   * Returns a port for one worker. Its reads see the last commit of the copy, and do not wait for other
+   * calls. Must not be called while there is a successor.
+   */
+  connect(): ReaderPort
+  /** Begins an empty successor, and deletes an earlier one. It closes all ports of `connect` first. */
   beginSuccessor(): Promise<void>
   /**
    * Makes the successor the copy. After a crash at any moment, one of the two is the copy.

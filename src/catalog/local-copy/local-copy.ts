@@ -5,6 +5,8 @@
 // state's stamp. Commits lag behind the applied position, so a lookup waits for the commits before it. Each
 // full reload, and each failure of the storage, begins a new copy, the successor. The former copy stays on
 // the disk until the successor is complete.
+import { type ReaderPort } from '../reader-protocol.ts'
+import { isDeepStrictEqual } from 'node:util'
 import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, type Timer, waitAtMost, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
@@ -18,7 +20,7 @@ import type { RowChange } from '../../event-log/event.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
 import type { EventPages } from '../../event-log/event-pages.ts'
 import type { Table } from '../../model/tables/define.ts'
-import type { CatalogCopy, CopySource, ScannedCopy } from '../catalog-copy.ts'
+import type { CatalogCopy, CopySource, ReadableCopy, ScannedCopy } from '../catalog-copy.ts'
 import type { Query } from '../keys.ts'
 import { findMissingEntity } from './copied-rows.ts'
 import type { Comparison } from './copy-comparer.ts'
@@ -30,8 +32,6 @@ import { Succession, type SuccessionOptions } from './succession.ts'
 
 export interface CopyOptions {
   readonly storage: CopyStorage
-  /** True if lookups ask the copy before Postgres, because Postgres is far away. */
-  readonly isAskedFirst: boolean
   /**
    * True on a data plane: a start goes on with the copy of the last run, and does not read its rows again.
    * Default false.
@@ -39,6 +39,11 @@ export interface CopyOptions {
   readonly isKept?: boolean | undefined
   /** Rows per page of the fill. More need fewer reads and block this thread longer. Default 1,000. */
   readonly pageRows?: number | undefined
+  /**
+   * After a join, tables up to this size are looked up in Postgres until they are checked. Workers get a
+   * reader thread only for a larger table. Default 1,000.
+   */
+  readonly smallRowsMax?: number | undefined
   /** With more than this waiting for the disk, the copy is discarded. Default 256 MB. */
   readonly queueBytesMax?: number | undefined
 }
@@ -48,6 +53,8 @@ export interface LocalCopyOptions extends CopyOptions {
   readonly eventPages: Pick<EventPages, 'read'>
   /** A new copy is sealed with its active key. */
   readonly keyring: Keyring
+  /** Returns the number of nodes, which share the pace of checks. Default 1. */
+  readonly nodes?: () => number
   readonly onCompared?: SuccessionOptions['onCompared']
   readonly clock: Clock
   readonly random: Random
@@ -76,6 +83,11 @@ const stopLimitMs = 5000
 /** A read of the Admin API waits this long for the disk, as it would for Postgres. */
 const readLimitMs = 5000
 
+const smallRowsDefault = 1000
+
+/** Together, all nodes check 5,000 rows a second, which takes about 5 % of a processor of Postgres. */
+const checkPauseMsPerNode = 200
+
 export class LocalCopy implements CatalogCopy {
   readonly #options: LocalCopyOptions
   readonly #listeners = new Set<(completeId: string | undefined) => void>()
@@ -87,6 +99,8 @@ export class LocalCopy implements CatalogCopy {
   #succession: Succession | undefined
   #former: FormerCopy | undefined
   #completeId: string | undefined
+  #readable: ReadableCopy | undefined
+  #source: CopySource | undefined
   #failure: { readonly error: unknown; readonly atMs: number; readonly attempt: number } | undefined
   #refill: Timer | undefined
   /** Resolves once all closed copies have finished their commits. A new copy must not begin before. */
@@ -110,6 +124,10 @@ export class LocalCopy implements CatalogCopy {
   /** The position that reads reach. Undefined without a copy. */
   get position(): Position | undefined {
     return (this.#content ?? this.#former?.current)?.stamp.position
+  }
+
+  get readable(): ReadableCopy | undefined {
+    return this.#readable
   }
 
   get status(): CopyStatus {
@@ -167,7 +185,7 @@ export class LocalCopy implements CatalogCopy {
       onDone: () => {
         this.#succession = undefined
         this.#former = undefined
-        this.#updateCompleteId()
+        this.#publishState()
       },
       onFailure: (error) => this.#discard(source, error),
     })
@@ -179,13 +197,15 @@ export class LocalCopy implements CatalogCopy {
     this.#options.keyring.assumeActive(state.keyId)
     const missing = findMissingEntity(state, source.entities())
     if (missing) throw new CopyUnusable(`the local copy lacks ${missing}`)
+    const storedRows = new Map<string, number>()
     try {
       for (const entity of entities) await this.#scanTable(entity, take)
+      for (const { name } of state.entities) storedRows.set(name, await this.#countRows(name))
     } catch (cause) {
       throw new CopyUnusable('the local copy cannot be read', cause)
     }
     const follow = () => {
-      if (!this.#isStopped) this.#open(source, state, { isConfirmed: this.isKept })
+      if (!this.#isStopped) this.#open(source, state, { storedRows })
     }
     return { stamp: state.stamp, follow }
   }
@@ -205,16 +225,26 @@ export class LocalCopy implements CatalogCopy {
     this.#content?.updateEntities()
   }
 
+  onJoin(): boolean {
+    this.#content?.check()
+    return this.#content?.isLarge ?? false
+  }
+
   onPurge(entity?: string): void {
-    if (this.#options.isAskedFirst) this.#content?.reread(entity)
+    this.#content?.purge(entity)
   }
 
-  onRepair(entity: string): void {
-    this.#content?.reread(entity)
+  onKeyPurge(entity: string, key: string): void {
+    this.#content?.purgeKey(entity, key)
   }
 
-  isFirstFor({ name }: Table): boolean {
-    return this.#options.isAskedFirst && (this.#content?.table(name)?.isConfirmed ?? false)
+  isFirstFor({ name }: Table, key?: string): boolean {
+    const table = this.#content?.table(name)
+    return table?.isTrusted === true && !(key !== undefined && table.isPurged(key))
+  }
+
+  connect(): ReaderPort | undefined {
+    return this.#readable && !this.#isStopped ? this.#options.storage.connect() : undefined
   }
 
   async find(query: Query, limitMs: number): Promise<Stamped<readonly Row[]> | undefined> {
@@ -234,7 +264,7 @@ export class LocalCopy implements CatalogCopy {
   }
 
   async page(entity: Table, { after, size }: KeyPage): Promise<Stamped<readonly Row[]> | undefined> {
-    if (!this.isKept || !this.isFirstFor(entity)) return undefined
+    if (!this.isFirstFor(entity)) return undefined
     const { name } = entity
     return this.read(entity, async (storage) => {
       // The storage keeps the order of calls, so no commit comes between the page and its stamp.
@@ -292,15 +322,24 @@ export class LocalCopy implements CatalogCopy {
     }
   }
 
+  /** Returns infinity for a large table. */
+  async #countRows(name: string): Promise<number> {
+    const { storage, smallRowsMax = smallRowsDefault } = this.#options
+    const { length } = await storage.page(name, null, smallRowsMax + 1)
+    return length > smallRowsMax ? Number.POSITIVE_INFINITY : length
+  }
+
   #depsFor(source: CopySource) {
     const { pageRows = 1000, queueBytesMax = 256 * 2 ** 20 } = this.#options
-    return { ...this.#options, source, pageRows, queueBytesMax }
+    const { smallRowsMax = smallRowsDefault, nodes = () => 1 } = this.#options
+    const checkPauseMs = () => checkPauseMsPerNode * nodes()
+    return { ...this.#options, source, pageRows, queueBytesMax, smallRowsMax, checkPauseMs }
   }
 
   #open(
     source: CopySource,
     state: StoredCopy,
-    origin: Pick<CopyContentOptions, 'prepared' | 'isConfirmed'>,
+    origin: Pick<CopyContentOptions, 'prepared' | 'storedRows'>,
   ): CopyContent {
     const content = new CopyContent(
       {
@@ -308,19 +347,25 @@ export class LocalCopy implements CatalogCopy {
         ...origin,
         onChange: () => {
           this.#succession?.start()
-          this.#updateCompleteId()
+          this.#publishState()
         },
         onDifferences: (rows) => {
           this.#differences += rows
+          source.onDifference()
         },
+        onChecked: () => source.onChecked(),
         // Postgres may have lost these rows, so the copy that has them must be set aside.
-        onRowsMissing: () => this.#beginSuccessor(source),
+        onRowsMissing: () => {
+          this.#beginSuccessor(source)
+          source.onDifference()
+        },
         onFailure: (error) => this.#discard(source, error),
       },
       state,
     )
     this.#content = content
-    this.#updateCompleteId()
+    this.#source = source
+    this.#publishState()
     content.fill()
     return content
   }
@@ -344,7 +389,7 @@ export class LocalCopy implements CatalogCopy {
     this.#succession = undefined
     this.#release(this.#content?.close())
     this.#content = undefined
-    this.#updateCompleteId()
+    this.#publishState()
   }
 
   #closeFormer(): void {
@@ -375,8 +420,15 @@ export class LocalCopy implements CatalogCopy {
     this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.#beginSuccessor(source))
   }
 
-  #updateCompleteId(): void {
+  #announce(readable: ReadableCopy | undefined): void {
+    if (isDeepStrictEqual(readable, this.#readable)) return
+    this.#readable = readable
+    this.#source?.onReadable(readable)
+  }
+
+  #publishState(): void {
     const completeId = this.#content?.isComplete && !this.#succession ? this.#content.id : undefined
+    this.#announce(completeId !== undefined && this.#content?.isLarge ? this.#content.readable : undefined)
     if (completeId === this.#completeId) return
     this.#completeId = completeId
     if (completeId !== undefined) this.#options.logger.info('local copy is complete', { rows: this.rows })

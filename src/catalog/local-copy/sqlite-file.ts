@@ -1,13 +1,15 @@
-// The local copy as a file of SQLite, with one table per entity. All calls block, so only its own thread
-// imports this.
+// The local copy as a file of SQLite, with one table per entity. All calls block, so only the copy's
+// threads import this.
 //
 // SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error.
 // So each row has a checksum, and each search checks the rows on both sides of its result. A binary search
 // that a damaged entry has misled ends next to that entry.
+import { type CopyQuestion } from '../reader-protocol.ts'
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
+import { pathToFileURL } from 'node:url'
 import { crc32 } from 'node:zlib'
 import type { SealingKey } from '../../base/keyring.ts'
 import { memoize } from '../../base/memoize.ts'
@@ -21,11 +23,10 @@ type Indexed = 'id' | `key${number}`
 
 type CheckedRow = StoredRow & Readonly<Record<Indexed, string>>
 
-/**
- * An exclusive lock needs no shared memory: a mapped file on a full disk would end the process with SIGBUS.
- */
+/** A connection waits for another one only while that opens or closes the write-ahead log. */
+const busyMs = 2000
+
 const settings = `
-  pragma locking_mode = exclusive;
   pragma journal_mode = wal;
   pragma synchronous = full;
   pragma journal_size_limit = ${16 * 2 ** 20};
@@ -49,6 +50,7 @@ const layoutOf = memoize((entities: readonly CopiedEntity[]) => {
 export class SqliteFile {
   readonly path: string
   readonly #keys: ReadonlyMap<string, SealingKey>
+  readonly #role: 'writer' | 'reader'
   #database: DatabaseSync | undefined
   /** Belongs to the open file. */
   #knownSealing: CopySealing | undefined
@@ -57,8 +59,13 @@ export class SqliteFile {
   readonly #defined = new Set<string>()
 
   /** @param keys  by id; may grow */
-  constructor(path: string, keys: ReadonlyMap<string, SealingKey> = new Map()) {
+  constructor(
+    path: string,
+    keys: ReadonlyMap<string, SealingKey> = new Map(),
+    role: 'writer' | 'reader' = 'writer',
+  ) {
     this.path = path
+    this.#role = role
     this.#keys = keys
   }
 
@@ -112,12 +119,18 @@ export class SqliteFile {
     }
   }
 
-  find(entity: string, lookup: number, keys: readonly string[]): Stamped<readonly string[]> {
-    const sealing = this.#sealing()
-    const hashes = [...new Set(keys)].map((key) => sealing.hash(entity, lookup, key))
-    const rows = hashes.flatMap((hash) => this.#rowsWith(entity, `key${lookup}`, hash))
-    const stamp = JSON.parse(this.#prepare('select stamp from state').get()?.stamp as string) as Stamp
-    return { value: rows.map(({ image }) => sealing.open(entity, image)), stamp }
+  find(...question: CopyQuestion): Stamped<readonly string[]> {
+    return { value: this.#imagesFor(question), stamp: this.#stamp() }
+  }
+
+  /** Answers all questions from one commit. */
+  findAll(questions: readonly CopyQuestion[]): Stamped<readonly (readonly string[])[]> {
+    this.#prepare('begin').run()
+    try {
+      return { stamp: this.#stamp(), value: questions.map((question) => this.#imagesFor(question)) }
+    } finally {
+      if (this.#database?.isTransaction) this.#prepare('rollback').run()
+    }
   }
 
   page(entity: string, after: string | null, size: number): readonly StoredRow[] {
@@ -133,6 +146,17 @@ export class SqliteFile {
     this.#statements.clear()
     this.#defined.clear()
     database?.close()
+  }
+
+  #imagesFor([entity, lookup, keys]: CopyQuestion): readonly string[] {
+    const sealing = this.#sealing()
+    const hashes = [...new Set(keys)].map((key) => sealing.hash(entity, lookup, key))
+    const rows = hashes.flatMap((hash) => this.#rowsWith(entity, `key${lookup}`, hash))
+    return rows.map(({ image }) => sealing.open(entity, image))
+  }
+
+  #stamp(): Stamp {
+    return JSON.parse(this.#prepare('select stamp from state').get()?.stamp as string) as Stamp
   }
 
   #storedState(): StoredCopy | undefined {
@@ -209,13 +233,15 @@ export class SqliteFile {
   #open(): DatabaseSync {
     if (this.#database) return this.#database
     const folder = dirname(this.path)
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    const isWriter = this.#role === 'writer'
+    if (isWriter) mkdirSync(folder, { recursive: true, mode: 0o700 })
     // The rows hold secrets. SQLite gives its other files the mode of this one.
-    if (!existsSync(this.path)) writeFileSync(this.path, '', { mode: 0o600 })
-    const database = new DatabaseSync(this.path)
+    if (isWriter && !existsSync(this.path)) writeFileSync(this.path, '', { mode: 0o600 })
+    const database = new DatabaseSync(uriOf(this.path), { timeout: busyMs })
     try {
       // Keys are sorted in temporary files, which belong on the same disk.
-      database.exec(`pragma temp_store_directory = '${folder.replaceAll("'", "''")}'; ${settings}`)
+      const temporary = `pragma temp_store_directory = '${folder.replaceAll("'", "''")}'`
+      database.exec(isWriter ? `${temporary}; ${settings}` : 'pragma query_only = on')
     } catch (error) {
       database.close()
       throw error
@@ -223,6 +249,14 @@ export class SqliteFile {
     this.#database = database
     return database
   }
+}
+
+/**
+ * `unix-excl` locks other processes out, so the connections of this one share the index of the write-ahead
+ * log on the heap. A mapped file on a full disk would end the process with SIGBUS.
+ */
+function uriOf(path: string): string {
+  return `${pathToFileURL(path)}?mode=rw${process.platform === 'win32' ? '' : '&vfs=unix-excl'}`
 }
 
 function checked({ checksum, ...row }: Record<string, unknown>, keyId: string | undefined): CheckedRow {

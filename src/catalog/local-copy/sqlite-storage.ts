@@ -1,13 +1,15 @@
 // The storage of the local copy in SQLite, on a thread that starts with the first call. That thread also
 // seals and opens the rows.
+import { type ReaderPort } from '../reader-protocol.ts'
 import { join } from 'node:path'
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { CopyRows, CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
+import { ReaderThreads, startCopyThread } from './reader-threads.ts'
 import type { Generation, SqliteFolder } from './sqlite-folder.ts'
 
 interface Thread {
@@ -34,6 +36,7 @@ export class SqliteStorage implements CopyStorage {
   readonly #path: string
   readonly #clock: Clock
   readonly #keyring: Keyring
+  readonly #readers: ReaderThreads
   #thread: Thread | undefined
   #isStopped = false
   /** A new thread would not know of the successor, and commit its rows to the former copy. */
@@ -46,15 +49,20 @@ export class SqliteStorage implements CopyStorage {
     this.#path = join(folder, rowsFile)
     this.#clock = clock
     this.#keyring = keyring
+    this.#readers = new ReaderThreads(this.#path, keyring)
   }
 
   async readState(): Promise<StoredCopy | undefined> {
     return (await this.#rpc()).call('readState')
   }
 
+  connect(): ReaderPort {
+    return this.#readers.connect()
+  }
+
   async beginSuccessor(): Promise<void> {
     this.#hasLostThread = false
-    return (await this.#rpc()).call('beginSuccessor')
+    return (await this.#afterReaders(this.#runningThread())).call('beginSuccessor')
   }
 
   async promote(keepsFormer: boolean): Promise<string | undefined> {
@@ -77,8 +85,10 @@ export class SqliteStorage implements CopyStorage {
   async stop(): Promise<void> {
     this.#isStopped = true
     if (!this.#thread) return
-    const { worker, rpc } = this.#thread
-    const closed = rpc.then((ready) => ready.call('close')).catch(() => undefined)
+    const { worker } = this.#thread
+    const closed = this.#afterReaders(this.#thread)
+      .then((ready) => ready.call('close'))
+      .catch(() => undefined)
     await waitAtMost(this.#clock, closeLimitMs, closed)
     // A thread that waits for the disk can't be ended, and must not hold up the stop.
     worker.unref()
@@ -90,6 +100,13 @@ export class SqliteStorage implements CopyStorage {
     const entities = state.entities === thread.entities ? undefined : state.entities
     thread.entities = state.entities
     return (await thread.rpc).call('commit', generation, { ...state, entities }, writes)
+  }
+
+  /** Only the last connection can remove the write-ahead log, so readers close before any later call. */
+  #afterReaders(thread: Thread): Thread['rpc'] {
+    const closed = this.#readers.close()
+    thread.rpc = thread.rpc.then((rpc) => closed.then(() => rpc))
+    return thread.rpc
   }
 
   #rpc(): Thread['rpc'] {
@@ -113,15 +130,7 @@ export class SqliteStorage implements CopyStorage {
   }
 
   #startThread(): Thread {
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-    const worker = new Worker(new URL(`./sqlite-thread.${extension}`, import.meta.url), {
-      workerData: this.#path,
-      name: 'troop local copy',
-      // Node 24.9 calls its SQLite experimental.
-      execArgv: ['--disable-warning=ExperimentalWarning'],
-      // The thread keeps little between calls, so a larger heap would hold only garbage.
-      resourceLimits: { maxYoungGenerationSizeMb: 4 },
-    })
+    const worker = startCopyThread('sqlite-thread', this.#path)
     const rpc = new ThreadRpc<SqliteFolder>(
       worker,
       {},

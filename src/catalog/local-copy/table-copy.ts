@@ -30,34 +30,70 @@ export interface Pass {
    * The ids that events have changed since the read of the current page was sent. Undefined between pages.
    */
   changed: Set<string> | undefined
-  /** True if a purge came during the pass. */
-  mustRepeat: boolean
+  readonly reread: Reread | undefined
+  /** The rows that the pass has read so far. */
+  rows: number
 }
+
+/** The reasons to compare a complete table with Postgres again. */
+interface Reread {
+  /** True if no row may be used before that, as after `DELETE /cache`. */
+  isUrgent: boolean
+  /** The cache keys whose rows may not be used before that. */
+  readonly keys: Set<string>
+}
+
+/** More single keys count as a purge of the table. Every worker has a list of them. */
+const purgedKeysMax = 1000
 
 export class TableCopy {
   readonly entity: Table
   readonly shape: EntityShape
+  /** True until a page's writes are committed. They keep the stamp, so a worker could not detect them. */
+  isWriting = false
+  readonly #smallRowsMax: number
   #state: CopiedEntity
-  #isConfirmed: boolean
+  /** An estimate. */
+  #rows: number
+  /** What the next pass is for. */
+  #requested: Reread | undefined
   #pass: Pass | undefined
 
-  constructor(entity: Table, isComplete: boolean, isConfirmed = false) {
+  /** @param storedRows  undefined if the storage lacks the table, and infinite if it has too many to count */
+  constructor(entity: Table, smallRowsMax: number, storedRows?: number) {
     this.entity = entity
-    this.#isConfirmed = isConfirmed
+    this.#smallRowsMax = smallRowsMax
+    this.#rows = storedRows ?? 0
     this.shape = shapeOf(entity)
-    this.#state = { ...this.shape, isComplete }
+    this.#state = { ...this.shape, isComplete: storedRows !== undefined }
   }
 
   get isComplete(): boolean {
     return this.#state.isComplete
   }
 
-  /**
-   * True if all rows were read from Postgres after the last purge, which for a kept copy was in an earlier
-   * run.
-   */
-  get isConfirmed(): boolean {
-    return this.#isConfirmed
+  get isLarge(): boolean {
+    return this.#rows > this.#smallRowsMax
+  }
+
+  /** True if rows remain to be read from Postgres. */
+  get isDue(): boolean {
+    return !this.isComplete || this.#requested !== undefined || this.#pass !== undefined
+  }
+
+  /** True if lookups ask this table before Postgres. Only a large table stays so while it is checked. */
+  get isTrusted(): boolean {
+    const allows = (reread: Reread | undefined) => !reread || (this.isLarge && !reread.isUrgent)
+    return this.isComplete && !this.isWriting && allows(this.#requested) && allows(this.#pass?.reread)
+  }
+
+  /** The exceptions to `isTrusted`. */
+  get purgedKeys(): readonly string[] {
+    return [...(this.#requested?.keys ?? []), ...(this.#pass?.reread?.keys ?? [])]
+  }
+
+  isPurged(key: string): boolean {
+    return this.#requested?.keys.has(key) === true || this.#pass?.reread?.keys.has(key) === true
   }
 
   /** Returns the same object until the state changes. */
@@ -69,19 +105,27 @@ export class TableCopy {
    * Asks for another pass. One that is running goes on, so that frequent purges can't keep the table
    * incomplete.
    */
-  requestReread(): void {
-    this.#isConfirmed = false
-    if (this.#pass) this.#pass.mustRepeat = true
+  requestReread({
+    isUrgent = false,
+    key,
+  }: {
+    readonly isUrgent?: boolean
+    readonly key?: string
+  } = {}): void {
+    this.#requested ??= { isUrgent, keys: new Set() }
+    const { keys } = this.#requested
+    if (key !== undefined && keys.size < purgedKeysMax) keys.add(key)
+    this.#requested.isUrgent ||= isUrgent || keys.size === purgedKeysMax
   }
 
   /** Returns the writes of an event. An image without a column of its keys makes the table incomplete. */
   apply({ old, new: row }: RowChange): readonly RowWrite[] {
     if ([old, row].some((image) => image && findMissingColumn(this.entity, image))) {
       this.#state = { ...this.shape, isComplete: false }
-      this.#isConfirmed = false
       this.#pass = undefined
       return []
     }
+    this.#rows += Number(row !== null) - Number(old !== null)
     const writes = row ? [toWrite(this.entity, row)] : []
     if (old && old.id !== row?.id) writes.push(toDeletion(this.entity, idOf(old)))
     for (const { id } of writes) this.#pass?.changed?.add(id)
@@ -90,7 +134,10 @@ export class TableCopy {
 
   /** Must be called before the page is read on either side. */
   openPage(): Pass {
-    this.#pass ??= { after: null, changed: undefined, mustRepeat: false }
+    if (!this.#pass) {
+      this.#pass = { after: null, changed: undefined, reread: this.#requested, rows: 0 }
+      this.#requested = undefined
+    }
     this.#pass.changed = new Set()
     return this.#pass
   }
@@ -118,13 +165,14 @@ export class TableCopy {
     for (const { id } of read) stored.delete(id)
     for (const id of stored.keys()) writes.push(toDeletion(this.entity, id))
     pass.after = end
+    pass.rows += read.length
     if (end === null) this.#finish(pass)
     return { writes, added }
   }
 
-  #finish({ mustRepeat }: Pass): void {
+  #finish({ rows }: Pass): void {
     this.#state = { ...this.shape, isComplete: true }
-    this.#isConfirmed = !mustRepeat
+    this.#rows = rows
     this.#pass = undefined
   }
 

@@ -1,6 +1,6 @@
 // The node's cache as shown by `/cache`.
 
-import type { Row } from '../../base/json.ts'
+import type { Json, Row } from '../../base/json.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { api } from '../entities/api.ts'
 import { parsePluginKey, viewOfPlugins } from '../plugin-keys.ts'
@@ -32,9 +32,10 @@ export class CacheView implements ApiCache {
   }
 
   /** Accepts the plugin keys of Kong 0.8, too. */
-  read(key: string): ReturnType<AgentCatalog['read']> {
+  async read(key: string): Promise<Json | undefined> {
     const plugin = parsePluginKey(key)
-    const value = this.#catalog.read(plugin?.key ?? key)
+    const cached = plugin?.key ?? key
+    const value = this.#catalog.read(cached) ?? (await this.#catalog.readInWorkers(cached))
     return plugin && value !== undefined ? viewOfPlugins(value as readonly Row[], plugin) : value
   }
 

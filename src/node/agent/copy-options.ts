@@ -21,11 +21,9 @@ export function copyOptions(
   })
   let describer = describerOf(datastore.description)
   const isCarried = config.role === 'data_plane'
-  const isFar = config['cluster.profile'] === 'wan' || isCarried
   return {
     copy: {
       storage: folder.storage,
-      isAskedFirst: isFar,
       isKept: isCarried,
       queueBytesMax: copyQueueBytes(),
     },

@@ -5,6 +5,7 @@ import type { Retention } from '../../event-log/log-pruner.ts'
 import type { KeyPair, Plugin } from '../../plugins/api/plugin.ts'
 import { appliedNames, type Config, withoutSecrets } from '../../settings/config.ts'
 import { readTemplateFiles } from '../../settings/template-files.ts'
+import { keepsCopy } from '../host/applicant.ts'
 import { loadPair, loadUpstreamAuthorities } from '../host/certificates.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { kongConfigurationOf } from '../host/kong-configuration.ts'
@@ -95,10 +96,14 @@ export function assumesNoLag(config: Config): boolean {
   return config['cluster.unconfirmed_lag'] === 'zero'
 }
 
-/** Share of `memory_cache_size` for the node's own cache. The workers divide the rest. */
-const agentCacheShare = 0.5
+/**
+ * Shares of `memory_cache_size` for the node's own cache. The workers divide the rest. With a local copy,
+ * most of their misses bypass that cache.
+ */
+const agentCacheShares = { withCopy: 0.1, withoutCopy: 0.5 }
 
 export function cacheBytesOf(config: Config): { all: number; agent: number; workers: number } {
   const all = config.memory_cache_size * 2 ** 20
-  return { all, agent: all * agentCacheShare, workers: all * (1 - agentCacheShare) }
+  const agent = all * (keepsCopy(config) ? agentCacheShares.withCopy : agentCacheShares.withoutCopy)
+  return { all, agent, workers: all - agent }
 }

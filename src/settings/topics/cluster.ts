@@ -52,7 +52,7 @@ export const clusterSettings = {
     type: 'text',
     default: 'lan',
     choices: ['wan', 'lan', 'local'],
-    help: 'Chooses the defaults for detecting failed nodes, from `cluster.probe_interval` to `cluster.redial_interval`; use the same on all nodes. `lan` suits one datacenter, `wan` tolerates slow links and asks the local copy before Postgres ([several datacenters](datacenters.md)), `local` detects failures sooner. A hanging process is detected after about 4.3 × `probe_interval` + 2 × `probe_timeout` + `suspicion_timeout`.',
+    help: 'Chooses the defaults for detecting failed nodes, from `cluster.probe_interval` to `cluster.redial_interval`; use the same on all nodes. `lan` suits one datacenter, `wan` tolerates slow links ([several datacenters](datacenters.md)), `local` detects failures sooner. A hanging process is detected after about 4.3 × `probe_interval` + 2 × `probe_timeout` + `suspicion_timeout`.',
   },
   'cluster.probe_interval': {
     type: 'duration',

@@ -146,7 +146,7 @@ export const nodeSettings = {
     unit: 'MB',
     fractional: true,
     minimum: 32,
-    help: 'Memory for cached entities: half for the node, half divided among its workers. A larger cache saves queries. Entries above a tenth of their cache are not kept. A value that you set must be at least 32 MB; only the default in a small container can be lower.',
+    help: 'Memory for cached entities. The workers divide nine tenths of it, or half on a node without a local copy; the main thread has the rest. A larger cache saves reads of the local copy or of Postgres. Entries above a tenth of their cache are not kept. A value that you set must be at least 32 MB; only the default in a small container can be lower.',
   },
   filter_keys_max: {
     type: 'number',

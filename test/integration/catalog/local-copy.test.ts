@@ -65,7 +65,7 @@ describe('local copy of Postgres', () => {
     )
     const [before = [], during = [], after = []] = rounds
     await rows.write(before)
-    node = new CopyNode(database, folder, { pageRows: 2, isAskedFirst: true })
+    node = new CopyNode(database, folder, { pageRows: 2 })
     await node.start()
     await Promise.all([rows.write(during), node.filled().then(() => node.catalog.purgeAll())])
     await rows.write(after)
@@ -94,9 +94,9 @@ describe('local copy of Postgres', () => {
     expect([await find('k1'), await find('other')]).to.deep.equal(['k1', null])
   })
 
-  it('sends nothing to Postgres for a first lookup if it is asked first @slow', async () => {
+  it('sends nothing to Postgres for a first lookup @slow', async () => {
     await addKeys(3)
-    node = new CopyNode(database, folder, { isAskedFirst: true })
+    node = new CopyNode(database, folder)
     await node.start()
     await node.filled()
     const { bytes } = proxy
@@ -123,7 +123,7 @@ describe('local copy of Postgres', () => {
     await addKeys(3)
     const blocked = join(folder, 'copy')
     await writeFile(blocked, '')
-    node = new CopyNode(database, blocked, { isAskedFirst: true })
+    node = new CopyNode(database, blocked)
     await node.start()
     expect(await node.filled().catch(String)).to.include(blocked)
     expect(await find('k1')).to.equal('k1')

@@ -6,7 +6,7 @@ import { type Scenario, scenario } from './scenario.ts'
 
 const copy: CopySettings = {
   start: 'counted',
-  isAskedFirst: true,
+  smallRowsMax: 0,
   pageRows: 2,
   queueBytesMax: 1_000_000,
   waitsAtStart: true,

@@ -9,7 +9,7 @@ import { type Scenario, scenario } from './scenario.ts'
 
 const copy: CopySettings = {
   start: 'counted',
-  isAskedFirst: false,
+  smallRowsMax: 0,
   pageRows: 1000,
   queueBytesMax: 1_000_000,
   waitsAtStart: true,
@@ -191,7 +191,7 @@ describe('simulated cluster with local copies', () => {
         askForEverything(world)
         run(100)
       },
-      { isAskedFirst: true },
+      { smallRowsMax: 1000 },
     ))
 })
 

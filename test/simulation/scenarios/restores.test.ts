@@ -7,7 +7,7 @@ import { type Scenario, scenario } from './scenario.ts'
 
 const copy: CopySettings = {
   start: 'counted',
-  isAskedFirst: false,
+  smallRowsMax: 0,
   pageRows: 1000,
   queueBytesMax: 1_000_000,
   waitsAtStart: true,

@@ -32,7 +32,6 @@ export class CopyNode {
       log: this.#log,
       eventPages: new EventPages(database),
       keyring: database.keyring,
-      isAskedFirst: false,
       ...options,
       ...parts,
     })

@@ -123,7 +123,7 @@ describe('a listener of the ChangeBroadcaster', () => {
       message.kind === 'rows' ? `${unpackRows(message).length} ${message.entity}` : [],
     )
     expect(parts).to.deep.equal(['2 apis', '1 apis', '1 plugins'])
-    expect(messages.at(-1)).to.deep.equal({ kind: 'snapshot', position: 6, patches })
+    expect(messages.at(-1)).to.deep.equal({ kind: 'snapshot', position: 6, digest: 'first 6', patches })
   })
 
   it('gets nothing but chunks before its snapshot', async () => {

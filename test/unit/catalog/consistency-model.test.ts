@@ -117,7 +117,7 @@ const plants: Readonly<Record<string, Plant>> = {
       run.world.follower.apply()
     })
     const { position } = run.world.catalog.applied
-    run.post(1, { kind: 'changes', position, operations: [], patches: [] })
+    run.post(1, { kind: 'changes', digest: '', position, operations: [], patches: [] })
     return wrong(family, 'worker 2')
   },
   async 'an entry that is wrong in one worker only'(run) {
@@ -135,6 +135,7 @@ const plants: Readonly<Record<string, Plant>> = {
     const row = plug(90, 'other')
     run.post(1, {
       kind: 'changes',
+      digest: '',
       position,
       patches: [],
       operations: [{ kind: 'include', key, position, row }],
@@ -153,7 +154,7 @@ function rowPlants(entity: Table, first: number): Record<string, Plant> {
   const patch = (run: Run, worker: number, n: number, row: Row | null) => {
     const { position } = run.world.catalog.applied
     const patches = [{ entity: table, id: uuid(first + n), row }]
-    run.post(worker, { kind: 'changes', position, operations: [], patches })
+    run.post(worker, { kind: 'changes', digest: '', position, operations: [], patches })
     return wrong(table, `worker ${worker + 1}`)
   }
   return {

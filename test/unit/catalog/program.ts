@@ -1,20 +1,26 @@
 // Programs of writes, lookups and faults, run against the real agent, links and two workers.
+
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf, TroopError } from '../../../src/base/errors.ts'
 import { type Logger, silentLogger } from '../../../src/base/logs/logger.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { LocalCopy } from '../../../src/catalog/local-copy/local-copy.ts'
 import { WorkerCatalog } from '../../../src/catalog/worker-catalog.ts'
 import { AgentLink, type CatalogMessage, type LinkEnd, openLink } from '../../../src/catalog/worker-link.ts'
 import type { Lookup, Table } from '../../../src/model/tables/define.ts'
 import type { ConsistencyReport } from '../../../src/reports/node-reports.ts'
 import { RecordingProjection } from '../../support/catalog/projection.ts'
+import { noKeys } from '../../support/unguarded.ts'
+import { logOf, SteppedCopy } from './stepped-copy.ts'
 import {
   api,
   byApi,
   byKey,
   create,
   credential,
+  Datastore,
   makeWorld,
   plugin,
   remove,
@@ -49,10 +55,26 @@ export const step = fc.oneof(
   often(1, { do: fc.constant('audit' as const) }),
 )
 
+/** Steps for a node whose workers read its local copy. */
+export const copyStep = fc.oneof(
+  { weight: 40, arbitrary: step },
+  often(10, { do: fc.constant('look' as const), worker: fc.nat(1), many: fc.boolean(), key }),
+  often(4, { do: fc.constant('commit' as const) }),
+  often(12, {
+    do: fc.constant('reply' as const),
+    from: fc.constantFrom('before', 'before', 'now', 'any', 'damaged'),
+    nth: fc.nat(20),
+  }),
+  often(3, { do: fc.constant('catch up' as const) }),
+  often(1, { do: fc.constant('revoke all' as const) }),
+  often(1, { do: fc.constant('join' as const) }),
+  often(1, { do: fc.constant('replace' as const), worker: fc.nat(1) }),
+)
+
 /** Such steps after which what is planted before them is still there to be found. */
 export const calmStep = step.filter(({ do: what }) => !['refuse', 'purge', 'rewind'].includes(what))
 
-export type Step = typeof step extends fc.Arbitrary<infer S> ? S : never
+export type Step = typeof copyStep extends fc.Arbitrary<infer S> ? S : never
 
 function often<T>(weight: number, shape: { [K in keyof T]: fc.Arbitrary<T[K]> }) {
   return { weight, arbitrary: fc.record(shape) as fc.Arbitrary<T> }
@@ -89,6 +111,9 @@ export const projected: readonly Table[] = [api, { ...plugin, whole: { unset: 'c
  */
 export class Run {
   readonly world: World
+  readonly disk = new SteppedCopy()
+  readonly #copy: LocalCopy | undefined
+  readonly #cacheBytes: number[] = []
   readonly workers: RunningWorker[] = []
   readonly faults: string[] = []
   /** What the agent has logged as errors. */
@@ -102,7 +127,7 @@ export class Run {
   readonly #everywhere: boolean
 
   /** @param everywhere  whether there are plugins for all APIs, whose events change every list */
-  constructor({ filtered = false, everywhere = true } = {}) {
+  constructor({ filtered = false, everywhere = true, copied = false } = {}) {
     this.#everywhere = everywhere
     const logger: Logger = {
       ...silentLogger,
@@ -111,31 +136,49 @@ export class Run {
     }
     // An audit waits between batches; here the world goes on by steps, not by time.
     const clock = { ...systemClock, sleep: settle }
-    this.world = makeWorld({ logger, clock, filterKeysMax: filtered ? 100 : 0, projected })
+    const datastore = new Datastore()
+    if (copied)
+      datastore.commit(...[1, 2, 3].map((key) => this.#writeOf({ what: 'credential', id: key, key })))
+    const services = { clock, logger, random: systemRandom, keyring: noKeys(), ...logOf(datastore) }
+    this.#copy = copied ? new LocalCopy({ storage: this.disk, smallRowsMax: 0, ...services }) : undefined
+    const filterKeysMax = filtered ? 100 : 0
+    this.world = makeWorld({ logger, clock, filterKeysMax, projected, datastore, copy: this.#copy })
   }
 
   async start({ evicting = true } = {}) {
     await this.world.follower.load('start')
-    for (let n = 0; n < 2; n++) {
-      const ends = openLink()
-      const link = new AgentLink({
-        end: ends.agent,
-        catalog: this.world.catalog,
-        logger: silentLogger,
-        onLost: (reason) => this.faults.push(reason),
-      })
-      const projections = Object.fromEntries(projected.map(({ name }) => [name, new RecordingProjection()]))
-      // Small enough for evictions in a worker that the agent knows nothing of.
-      const worker = new WorkerCatalog({
-        end: ends.worker,
-        projections,
-        clock: systemClock,
-        maxBytes: evicting && n === 1 ? 6_000 : 1_000_000,
-      })
-      await worker.ready
-      this.workers.push({ worker, link, end: ends.agent, projections })
-    }
+    // The second worker evicts entries that the agent knows nothing of. Beside a copy, it always misses.
+    this.#cacheBytes.push(1_000_000, evicting ? 6_000 : 1_000_000)
+    if (this.#copy) this.#cacheBytes[1] = 100
+    for (const n of [0, 1]) await this.#startWorker(n)
+    if (this.#copy) await this.#catchUp()
     this.world.datastore.answers = undefined
+  }
+
+  async #startWorker(index: number): Promise<void> {
+    const ends = openLink()
+    const link = new AgentLink({
+      end: ends.agent,
+      catalog: this.world.catalog,
+      logger: silentLogger,
+      onLost: (reason) => this.faults.push(reason),
+    })
+    const projections = Object.fromEntries(projected.map(({ name }) => [name, new RecordingProjection()]))
+    const maxBytes = this.#cacheBytes[index] as number
+    const worker = new WorkerCatalog({ end: ends.worker, projections, clock: systemClock, maxBytes })
+    await worker.ready
+    this.workers[index] = { worker, link, end: ends.agent, projections }
+  }
+
+  /** Lets the copy finish its commits and its fill. */
+  async #catchUp(): Promise<void> {
+    const { datastore } = this.world
+    this.disk.resume()
+    for (let n = 0; n < 8; n++) {
+      for (const question of datastore.questions.splice(0)) await question.answer()
+      await settle()
+    }
+    this.disk.isAutomatic = false
   }
 
   async step(step: Step) {
@@ -173,6 +216,32 @@ export class Run {
       case 'settle':
         for (let n = 0; n < step.ticks; n++) await settle()
         return
+      case 'commit':
+        return await this.disk.step()
+      case 'reply': {
+        await settle()
+        await settle()
+        const { batches, commits } = this.disk
+        const batch = batches.shift()
+        // The stamp must protect even from a copy of another history, if that is complete.
+        const complete = commits.filter(({ state }) => state.entities.every(({ isComplete }) => isComplete))
+        const files = {
+          before: batch?.file,
+          now: undefined,
+          any: complete[step.nth % complete.length],
+          damaged: null,
+        }
+        return await batch?.reply(files[step.from])
+      }
+      case 'catch up':
+        return await this.#catchUp()
+      case 'revoke all':
+        return void datastore.commit(...[1, 2, 3].map((key) => remove(credential, rowOf(key + 20, {}))))
+      case 'join':
+        return catalog.revalidate()
+      case 'replace':
+        this.workers[step.worker]?.link.close()
+        return await this.#startWorker(step.worker)
       case 'audit':
         return void this.audits.push(this.#audit())
     }
@@ -182,6 +251,7 @@ export class Run {
   async finish() {
     const { datastore, follower, catalog } = this.world
     datastore.answers = () => undefined
+    this.disk.resume()
     for (let n = 0; n < 40 || datastore.questions.length > 0; n++) {
       for (const question of datastore.questions.splice(0)) await question.answer()
       follower.apply()
@@ -233,6 +303,9 @@ export class Run {
   }
 
   close() {
+    this.world.catalog.stop()
+    void this.#copy?.stop()
+    this.disk.closeReaders()
     for (const { worker, link } of this.workers) {
       worker.close()
       link.close()

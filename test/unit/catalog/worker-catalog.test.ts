@@ -259,7 +259,7 @@ describe('WorkerCatalog', () => {
     expect(view.holds()).to.equal(false)
   })
 
-  it('invalidates a view whose values were purged or evicted', async () => {
+  it('invalidates a view whose values were purged', async () => {
     const { datastore, follower, catalog, worker, findKey } = await loaded()
     for (const disturb of [
       () => catalog.purgeAll(),

@@ -8,7 +8,7 @@ import { send } from '../reply.ts'
 /** Keys have the format of Kong 0.8 (docs/reference/admin-api.md). */
 export interface NodeCache {
   /** Returns a row or a list of rows; undefined for a missing or negative entry. */
-  read(key: string): Json | undefined
+  read(key: string): Json | undefined | Promise<Json | undefined>
   /** Deletes `key`. Resolves when no thread of this node serves the entry any more. */
   drop(key: string): void | Promise<void>
   purge(): void | Promise<void>
@@ -38,8 +38,8 @@ export function cacheRoutes(cache: NodeCache): readonly AdminOperation[] {
         }),
         404: 'Nothing is held, or that there is nothing',
       },
-      handle(ctx) {
-        const value = cache.read(ctx.params.key as string)
+      async handle(ctx) {
+        const value = await cache.read(ctx.params.key as string)
         if (value == null) throw notFound()
         // Like 0.8, wraps a number or text in an object.
         send(ctx, 200, typeof value === 'object' ? withoutNulls(value) : { message: value })

@@ -14,10 +14,10 @@ import { DatastoreMarkedDown } from '../../../../src/catalog/errors.ts'
 import type { CopyStorage, StoredCopy } from '../../../../src/catalog/local-copy/copy-storage.ts'
 import { LocalCopy, type LocalCopyOptions } from '../../../../src/catalog/local-copy/local-copy.ts'
 import { SqliteFolder } from '../../../../src/catalog/local-copy/sqlite-folder.ts'
-import { toLoggedChange } from '../../../../src/event-log/event-pages.ts'
 import { commonFields, defineEntity, type Table } from '../../../../src/model/tables/define.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { testKey } from '../../../support/node/keyring.ts'
+import { logOf } from '../stepped-copy.ts'
 import {
   api,
   byKey,
@@ -54,6 +54,7 @@ class Disk implements CopyStorage {
   }
 
   readState: CopyStorage['readState'] = async () => this.file.readState()
+  connect: CopyStorage['connect'] = () => expect.fail('these tests have no worker')
   beginSuccessor: CopyStorage['beginSuccessor'] = async () => this.file.beginSuccessor()
   promote: CopyStorage['promote'] = async (keepsFormer) => this.file.promote(keepsFormer, 0)
   former: CopyStorage['former'] = {
@@ -71,27 +72,6 @@ class Disk implements CopyStorage {
     this.commitFails = undefined
     if (error) throw error
     this.file.commit('newest', state, writes)
-  }
-}
-
-/** Returns one transaction per page. */
-function logOf(datastore: Datastore, firstKept = 0): Pick<LocalCopyOptions, 'log' | 'eventPages'> {
-  return {
-    log: {
-      async read({ position, digest }) {
-        if (position < firstKept) return { kind: 'jump', reason: 'pruned' }
-        if (datastore.stampAt(position).digest !== digest) return { kind: 'other-history' }
-        return { kind: 'events', events: datastore.transaction(position + 1), more: true }
-      },
-    },
-    eventPages: {
-      async read({ after, operation }) {
-        const all = datastore.transaction(after + 1).map((event) => toLoggedChange(event, new Keyring([])))
-        const events = all.filter((event) => event.operation === operation)
-        const digest = (after >= firstKept && datastore.stampAt(after).digest) || null
-        return { events, until: after + all.length, head: datastore.head, firstKept, digest }
-      },
-    },
   }
 }
 
@@ -137,7 +117,6 @@ describe('the local copy', () => {
     const copy = new LocalCopy({
       storage: disk,
       keyring: new Keyring([]),
-      isAskedFirst: false,
       pageRows: 2,
       onCompared,
       ...logOf(datastore),
@@ -361,19 +340,21 @@ describe('the local copy', () => {
       expect([await find('k1'), await find('k5'), await find('other')]).to.deep.equal([1, 5, null])
     })
 
-    it('has its answers read again once the datastore is back', async () => {
+    it('has its answers read again once the datastore is back, if it was purged', async () => {
       const { catalog } = await filledNode()
       goAway()
+      catalog.purgeAll()
       expect(await catalog.find(credential, byKey, ['k1'])).to.include({ isStale: true })
       expect(catalog.read('keyauth_credentials:k1')).to.equal(undefined)
       comeBack()
       expect(await catalog.find(credential, byKey, ['k1'])).to.include({ isStale: false })
     })
 
-    it('comes after a replica that has the applied position, and before one that lags', async () => {
+    it('comes after a replica that has the applied position, and before one that lags, if it was purged', async () => {
       const { catalog, write, find } = await filledNode()
       datastore.isAway = true
       datastore.hasReplica = true
+      catalog.purgeAll()
       expect(await catalog.find(credential, byKey, ['k1'])).to.include({ isStale: false })
       const before = datastore.head.position
       write(remove(credential, key(2)))
@@ -544,11 +525,11 @@ describe('the local copy', () => {
     })
   })
 
-  describe('when it is asked first', () => {
+  describe('while the datastore is reachable', () => {
     const loseDeletion = (n: number) => datastore.hide(datastore.commit(remove(credential, key(n))))
 
     it('answers without the datastore, and its answers are cached', async () => {
-      const { find, catalog } = await filledNode({ isAskedFirst: true })
+      const { find, catalog } = await filledNode()
       datastore.answers = () => new Error('must not be asked')
       expect([await find('k1'), await find('other')]).to.deep.equal([1, null])
       expect(catalog.read('keyauth_credentials:k1')).to.deep.equal(key(1))
@@ -556,7 +537,7 @@ describe('the local copy', () => {
 
     for (const cause of ['purgeAll', 'dropKey', 'verify'] as const) {
       it(`is read again after ${cause}, and is not asked first until then`, async () => {
-        const { copy, catalog, follower, find, pass } = await filledNode({ isAskedFirst: true })
+        const { copy, catalog, follower, find, pass } = await filledNode()
         loseDeletion(1)
         loseDeletion(5)
         follower.apply()
@@ -573,7 +554,7 @@ describe('the local copy', () => {
     }
 
     it('is read once more if a purge comes while it is read', async () => {
-      const { copy, catalog, follower } = await filledNode({ isAskedFirst: true })
+      const { copy, catalog, follower } = await filledNode()
       datastore.answers = undefined
       catalog.dropKey('keyauth_credentials:k1')
       await datastore.questions.shift()?.answer()
@@ -586,7 +567,7 @@ describe('the local copy', () => {
     })
 
     it('delays only the first lookups if the disk stalls', async () => {
-      const { find, write, pass } = await filledNode({ isAskedFirst: true })
+      const { find, write, pass } = await filledNode()
       disk.stall()
       write(remove(credential, key(1)))
       const first = find('k1')

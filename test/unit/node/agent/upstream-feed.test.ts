@@ -32,13 +32,13 @@ describe('UpstreamFeed', () => {
       },
       () => anyVariable,
     )
-    feed.receive({ kind: 'snapshot', position: 1, patches: [] })
+    feed.receive({ kind: 'snapshot', digest: '', position: 1, patches: [] })
   })
 
   const change = (...patches: readonly (readonly [table: string, id: string, row: Row | null])[]) => {
     told = []
     const changes = patches.map(([table, id, row]): Patch => ({ entity: `gateway_${table}`, id, row }))
-    feed.receive({ kind: 'changes', position: 2, operations: [], patches: changes })
+    feed.receive({ kind: 'changes', digest: '', position: 2, operations: [], patches: changes })
     return told
   }
 
@@ -46,7 +46,7 @@ describe('UpstreamFeed', () => {
     expect(told).to.deep.equal(['up a:1 first'])
     tables = { gateway_upstreams: [{ id: 'v', name: 'other', client_certificate: null }] }
     told = []
-    feed.receive({ kind: 'snapshot', position: 2, patches: [] })
+    feed.receive({ kind: 'snapshot', digest: '', position: 2, patches: [] })
     expect(told).to.deep.equal(['other -', 'no u soon'])
   })
 

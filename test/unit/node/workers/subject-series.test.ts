@@ -28,7 +28,7 @@ class Counting {
   seed(...rows: Row[]): void {
     this.rows.clear()
     for (const row of rows) this.rows.set(String(row.id), row)
-    this.series.receive({ kind: 'snapshot', position: 1, patches: [] })
+    this.series.receive({ kind: 'snapshot', digest: '', position: 1, patches: [] })
   }
 
   patch(id: string, row: Row | null): void {
@@ -38,7 +38,13 @@ class Counting {
   }
 
   change(entity: string, id: string, row: Row | null): void {
-    this.series.receive({ kind: 'changes', position: 2, operations: [], patches: [{ entity, id, row }] })
+    this.series.receive({
+      kind: 'changes',
+      digest: '',
+      position: 2,
+      operations: [],
+      patches: [{ entity, id, row }],
+    })
   }
 
   answer(i: number, id: string, status = 200, ms = 1): void {
