@@ -1,12 +1,13 @@
 // The catalog's view of the local copy (src/catalog/local-copy), which has all logged rows on the node's
 // disk.
-import { type ReaderPort } from './reader-protocol.ts'
+
 import type { Row } from '../base/json.ts'
 import type { Stamp, Stamped } from '../base/stamp.ts'
 import type { KeyPage, TakeRows } from '../datastore/rows/store.ts'
 import type { RowChange } from '../event-log/event.ts'
 import type { Table } from '../model/tables/define.ts'
 import type { Query } from './keys.ts'
+import type { ReaderPort } from './reader-protocol.ts'
 
 /** A copy that is asked first and takes longer than this is no faster than a far datastore. */
 export const copyFirstLimitMs = 200

@@ -3,7 +3,7 @@
 // The copy's commits lag behind the applied position. An answer is therefore used only if the worker knows
 // every change since its stamp, none of them has touched the key, and the agent has withdrawn no table since
 // the question. Every other lookup goes to the agent, which waits for the copy or asks Postgres.
-import { type CopyQuestion, type ReaderPort } from './reader-protocol.ts'
+
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import { findSealed } from '../base/sealed-row.ts'
@@ -13,6 +13,7 @@ import { byCreation, type CachedValue, toCachedValue } from './apply.ts'
 import type { LoadAttempt } from './cache/cache.ts'
 import { copyFirstLimitMs, type ReadableCopy } from './catalog-copy.ts'
 import { copiedKeys, type Query } from './keys.ts'
+import type { CopyQuestion, ReaderPort } from './reader-protocol.ts'
 import type { RecentChanges } from './recent-changes.ts'
 
 type Attempt = LoadAttempt<CachedValue, Query>

@@ -15,4 +15,3 @@ export type ReaderPort = Pick<MessagePort, 'on' | 'postMessage' | 'close'>
 export function toReply({ value, stamp }: Stamped<readonly (readonly string[])[]>): string {
   return `{"stamp":${JSON.stringify(stamp)},"value":[${value.map((images) => `[${images}]`)}]}`
 }
-

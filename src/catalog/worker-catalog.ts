@@ -1,9 +1,10 @@
 // The catalog of one worker: its own entries (L1) and projections. The agent sends every change, and the
 // worker applies all of them before it returns anything.
-import { nextTurn } from '../base/event-loop.ts'
+
 import type { Clock } from '../base/clock.ts'
 import { detachText } from '../base/detach-text.ts'
 import { TroopError } from '../base/errors.ts'
+import { nextTurn } from '../base/event-loop.ts'
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'

@@ -1,7 +1,7 @@
 // Carries every change from the agent to one worker, and the worker's lookups back. The agent counts its
 // messages in shared memory, and the worker reads all of them before each lookup. So once a node has
 // acknowledged a change, every later lookup on it sees the change.
-import { type ReaderPort } from './reader-protocol.ts'
+
 import { endianness } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { codeOf, describeError } from '../base/errors.ts'
@@ -13,6 +13,7 @@ import type { KeyHash, TableName } from './cache-inspector.ts'
 import type { ChangeMessage } from './change-broadcaster.ts'
 import { LinkLost } from './errors.ts'
 import type { KeyValues } from './keys.ts'
+import type { ReaderPort } from './reader-protocol.ts'
 
 /** A port of a MessageChannel; the simulation has its own. */
 export type LinkPort = Pick<MessagePort, 'on' | 'postMessage' | 'close'>

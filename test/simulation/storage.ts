@@ -1,10 +1,17 @@
 // The local copy and the receipt of one process, on the simulated disk of its machine.
-import { type CopyQuestion, type ReaderPort, toReply } from '../../src/catalog/reader-protocol.ts'
+
 import type { Keyring } from '../../src/base/keyring.ts'
 import type { Stamped } from '../../src/base/stamp.ts'
-import { type CopyRows, type CopyStorage, type RowWrite, type StoredCopy, type StoredRow } from '../../src/catalog/local-copy/copy-storage.ts'
+import type {
+  CopyRows,
+  CopyStorage,
+  RowWrite,
+  StoredCopy,
+  StoredRow,
+} from '../../src/catalog/local-copy/copy-storage.ts'
 import { CopyKeyMissing } from '../../src/catalog/local-copy/errors.ts'
 import type { Receipt, ReceiptStorage } from '../../src/catalog/local-copy/receipt.ts'
+import { type CopyQuestion, type ReaderPort, toReply } from '../../src/catalog/reader-protocol.ts'
 import type { Disk } from './disk.ts'
 import { SimulatedPort } from './port.ts'
 import type { Process } from './process.ts'

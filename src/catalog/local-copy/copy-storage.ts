@@ -1,8 +1,9 @@
 // The disk behind the local copy. It stores texts under keys, and knows nothing of events. Its callers see
 // clear texts, also if the copy is sealed.
-import { type ReaderPort } from '../reader-protocol.ts'
+
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import type { Lookup } from '../../model/tables/define.ts'
+import type { ReaderPort } from '../reader-protocol.ts'
 
 /** The parts of an entity's definition on which its stored rows depend. */
 export interface EntityShape {

@@ -5,7 +5,7 @@
 // state's stamp. Commits lag behind the applied position, so a lookup waits for the commits before it. Each
 // full reload, and each failure of the storage, begins a new copy, the successor. The former copy stays on
 // the disk until the successor is complete.
-import { type ReaderPort } from '../reader-protocol.ts'
+
 import { isDeepStrictEqual } from 'node:util'
 import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, type Timer, waitAtMost, withTimeout } from '../../base/clock.ts'
@@ -22,6 +22,7 @@ import type { EventPages } from '../../event-log/event-pages.ts'
 import type { Table } from '../../model/tables/define.ts'
 import type { CatalogCopy, CopySource, ReadableCopy, ScannedCopy } from '../catalog-copy.ts'
 import type { Query } from '../keys.ts'
+import type { ReaderPort } from '../reader-protocol.ts'
 import { findMissingEntity } from './copied-rows.ts'
 import type { Comparison } from './copy-comparer.ts'
 import { CopyContent, type CopyContentOptions } from './copy-content.ts'

@@ -1,10 +1,11 @@
 // The entry of a thread that reads the local copy for workers. It never waits for a flush of the writer, and
 // a stalled disk blocks no worker.
-import { type CopyQuestion, toReply } from '../reader-protocol.ts'
+
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { systemClock } from '../../base/clock.ts'
 import type { SealingKey } from '../../base/keyring.ts'
 import { MemoryRelease } from '../../base/threads/memory-release.ts'
+import { type CopyQuestion, toReply } from '../reader-protocol.ts'
 import type { ReaderSetup } from './reader-threads.ts'
 import { SqliteFile } from './sqlite-file.ts'
 

@@ -4,7 +4,7 @@
 // SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error.
 // So each row has a checksum, and each search checks the rows on both sides of its result. A binary search
 // that a damaged entry has misled ends next to that entry.
-import { type CopyQuestion } from '../reader-protocol.ts'
+
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -14,6 +14,7 @@ import { crc32 } from 'node:zlib'
 import type { SealingKey } from '../../base/keyring.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
+import type { CopyQuestion } from '../reader-protocol.ts'
 import { CopySealing } from './copy-sealing.ts'
 import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'

@@ -1,12 +1,13 @@
 // The storage of the local copy in SQLite, on a thread that starts with the first call. That thread also
 // seals and opens the rows.
-import { type ReaderPort } from '../reader-protocol.ts'
+
 import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
+import type { ReaderPort } from '../reader-protocol.ts'
 import type { CopyRows, CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { ReaderThreads, startCopyThread } from './reader-threads.ts'

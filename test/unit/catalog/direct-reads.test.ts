@@ -70,7 +70,15 @@ describe('a worker beside a large local copy', () => {
       return page(entity, range)
     }
     return {
-      disk, datastore, copy, catalog, follower, worker, reads, find, turns,
+      disk,
+      datastore,
+      copy,
+      catalog,
+      follower,
+      worker,
+      reads,
+      find,
+      turns,
       write(...writes: readonly Write[]) {
         datastore.commit(...writes)
         follower.apply()

@@ -8,6 +8,7 @@ describe('CacheView', () => {
     const catalog = {
       attach: () => undefined,
       read: (key: string) => entries.get(key),
+      readInWorkers: async () => undefined,
       dropKey: (key: string) => entries.delete(key),
     }
     const view = new CacheView(catalog as never, () => 0)
