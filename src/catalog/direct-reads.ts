@@ -116,6 +116,7 @@ export class DirectReads {
         entity.name,
         readable?.lookups.get(lookup.prefix) as number,
         copiedKeys(lookup, key),
+        !lookup.many,
       ],
     )
     this.#sent = { attempts, readable, timer: this.#deps.clock.after(copyFirstLimitMs, () => this.#giveUp()) }

@@ -53,7 +53,7 @@ export function keyOfRow(lookup: Lookup, row: Row): string {
 
 /** Returns the keys under which the local copy has the rows of `key`. */
 export function copiedKeys({ prefix, everywhere }: Lookup, key: string): readonly string[] {
-  return everywhere ? [key, prefix] : [key]
+  return everywhere && key !== prefix ? [key, prefix] : [key]
 }
 
 export function isInAllLists({ everywhere = false, by }: Lookup, row: Row): boolean {

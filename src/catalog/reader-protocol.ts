@@ -2,8 +2,13 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { Stamped } from '../base/stamp.ts'
 
-/** Asks for the rows that have one of the keys. `lookup` is an index into the entity's lookups. */
-export type CopyQuestion = readonly [entity: string, lookup: number, keys: readonly string[]]
+/** Asks for the rows that have one of the distinct keys. `lookup` is an index into the entity's lookups. */
+export type CopyQuestion = readonly [
+  entity: string,
+  lookup: number,
+  keys: readonly string[],
+  isUnique?: boolean,
+]
 
 /**
  * Takes a list of `CopyQuestion` as JSON, and replies with `toReply`, or with null after a failure. Text is

@@ -167,7 +167,9 @@ function existing(file: CopyFile | undefined): CopyFile {
 }
 
 export function replyOf(file: CopyFile, request: string): string {
-  const value = (JSON.parse(request) as CopyQuestion[]).map((question) => findIn(file, ...question).value)
+  const value = (JSON.parse(request) as CopyQuestion[]).map(
+    ([entity, lookup, keys]) => findIn(file, entity, lookup, keys).value,
+  )
   return toReply({ value, stamp: file.state.stamp })
 }
 

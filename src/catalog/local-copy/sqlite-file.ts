@@ -3,7 +3,8 @@
 //
 // SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error.
 // So each row has a checksum, and each search checks the rows on both sides of its result. A binary search
-// that a damaged entry has misled ends next to that entry.
+// that a damaged entry has misled ends next to that entry. Only a unique key that was found needs no such
+// check.
 
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,13 +20,25 @@ import { CopySealing } from './copy-sealing.ts'
 import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
-/** The column of the ids, or of the keys of one lookup. */
-type Indexed = 'id' | `key${number}`
+/** Has one key for each lookup. */
+type FileRow = readonly [checksum: number, id: string, image: string, ...keys: string[]]
 
-type CheckedRow = StoredRow & Readonly<Record<Indexed, string>>
+const idColumn = 1
+const firstKeyColumn = 3
+
+/** The statements for one indexed column. */
+interface Search {
+  /** Selects the last row below a value. */
+  readonly before: StatementSync
+  /** Selects all rows from a value on, in order. */
+  readonly from: StatementSync
+}
 
 /** A connection waits for another one only while that opens or closes the write-ahead log. */
 const busyMs = 2000
+
+/** The cache holds the inner pages of the indexes for a million consumers. */
+const readerSettings = 'pragma query_only = on; pragma cache_size = -6000'
 
 const settings = `
   pragma journal_mode = wal;
@@ -56,6 +69,8 @@ export class SqliteFile {
   /** Belongs to the open file. */
   #knownSealing: CopySealing | undefined
   readonly #statements = new Map<string, StatementSync>()
+  /** By entity and column. */
+  readonly #searches = new Map<string, Search[]>()
   /** The statements that have created tables and indexes since the file was opened. */
   readonly #defined = new Set<string>()
 
@@ -106,7 +121,7 @@ export class SqliteFile {
       for (const write of writes) {
         // This read throws if the index is damaged. The write could then miss the old row, whose keys would
         // stay valid. Tables that are being filled have no old rows, and skip the check.
-        if (complete.has(write.entity)) this.#rowsWith(write.entity, 'id', write.id)
+        if (complete.has(write.entity)) this.#rowsWith(write.entity, idColumn, write.id, true)
         this.#write(write)
       }
       // Sorting all keys at the end is several times faster than inserting each into an index.
@@ -136,8 +151,13 @@ export class SqliteFile {
 
   page(entity: string, after: string | null, size: number): readonly StoredRow[] {
     const sealing = this.#sealing()
-    const rows = this.#rowsFrom(entity, 'id', after ?? '').filter(({ id }) => id !== after)
-    return Array.from(rows.take(size), ({ id, image }) => ({ id, image: sealing.open(entity, image) }))
+    const { before, from } = this.#searchOf(entity, idColumn)
+    this.#checked(before.get(after ?? ''))
+    const rows = from
+      .iterate(after ?? '')
+      .map((found) => this.#checked(found) as FileRow)
+      .filter(([, id]) => id !== after)
+    return Array.from(rows.take(size), ([, id, image]) => ({ id, image: sealing.open(entity, image) }))
   }
 
   close(): void {
@@ -145,15 +165,20 @@ export class SqliteFile {
     this.#database = undefined
     this.#knownSealing = undefined
     this.#statements.clear()
+    this.#searches.clear()
     this.#defined.clear()
     database?.close()
   }
 
-  #imagesFor([entity, lookup, keys]: CopyQuestion): readonly string[] {
+  #imagesFor([entity, lookup, keys, isUnique]: CopyQuestion): readonly string[] {
     const sealing = this.#sealing()
-    const hashes = [...new Set(keys)].map((key) => sealing.hash(entity, lookup, key))
-    const rows = hashes.flatMap((hash) => this.#rowsWith(entity, `key${lookup}`, hash))
-    return rows.map(({ image }) => sealing.open(entity, image))
+    const images: string[] = []
+    for (const key of keys) {
+      const hash = sealing.hash(entity, lookup, key)
+      for (const [, , image] of this.#rowsWith(entity, firstKeyColumn + lookup, hash, isUnique))
+        images.push(sealing.open(entity, image))
+    }
+    return images
   }
 
   #stamp(): Stamp {
@@ -185,26 +210,47 @@ export class SqliteFile {
     }
   }
 
-  #rowsWith(entity: string, column: Indexed, value: string): readonly CheckedRow[] {
-    const rows: CheckedRow[] = []
-    for (const row of this.#rowsFrom(entity, column, value)) {
-      if (row[column] !== value) break
+  /** SQLite takes the searched column from its index, so the checksums cover the index. */
+  #rowsWith(entity: string, column: number, value: string, isUnique = false): readonly FileRow[] {
+    const { before, from } = this.#searchOf(entity, column)
+    const first = this.#checked(from.get(value))
+    const isFound = first?.[column] === value
+    if (isFound && isUnique) return [first]
+    this.#checked(before.get(value))
+    const rows: FileRow[] = []
+    for (const found of isFound ? from.iterate(value) : []) {
+      const row = this.#checked(found)
+      if (row?.[column] !== value) break
       rows.push(row)
     }
     return rows
   }
 
-  /**
-   * Yields rows in the order of `column`. SQLite takes that column from its index, so the checksum covers the
-   * index.
-   */
-  *#rowsFrom(entity: string, column: Indexed, first: string): Generator<CheckedRow> {
-    const { keyId } = this.#sealing()
-    const select = `select * from ${nameOf(entity)} where ${column}`
-    const before = this.#prepare(`${select} < ? order by ${column} desc limit 1`).get(first)
-    if (before) checked(before, keyId)
-    for (const row of this.#prepare(`${select} >= ? order by ${column}`).iterate(first))
-      yield checked(row, keyId)
+  #searchOf(entity: string, column: number): Search {
+    const searches = this.#searches.get(entity) ?? []
+    if (searches[column]) return searches[column]
+    const name = column === idColumn ? 'id' : `key${column - firstKeyColumn}`
+    const select = `select * from ${nameOf(entity)} where ${name}`
+    this.#searches.set(entity, searches)
+    searches[column] = {
+      before: this.#select(`${select} < ? order by ${name} desc limit 1`),
+      from: this.#select(`${select} >= ? order by ${name}`),
+    }
+    return searches[column]
+  }
+
+  #checked(found: unknown): FileRow | undefined {
+    const row = found as FileRow | undefined
+    if (row && row[0] !== checksumOf(row.slice(1), this.#sealing().keyId))
+      throw new CopyUnusable('an entity is damaged')
+    return row
+  }
+
+  /** Arrays cost half as much as objects. */
+  #select(text: string): StatementSync {
+    const statement = this.#prepare(text)
+    statement.setReturnArrays(true)
+    return statement
   }
 
   #write({ entity, id, row }: RowWrite): void {
@@ -242,7 +288,7 @@ export class SqliteFile {
     try {
       // Keys are sorted in temporary files, which belong on the same disk.
       const temporary = `pragma temp_store_directory = '${folder.replaceAll("'", "''")}'`
-      database.exec(isWriter ? `${temporary}; ${settings}` : 'pragma query_only = on')
+      database.exec(isWriter ? `${temporary}; ${settings}` : readerSettings)
     } catch (error) {
       database.close()
       throw error
@@ -258,11 +304,6 @@ export class SqliteFile {
  */
 function uriOf(path: string): string {
   return `${pathToFileURL(path)}?mode=rw${process.platform === 'win32' ? '' : '&vfs=unix-excl'}`
-}
-
-function checked({ checksum, ...row }: Record<string, unknown>, keyId: string | undefined): CheckedRow {
-  if (checksum !== checksumOf(Object.values(row), keyId)) throw new CopyUnusable('an entity is damaged')
-  return row as unknown as CheckedRow
 }
 
 /**
