@@ -28,6 +28,19 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
     { programs: ['nginx'], prints: [/\| 50 entities/, /\| create \| \d/, /\| delete \| \d/] },
     { options: { only: ['unchanged'] }, prints: [/\| this checkout \| \d/, /\| floor \| \d/] },
   ],
+  consumers: [
+    {
+      programs: ['nginx'],
+      requires: requireMemoryLimits,
+      options: { only: ['join', 'jwt', 'oauth', 'memory'], peers: ['none'] },
+      prints: [
+        /200 callers, after a join \| Troop \| \d+ \+ \d+ \|/,
+        /jwt \| Troop \| \d/,
+        /OAuth tokens \| Troop \| \d/,
+        /^\| Troop \| [1-9]\d/m,
+      ],
+    },
+  ],
   container: [
     {
       programs: ['nginx'],

@@ -24,12 +24,20 @@ export class Client {
     traffic: Traffic,
     atOnce = traffic.atOnce ?? requestsAtOnce,
   ): Promise<Client> {
-    const exchange = { ...exchangeOf(traffic), ...(traffic.hasTokens && { nextToken: shuffledTokens() }) }
+    const nextToken = traffic.hasTokens && shuffledTokens()
+    const credentials = nextToken && { nextCredential: () => `authorization: Bearer ${nextToken()}` }
+    const exchange = { ...exchangeOf(traffic), ...credentials }
     const open = () => openConnection(port, traffic, exchange)
     if (traffic.isClosing) return new Client(Array(atOnce).fill(reconnecting(open)))
     const streams = isMultiplexed(traffic) ? streamsPerConnection : 1
     const connections = await Promise.all(Array.from({ length: Math.ceil(atOnce / streams) }, open))
     return new Client(connections.flatMap((connection) => Array(streams).fill(connection)))
+  }
+
+  /** Connects without TLS, for an exchange that is no kind of everyday traffic. */
+  static async connectPlain(port: number, exchange: Exchange, atOnce = requestsAtOnce): Promise<Client> {
+    const open = async () => new Http1Connection(await openSocket(port), exchange)
+    return new Client(await Promise.all(Array.from({ length: atOnce }, open)))
   }
 
   get atOnce(): number {

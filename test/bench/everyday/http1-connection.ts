@@ -42,8 +42,8 @@ export class Http1Connection implements Connection {
   }
 
   ask(): Promise<void> {
-    const token = this.#exchange.nextToken?.()
-    return this.#send(token ? `${this.#head}\r\nauthorization: Bearer ${token}${headEnd}` : this.#request)
+    const credential = this.#exchange.nextCredential?.()
+    return this.#send(credential ? `${this.#head}\r\n${credential}${headEnd}` : this.#request)
   }
 
   close(): void {

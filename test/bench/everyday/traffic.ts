@@ -75,8 +75,8 @@ export interface Exchange {
   readonly headers: Readonly<Record<string, string>>
   readonly body: Buffer | undefined
   readonly responseBody: Buffer
-  /** Returns the bearer token of the next request. */
-  readonly nextToken?: () => string
+  /** Returns the header line with the credential of the next request. Only HTTP/1.1 sends it. */
+  readonly nextCredential?: () => string
 }
 
 export const apiKey = '0123456789abcdef0123456789abcdef'

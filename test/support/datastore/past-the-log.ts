@@ -1,8 +1,6 @@
-import type { TestDatabase } from './postgres.ts'
-
 /** Fills a table without events, which would take a minute per million rows. No node may run yet. */
 export async function pastTheLog(
-  database: TestDatabase,
+  database: { query(text: string): Promise<unknown> },
   table: string,
   write: () => Promise<unknown>,
 ): Promise<void> {
