@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { Args } from '@oclif/core'
-import { hasEntities, writeConfig } from '../../src/cli/config/output-file.ts'
+import type { WriteText } from '../../src/admin/declarative/export/export.ts'
+import { writeExport } from '../../src/cli/config/output-file.ts'
 import { KongCommandRefused, WouldOverwrite } from '../../src/cli/errors.ts'
 import { DatastoreCommand } from '../../src/cli/kong/datastore-command.ts'
 import { Printer } from '../../src/cli/printer.ts'
@@ -15,15 +16,16 @@ export class ConfigDbExport extends DatastoreCommand {
     const { file } = (await this.parse(ConfigDbExport)).args
     const output = ['-', '/dev/stdout'].includes(file) ? undefined : resolve(this.callerDir, file)
     if (output && existsSync(output)) throw new WouldOverwrite(output, 'choose another name')
-    const text = await this.withDatastore(async (schema) => {
+    await writeExport((write) => this.#export(write), output, this.callerDir, this.printer)
+  }
+
+  #export(write: WriteText): Promise<unknown> {
+    return this.withDatastore(async (schema) => {
       if ((await schema.list()).some(({ pending }) => pending.length > 0)) {
         const hint = 'run "kong migrations up"; only Kong\'s own program exports Kong\'s tables'
         throw new KongCommandRefused("the database lacks Troop's tables, or some of them", hint)
       }
-      const { config } = await (await schema.configuration()).export([], 'kong')
-      return config
+      return (await schema.configuration()).export({ tags: [], format: 'kong' }, write)
     })
-    if (!hasEntities(text)) this.printer.line('warn', 'The file has no entities.')
-    await writeConfig(text, output, this.callerDir)
   }
 }

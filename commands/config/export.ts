@@ -1,14 +1,15 @@
 import { readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { Flags } from '@oclif/core'
-import { type AdminAccess, askAdmin, withQuery } from '../../src/cli/admin-client.ts'
+import type { WriteText } from '../../src/admin/declarative/export/export.ts'
+import { type AdminAccess, withQuery } from '../../src/cli/admin-client.ts'
 import { printFaults } from '../../src/cli/config/error-list.ts'
+import { downloadExport } from '../../src/cli/config/export-download.ts'
 import { momentFlag, requireHistory } from '../../src/cli/config/moment.ts'
-import { hasEntities, outputFlag, writeConfig } from '../../src/cli/config/output-file.ts'
+import { outputFlag, writeExport } from '../../src/cli/config/output-file.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { adminFlag, configFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { workingDirAt } from '../../src/node/host/working-dir.ts'
-import type { ReportedError } from '../../src/reports/configuration-change.ts'
 import { loadConfig } from '../../src/settings/config.ts'
 
 /** A copy is exported whole, and from this machine. */
@@ -55,18 +56,24 @@ export class ConfigExport extends TroopCommand {
   override async run(): Promise<void> {
     const { flags } = await this.parse(ConfigExport)
     const { format, tags, at, 'copy-dir': copyDir } = flags
-    const text =
+    const read = async (write: WriteText) =>
       flags.copy || copyDir !== undefined
-        ? await this.#readCopy(flags.config, copyDir)
-        : await this.#askNode(await this.findAdmin(flags), { format, tags, at })
-    if (!hasEntities(text)) this.printer.line('warn', 'The file has no entities.')
-    await writeConfig(text, flags.output, this.callerDir)
+        ? this.#readCopy(flags.config, copyDir, write)
+        : this.#askNode(await this.findAdmin(flags), { format, tags, at }, write)
+    await writeExport(read, flags.output, this.callerDir, this.printer)
   }
 
-  async #askNode(admin: AdminAccess, query: Readonly<Record<string, unknown>>): Promise<string> {
+  async #askNode(
+    admin: AdminAccess,
+    query: Readonly<Record<string, unknown>>,
+    write: WriteText,
+  ): Promise<void> {
     if (query.at !== undefined) await requireHistory(admin)
-    const { body, headers } = await askAdmin(admin, withQuery('/config', query))
-    const { config, warnings = [] } = body as { config: string; warnings?: ReportedError[] }
+    let isMasked = false
+    const { warnings, headers } = await downloadExport(admin, withQuery('/config', query), async (text) => {
+      isMasked ||= /^_secrets_masked:/m.test(text)
+      await write(text)
+    })
     printFaults(this.printer, warnings)
     const position = headers.get('X-Troop-Copy-Position')
     if (position !== null)
@@ -75,26 +82,28 @@ export class ConfigExport extends TroopCommand {
         `Postgres is unreachable: the file is from the node's local copy, at change ${position}.`,
         ['To replace a lost database, export with --copy: that file has all entities and their ids.'],
       )
-    if (/^_secrets_masked:/m.test(config))
+    if (isMasked)
       this.printer.line(
         'warn',
         'The token can only read, so the secrets are masked and the file cannot be applied.',
       )
-    return config
   }
 
-  async #readCopy(configPath: string | undefined, given: string | undefined): Promise<string> {
+  async #readCopy(
+    configPath: string | undefined,
+    given: string | undefined,
+    write: WriteText,
+  ): Promise<void> {
     const loaded = await loadConfig({ path: configPath })
     const { path, copyDir } = workingDirAt(loaded.config.working_dir)
     const folder = given === undefined ? copyDir : resolve(this.callerDir, given)
     if (given === undefined) await this.#nameCopiesSetAside(join(path, 'copy-set-aside'))
     const { exportCopy } = await import('../../src/node/host/copy-export.ts')
-    const { text, summary, otherRows, warnings } = await exportCopy(folder, loaded)
+    const { summary, otherRows, warnings } = await exportCopy(folder, loaded, write)
     this.printer.line('ok', `The copy in ${folder}: ${summary}`)
     if (otherRows)
       this.printer.line('info', `Only "troop config import" writes the entities under _rows: ${otherRows}`)
     for (const warning of warnings) this.printer.line('warn', warning)
-    return text
   }
 
   /** The node's present copy may be that of an empty database. */

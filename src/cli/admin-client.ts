@@ -25,6 +25,7 @@ export interface AdminCall {
   /** Default: POST with a body, and GET without one. */
   readonly method?: 'DELETE'
   readonly body?: object
+  readonly headers?: Readonly<Record<string, string>>
   /** Statuses besides 2xx for which the caller reads the body. */
   readonly accepts?: readonly number[]
   readonly signal?: AbortSignal
@@ -109,10 +110,11 @@ export async function* streamFromAdmin(
 }
 
 /** Resolves with the head of a response that the caller accepts. */
-async function openAdmin(admin: AdminAccess, path: string, question: AdminCall): Promise<Response> {
+export async function openAdmin(admin: AdminAccess, path: string, question: AdminCall): Promise<Response> {
   const { url, token, user, tokenHint } = admin
   const { method, body, accepts = [], signal = null } = question
   const headers = {
+    ...question.headers,
     'Content-Type': 'application/json',
     ...(token && { Authorization: `Bearer ${token}` }),
     ...(user && { 'X-Troop-User': user }),
@@ -144,7 +146,7 @@ function requireVersion(url: string, headers: Headers, { sinceVersion }: AdminCa
   throw new AdminFailed(url, `its node runs version ${version}`, undefined, hint)
 }
 
-async function overNetwork<T>({ url }: AdminAccess, act: () => Promise<T>): Promise<T> {
+export async function overNetwork<T>({ url }: AdminAccess, act: () => Promise<T>): Promise<T> {
   try {
     return await act()
   } catch (error) {

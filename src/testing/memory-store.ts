@@ -113,12 +113,10 @@ export class MemoryStore extends MemoryReader implements Store {
   }
 
   async scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
-    const counts = entities.map((entity) => {
-      const rows = this.matching(entity, wholeFilter(entity))
-      take(entity, rows)
-      return rows.length
-    })
-    return { value: counts.reduce((sum, count) => sum + count, 0), stamp: this.#stamp() }
+    const tables = entities.map((entity) => [entity, this.matching(entity, wholeFilter(entity))] as const)
+    const stamp = this.#stamp()
+    for (const [entity, rows] of tables) await take(entity, rows)
+    return { value: tables.reduce((sum, [, rows]) => sum + rows.length, 0), stamp }
   }
 
   async page(entity: Table, { after, size }: KeyPage): Promise<Stamped<readonly Row[]>> {

@@ -3,9 +3,9 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.ts'
-import { exportCopy } from '../../src/node/host/copy-export.ts'
 import { workingDirAt } from '../../src/node/host/working-dir.ts'
 import { loadConfig } from '../../src/settings/config.ts'
+import { exportWholeCopy } from '../support/admin/exports.ts'
 import { callers, expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { until } from '../support/wait.ts'
@@ -76,7 +76,7 @@ for (const isPooled of [false, true]) {
     /** Calls the code of that command in this process, which costs a fifth. */
     async function expectWholeCopy({ dir, configPath }: NodeProcess): Promise<void> {
       const { copyDir } = workingDirAt(join(dir, 'work'))
-      expectAllKeys((await exportCopy(copyDir, await loadConfig({ path: configPath }))).text)
+      expectAllKeys((await exportWholeCopy(copyDir, await loadConfig({ path: configPath }))).text)
     }
 
     /** Checks every response of the nodes, before, during and after `illness`. */

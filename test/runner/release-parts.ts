@@ -55,6 +55,7 @@ const parts: Readonly<Record<string, Part>> = {
     ],
   },
   memory: { files: ['system/memory/{gates,mixed-load}'] },
+  jobs: { files: ['system/admin/many-consumers'] },
   autoscaling: { files: ['system/autoscaling/autoscaling'] },
   zones: { files: ['system/zones/*'] },
   guides: {

@@ -4,11 +4,9 @@
 import type { Actor } from '../../base/actor.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { WriteResult } from '../../datastore/rows/store.ts'
-import { tableOf } from '../../model/stored.ts'
 import type {
   ConfigurationReport,
   ConfigurationRequest,
-  Moment,
   ReportedError,
 } from '../../reports/configuration-change.ts'
 import type { UndoRange, UndoRequest } from '../../reports/undo.ts'
@@ -19,9 +17,12 @@ import {
   type ConvertedFile,
   type CopiedFile,
   type ExportedFile,
+  type ExportRequest,
   GatewayConfiguration,
 } from './configuration.ts'
+import { TooManyRows } from './configuration-reader.ts'
 import { errorFields } from './error-fields.ts'
+import type { WriteText } from './export/export.ts'
 
 export interface ConfigurationResult {
   readonly report: Omit<ConfigurationReport, 'changes'>
@@ -44,13 +45,9 @@ export interface ConfigurationService {
   load(request: ConfigurationRequest, actor: Actor): Promise<ConfigurationResult>
   /** See `GatewayConfiguration.undo`. */
   undo(request: UndoRequest & UndoRange, actor?: Actor): Promise<ConfigurationResult>
-  export(
-    tags: readonly string[],
-    format: 'kong' | 'deck',
-    isMasked?: boolean,
-    at?: Moment,
-  ): Promise<ExportedFile>
-  exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile>
+  /** See `GatewayConfiguration.export`. */
+  export(request: ExportRequest, write: WriteText): Promise<ExportedFile>
+  exportCopy(request: ExportRequest, write: WriteText): Promise<CopiedFile>
   exportApis(): Promise<ConvertedFile>
   /**
    * Arranges the errors of a file in the structure of that file, as Kong reports them (kong/db/errors.lua).
@@ -80,7 +77,7 @@ export interface ServiceOptions extends ConfigurationOptions {
 
 export interface Runner {
   /**
-   * Runs a request in this thread, or in a child process if its files or the stored configuration are large.
+   * Runs a request in this thread, or in a child process if its files or the rows that it reads are large.
    * @param characters  the size of the request's files, from `charactersOf`
    */
   readonly run: <T>(characters: number, ask: Ask<T>, isForReader?: boolean) => Promise<T>
@@ -89,16 +86,19 @@ export interface Runner {
 }
 
 export function createRunner(options: ServiceOptions): Runner {
-  const { store, model, runApart } = options
-  const tables = [...model.entities.values()].filter(({ isIssued }) => !isIssued).map(tableOf)
-  const service = serviceOf(new GatewayConfiguration(options))
-  const isLarge = async (characters: number) =>
-    characters > charactersMax || (await store.count(...tables)) > rowsMax
-  return {
-    run: async (characters, ask, isForReader = false) =>
-      runApart && (await isLarge(characters)) ? runApart(ask, isForReader) : ask(service),
-    runInChild: async (ask, isForReader = false) => (runApart ? runApart(ask, isForReader) : ask(service)),
+  const { runApart } = options
+  const service = serviceOf(new GatewayConfiguration({ ...options, rowsMax: runApart && rowsMax }))
+  const runInChild: RunApart = async (ask, isForReader = false) =>
+    runApart ? runApart(ask, isForReader) : ask(service)
+  const run: Runner['run'] = async (characters, ask, isForReader) => {
+    if (characters > charactersMax) return runInChild(ask, isForReader)
+    // A request reads all its rows before it writes anything, so it can start over.
+    return ask(service).catch((error) => {
+      if (error instanceof TooManyRows) return runInChild(ask, isForReader)
+      throw error
+    })
   }
+  return { run, runInChild }
 }
 
 /**

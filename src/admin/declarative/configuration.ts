@@ -2,14 +2,15 @@
 // file.
 
 import assert from 'node:assert/strict'
+import { tmpdir } from 'node:os'
 import type { Actor } from '../../base/actor.ts'
-import { codeOf, TroopError } from '../../base/errors.ts'
-import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
+import { codeOf } from '../../base/errors.ts'
+import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import type { Position } from '../../base/stamp.ts'
 import { isStorable } from '../../base/text.ts'
 import { AlreadyExists, DoesNotExist, RowsChanged, StillReferenced } from '../../datastore/rows/errors.ts'
-import type { RowChange, Store, StoreTransaction, WriteResult } from '../../datastore/rows/store.ts'
+import type { RowChange, StoreTransaction, WriteResult } from '../../datastore/rows/store.ts'
 import type { GatewayModel, ModelContext } from '../../model/model.ts'
 import { type NodeAbilities, needsOf, PluginUnavailable } from '../../model/row-needs.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -30,44 +31,52 @@ import {
 } from '../../reports/undo.ts'
 import { type FilesToApply, replaceAppliedFile } from './applied-file.ts'
 import { EntryWarnings } from './checks/entry-warnings.ts'
+import { ConfigurationReader, type ReaderOptions, type TakeKind } from './configuration-reader.ts'
 import { type GatewayFiles, readGateway } from './declarative.ts'
 import { labelOf } from './entry.ts'
 import { type FileFault, FileInvalid, NotInFile, NotSupported, RowsLeftOut } from './errors.ts'
-import { type ExportOptions, exportGateway } from './export.ts'
+import { type ExportOptions, exportGateway, type WriteText } from './export/export.ts'
 import { describeOpenings } from './guards/route-openings.ts'
 import { type Masking, reportChange } from './planning/change-report.ts'
+import { ConcernedRows } from './planning/concerned-rows.ts'
 import { declaredEntities } from './planning/declared-entities.ts'
+import { addFileConcerns } from './planning/file-concerns.ts'
 import { describeIssuedLosses } from './planning/issued-losses.ts'
 import { describeLostExpiries } from './planning/lost-expiries.ts'
-import { maskEntries, maskStored } from './planning/masked-files.ts'
+import { maskEntries } from './planning/masked-files.ts'
 import type { StoredRows } from './planning/matching.ts'
 import { describeOmissions } from './planning/omissions.ts'
 import { describeOutsideRoutes } from './planning/outside-routes.ts'
 import { type Change, type Conflict, type Plan, planChanges, type Scope, writesOf } from './planning/plan.ts'
+import { RowLabels } from './planning/row-labels.ts'
 import { hashSecrets } from './planning/secrets.ts'
 import { type ShadowPlan, shadowPlanOf } from './planning/shadow-plan.ts'
 import { touchedRoutes } from './planning/touched-routes.ts'
-import type { Snapshot, UndoPlanning } from './planning/undo-plan.ts'
+import type { UndoPlan } from './planning/undo-plan.ts'
 import { insertOtherRows, type OtherRows } from './reading/other-rows.ts'
 import { importLimits } from './reading/values.ts'
-import { describeUntaggedChildren } from './untagged-children.ts'
+import { UntaggedChildren } from './untagged-children.ts'
 import { placeOf } from './yaml/source-locations.ts'
 
-export interface ConfigurationOptions extends ModelContext {
-  readonly store: Store
+export interface ConfigurationOptions extends ModelContext, ReaderOptions {
   readonly random: Random
   readonly abilities: Pick<NodeAbilities, 'findUnmet'>
   readonly apis?: ApiSource
   readonly undoPlanner?: UndoPlanning | undefined
-  readonly rewind?: Rewind
   /** For `import`: the logged tables of both models and of plugins, with referenced tables first. */
   readonly tables?: readonly Table[]
-  /** For `exportCopy`: reads the node's local copy. */
-  readonly readCopy?: () => Promise<Snapshot>
+  /** For `exportCopy`: passes on the rows of the node's local copy, and returns its position. */
+  readonly scanCopy?: (take: TakeKind) => Promise<Position>
+  /** For the temporary files of large exports. Default: the system's directory. */
+  readonly spoolDir?: string
+  /** Awaited before each transaction that writes. */
+  readonly beforeWrite?: () => Promise<void>
 }
 
-/** Returns the configuration as it was at an earlier moment. */
-export type Rewind = (present: Snapshot, moment: Moment) => Promise<Snapshot>
+export interface UndoPlanning {
+  /** @returns  the plan, or the errors that prevent the undo */
+  plan(range: UndoRange, reader: ConfigurationReader): Promise<UndoPlan | ReportedError[]>
+}
 
 /** The model of Kong 0.8, as a source for migrating its APIs to services and routes. */
 export interface ApiSource {
@@ -103,8 +112,11 @@ export interface ConvertedFile {
   readonly notes: readonly ReportedError[]
 }
 
+export interface ExportRequest extends Pick<ExportOptions, 'tags' | 'format' | 'isMasked'> {
+  readonly at?: Moment | undefined
+}
+
 export interface ExportedFile {
-  readonly config: string
   readonly warnings: readonly ReportedError[]
 }
 
@@ -112,8 +124,6 @@ export interface CopiedFile extends ExportedFile {
   /** The position of the local copy that was exported. */
   readonly position: Position
 }
-
-type Stored = Map<string, Row[]>
 
 interface PlanScope extends Pick<Scope, 'created'> {
   readonly isMasked?: boolean
@@ -145,49 +155,52 @@ export class GatewayConfiguration {
   /** The names of the entities that a file can declare. */
   readonly kinds: readonly string[]
   readonly #options: ConfigurationOptions
+  readonly #reader: ConfigurationReader
 
   constructor(options: ConfigurationOptions) {
     this.kinds = configuredKinds(options.model.entities)
     this.#options = options
+    this.#reader = new ConfigurationReader(options)
   }
 
-  async export(
-    tags: readonly string[],
-    format: 'kong' | 'deck',
-    isMasked = false,
-    at?: Moment,
-  ): Promise<ExportedFile> {
-    const { stored } = await this.#read(isMasked, at)
-    return this.#export({ stored, tags, format, isMasked })
+  /** @param write  the text is complete only if the export resolves */
+  async export({ at, ...request }: ExportRequest, write: WriteText): Promise<ExportedFile> {
+    const options = this.#exportOptions(request)
+    const { entities, tags, dir } = options
+    // An export concerns the rows that a file with its tags would manage.
+    const { selection } = new ConcernedRows(entities, { prune: true, tags })
+    const scan = (take: TakeKind) =>
+      at === undefined ? this.#reader.scan(take, selection) : this.#reader.scanPast(take, at, dir)
+    return { warnings: await exportGateway(options, scan, write) }
   }
 
   /** Like `export`, but reads the node's local copy instead of the datastore. */
-  async exportCopy(tags: readonly string[], format: 'kong' | 'deck', isMasked: boolean): Promise<CopiedFile> {
-    const { model, readCopy } = this.#options
-    assert(readCopy, 'this process has no local copy')
-    const { entities } = model
-    const { stored: rows, position } = await readCopy()
-    const stored = isMasked ? maskStored(entities, rows) : rows
-    return { ...this.#export({ stored, tags, format, isMasked }), position }
-  }
-
-  #export(options: Omit<ExportOptions, 'entities'>): ExportedFile {
-    const { model, clock } = this.#options
-    const { entities } = model
-    const rowsOf = (kind: string) => options.stored.get(kind) ?? []
-    const rows = { entities, rowsOf, tags: options.tags, nowMs: clock.now() }
-    return {
-      config: exportGateway({ entities, ...options }),
-      warnings: describeUntaggedChildren(rows, 'export'),
+  async exportCopy(request: ExportRequest, write: WriteText): Promise<CopiedFile> {
+    const { scanCopy } = this.#options
+    assert(scanCopy, 'this process has no local copy')
+    let position = 0
+    const scan = async (take: TakeKind) => {
+      position = await scanCopy(take)
     }
+    const warnings = await exportGateway(this.#exportOptions(request), scan, write)
+    return { warnings, position }
   }
 
   async exportApis(): Promise<ConvertedFile> {
-    const { rows: stored = new Map(), notes = [] } = (await this.#options.apis?.convert()) ?? {}
-    const { entities } = this.#options.model
+    const { rows: stored = [], notes = [] } = (await this.#options.apis?.convert()) ?? {}
     // Consumers keep their ids: password hashes can depend on them, and services identify callers by them.
-    const options = { tags: [], format: 'kong', keepsConsumers: true } as const
-    return { config: exportGateway({ entities, stored, ...options }), notes }
+    const options = { ...this.#exportOptions({ tags: [], format: 'kong' }), keepsConsumers: true }
+    const scan = async (take: TakeKind) => {
+      for (const [kind, rows] of stored) await take(kind, rows)
+    }
+    const parts: string[] = []
+    await exportGateway(options, scan, (part) => void parts.push(part))
+    return { config: parts.join(''), notes }
+  }
+
+  #exportOptions(request: ExportRequest): ExportOptions {
+    const { model, clock, spoolDir: dir = tmpdir() } = this.#options
+    return { ...request, entities: model.entities, nowMs: clock.now(), dir }
   }
 
   async plan(request: ConfigurationRequest, isMasked = false): Promise<ConfigurationReport> {
@@ -260,12 +273,11 @@ export class GatewayConfiguration {
   async undo(request: UndoRequest & UndoRange, actor?: Actor): Promise<Applied<UndoReport>> {
     const { undoPlanner } = this.#options
     assert(undoPlanner, 'an undo needs the log')
-    const snapshot = await this.#read(false)
-    const plan = await undoPlanner.plan(request, snapshot)
+    const plan = await undoPlanner.plan(request, this.#reader)
     if (Array.isArray(plan)) return { report: undoRefusal(plan) }
     const { undoes, openings } = plan
     const warnings = [...plan.warnings, ...(await this.#findUnmet(plan.changes))]
-    const made = { ...plan, warnings, position: snapshot.position }
+    const made = { ...plan, warnings }
     if (actor === undefined) return { report: { ...(await this.#preview(made)), undoes, openings } }
     if (openings.length > 0 && !request.allow_opening)
       return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }
@@ -290,6 +302,7 @@ export class GatewayConfiguration {
     // The report is built first: after the commit the nodes need the CPU, and other writes wait for the
     // nodes.
     const planned = this.#report(made)
+    await this.#options.beforeWrite?.()
     try {
       const options = {
         timeoutMs: isImport ? importLimitMs : statementLimitMs,
@@ -380,15 +393,24 @@ export class GatewayConfiguration {
       return [errorOf(conflictFault({ entry: unstorable, message }, '').toJSON())]
     }
 
-    const { stored, position } = await this.#read(isMasked, at)
     const selected = isEmpty ? read.selectedTags : headers.flatMap(({ tags }) => tags)
     const tags = [...new Set([...request.tags, ...selected])]
     const scope = { prune: request.prune, tags, created }
-    const startMs = clock.monotonic()
     const masked = isMasked ? maskEntries(entries) : 0
-    const compared = isMasked ? 0 : await hashSecrets(entries, stored, model.secrets)
+    const { entities } = model
+    // An import can have millions of entries, and mostly meets an empty datastore, so it reads all rows.
+    const concerned = new ConcernedRows(entities, isImport ? { prune: true } : scope)
+    const addConcerns = (stored: StoredRows) =>
+      addFileConcerns(concerned, { entities, entries, stored, scope })
+    const readRows = () => this.#reader.read(concerned, addConcerns, { isMasked, at })
+    const snapshot = await readRows()
+    const startMs = clock.monotonic()
+    const compared = isMasked ? 0 : await hashSecrets(entries, snapshot.stored, model.secrets)
     const seconds = Math.round((clock.monotonic() - startMs) / 1000)
-    const plan = planChanges({ entities: model.entities, entries, stored, scope, nowMs: clock.now(), random })
+    // A custom plugin can declare a hash as unique.
+    for (const { entity, fields } of entries) if (entity.hashed) concerned.addRow(entity, fields)
+    const { stored, position } = concerned.isOutdated ? await readRows() : snapshot
+    const plan = planChanges({ entities, entries, stored, scope, nowMs: clock.now(), random })
     // A file without entities is mostly an accident, but it is also the file with which Kong's users begin.
     if (isEmpty && plan.changes.length + plan.conflicts.length > 0) {
       const hint =
@@ -417,9 +439,10 @@ export class GatewayConfiguration {
     ]
     const told = [...unmet, ...warnings.map((fault) => errorOf(fault.toJSON()))]
     const rowsOf = (kind: string) => plan.rowsOf(kind).map(({ row }) => row)
-    told.push(
-      ...describeUntaggedChildren({ entities: model.entities, rowsOf, tags, nowMs: clock.now() }, 'plan'),
-    )
+    const children = new UntaggedChildren({ entities, tags, nowMs: clock.now() }, 'plan')
+    const labels = new RowLabels(entities, rowsOf)
+    for (const kind of plan.kinds) children.add(kind, rowsOf(kind), labels)
+    told.push(...children.describe())
     if (compared > 0 && seconds > 0) told.push(slow)
     if (isEmpty && !created) told.push(noEntities(first?.name))
     if (masked > 0) told.push(notCompared(masked))
@@ -440,25 +463,6 @@ export class GatewayConfiguration {
     )
     const needs = { ...needsOf(rows), ...(isMasked && { references: [] }) }
     return (await this.#options.abilities.findUnmet(needs)).map(errorOf)
-  }
-
-  /** @param at  the past moment to read; undefined for the present */
-  async #read(isMasked: boolean, at?: Moment): Promise<Snapshot> {
-    const { model, rewind } = this.#options
-    const present = await this.#scan()
-    const { stored, position } = at === undefined ? present : await (rewind ?? refuseRewind)(present, at)
-    return { stored: isMasked ? maskStored(model.entities, stored) : stored, position }
-  }
-
-  async #scan(): Promise<Snapshot> {
-    const { kinds } = this
-    const stored: Stored = new Map(kinds.map((kind) => [kind, []]))
-    const lists = new Map(kinds.map((kind) => [this.#tableOf(kind).name, stored.get(kind)]))
-    const tables = kinds.map((kind): Table => ({ ...this.#tableOf(kind), whole: true }))
-    const { stamp } = await this.#options.store.scan(tables, ({ name }, rows) => {
-      lists.get(name)?.push(...rows)
-    })
-    return { stored, position: stamp.position }
   }
 
   #tableOf(kind: string): Table {
@@ -533,10 +537,6 @@ export class GatewayConfiguration {
     const conflict = { message, ...(entry && { entry }), ...(field && others.length === 0 && { field }) }
     return errorOf({ ...conflictFault(conflict, '').toJSON(), code, hint })
   }
-}
-
-function refuseRewind(): never {
-  throw new TroopError('past-unknown', 'this gateway keeps no log', { expose: true })
 }
 
 function isStorableValue(value: Json): boolean {

@@ -70,6 +70,12 @@ export function isCredential({ fields }: Entity): boolean {
   return fields.consumer?.required === true
 }
 
+/** Returns the field with the id of the consumer that a row is, or belongs to. */
+export function ownerFieldOf({ name, fields }: Entity): string | undefined {
+  if (name === 'consumers') return 'id'
+  return fields.consumer?.reference === 'consumers' ? 'consumer' : undefined
+}
+
 const parentFields: Readonly<Record<string, readonly string[]>> = {
   snis: ['certificate'],
   targets: ['upstream'],

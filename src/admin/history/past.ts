@@ -7,7 +7,7 @@ import type { Entity } from '../../model/schema.ts'
 import { configuredKinds, tableOf } from '../../model/stored.ts'
 import type { Moment } from '../../reports/configuration-change.ts'
 import type { ConfigurationDifference } from '../../reports/history.ts'
-import type { Rewind } from '../declarative/configuration.ts'
+import type { Rewind } from '../declarative/configuration-reader.ts'
 import { differingFields } from '../declarative/planning/comparison.ts'
 import { PastUnknown } from './errors.ts'
 import { describeEnds, requirePosition } from './moment.ts'
@@ -20,17 +20,26 @@ type LogSources = Pick<HistorySources, 'changeLog' | 'model'>
 const differingRowsMax = 50_000
 
 export function rewindBy(sources: LogSources): Rewind {
-  return async ({ stored, position: now }, moment) => {
+  return async (moment, now) => {
     const position = Math.min(await requirePosition(sources.changeLog, moment), now)
-    const byId = new Map([...stored].map(([kind, rows]) => [kind, new Map(rows.map((row) => [row.id, row]))]))
-    for (const step of await readSteps(sources, position, now)) {
-      const rows = byId.get(step.entity.name) as Map<unknown, Row>
-      const { id } = (step.old ?? step.new) as Row
-      requireLogged(step, rows.get(id) ?? null)
-      if (step.old) rows.set(id, step.old)
-      else rows.delete(id)
+    const steps = await readSteps(sources, position, now)
+    const unseen = new Map(steps.map((step) => [keyOf(step), step]))
+    const byKind = Map.groupBy(steps, ({ entity }) => entity.name)
+    return {
+      position,
+      formerRows: new Map(
+        [...byKind].map(([kind, some]) => [kind, some.flatMap(({ old }) => (old ? [old] : []))]),
+      ),
+      isUnchanged(kind, row) {
+        const step = unseen.get(`${kind} ${row.id}`)
+        if (step) requireLogged(step, row)
+        return !unseen.delete(`${kind} ${row.id}`)
+      },
+      requireSeen(exceptKinds) {
+        for (const step of unseen.values())
+          if (!exceptKinds.includes(step.entity.name)) requireLogged(step, null)
+      },
     }
-    return { stored: new Map([...byId].map(([kind, rows]) => [kind, [...rows.values()]])), position }
   }
 }
 
@@ -103,10 +112,14 @@ function stepsOf(entity: Entity, { old, new: next }: LoggedChange): RowStep[] {
 }
 
 function addStep(steps: Map<string, RowStep>, step: RowStep): void {
-  const key = `${step.entity.name} ${(step.old ?? step.new)?.id}`
+  const key = keyOf(step)
   const { old } = steps.get(key) ?? step
   if (old || step.new) steps.set(key, { ...step, old })
   else steps.delete(key)
+}
+
+function keyOf({ entity, old, new: next }: RowStep): string {
+  return `${entity.name} ${(old ?? next)?.id}`
 }
 
 function differs({ entity, old, new: next }: RowStep): boolean {

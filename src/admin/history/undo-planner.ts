@@ -14,14 +14,17 @@ import type { ReportedError } from '../../reports/configuration-change.ts'
 import { describeReach } from '../../reports/reach.ts'
 import { nameOfRange, type UndoRange } from '../../reports/undo.ts'
 import { fileActor } from '../declarative/applied-file.ts'
-import { errorOf } from '../declarative/configuration.ts'
-import type { Snapshot, UndoPlan, UndoPlanning } from '../declarative/planning/undo-plan.ts'
+import { errorOf, type UndoPlanning } from '../declarative/configuration.ts'
+import type { ConfigurationReader } from '../declarative/configuration-reader.ts'
+import { ConcernedRows } from '../declarative/planning/concerned-rows.ts'
+import type { UndoPlan } from '../declarative/planning/undo-plan.ts'
 import { findOpenings, needsHistory } from './access-widening.ts'
 import type { ChangeLog, WholeChange } from './change-log.ts'
 import { noGuardHistory, readGuardHistory } from './former-guards.ts'
 import { type Inverse, invert } from './inverse.ts'
 import { withoutIssuing } from './issued-changes.ts'
 import { describeObstacles } from './obstacles.ts'
+import { addUndoConcerns } from './undo-concerns.ts'
 
 export interface UndoPlannerOptions {
   readonly changeLog: ChangeLog
@@ -46,8 +49,8 @@ export class UndoPlanner implements UndoPlanning {
     this.#entities = new Map(configured.map((entity) => [tableOf(entity).name, entity]))
   }
 
-  async plan(range: UndoRange, { stored, position: head }: Snapshot): Promise<UndoPlan | ReportedError[]> {
-    const all = await this.#read(range, head)
+  async plan(range: UndoRange, reader: ConfigurationReader): Promise<UndoPlan | ReportedError[]> {
+    const all = await this.#read(range)
     if (!Array.isArray(all)) return [all]
     const { logged = [], skipped = [] } = groupByChoice(all, range)
     const changes = withoutIssuing(logged, this.#entities)
@@ -56,6 +59,12 @@ export class UndoPlanner implements UndoPlanning {
     if (unfit) return [unfit]
 
     const { changeLog, model, clock } = this.#options
+    const concerned = new ConcernedRows(model.entities)
+    const { stored, position: head } = await reader.read(concerned, (rows) =>
+      addUndoConcerns(concerned, this.#entities, events, rows),
+    )
+    // Postgres can fail over between the two reads.
+    if (head < (all.at(-1)?.position ?? 0)) return [lost(range.position)]
     const nowMs = clock.now()
     const inverse = invert({ entities: model.entities, stored, nowMs, events })
     const undone = { until: events.at(-1)?.position ?? head, skipped }
@@ -68,6 +77,7 @@ export class UndoPlanner implements UndoPlanning {
       ? await readGuardHistory(changeLog, events, head)
       : noGuardHistory
     return {
+      position: head,
       changes: inverse.changes,
       kept: inverse.kept,
       nameOf: (kind, id) => inverse.labels.nameOf(kind, id) ?? id,
@@ -79,10 +89,10 @@ export class UndoPlanner implements UndoPlanning {
     }
   }
 
-  /** @param head  the position of the stored rows */
-  async #read(range: UndoRange, head: Position): Promise<WholeChange[] | ReportedError> {
+  async #read(range: UndoRange): Promise<WholeChange[] | ReportedError> {
     const { changeLog } = this.#options
     const { position, until = position, digest } = range
+    const { head } = await changeLog.ends()
     if (position > head && digest) return lost(position)
     if (until > head) return impossible(`there is no change ${until}: the log ends at ${head}`, lossHint)
     const [first, last] = await Promise.all([changeLog.changeAt(position), changeLog.changeAt(until)])

@@ -49,7 +49,7 @@ export interface GatewayAdminOptions
     EventSources,
     CopyReadOptions,
     ShadowOptions,
-    Pick<ServiceOptions, 'runApart'>,
+    Pick<ServiceOptions, 'runApart' | 'spoolDir'>,
     Pick<ModelOptions, 'plugins' | 'streamListeners' | 'zones'> {
   /** Knows the entities of both models and of plugins: events are about all of them. */
   readonly redaction: Redaction

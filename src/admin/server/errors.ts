@@ -102,6 +102,8 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
     return later(`The datastore cannot be reached${effect}`)
   },
   'outcome-unknown': withHint(503),
+  'out-of-memory': withHint(503),
+  'spool-failed': withHint(503),
   'datastore-error': ({ sqlState, cause }: { sqlState: string | undefined; cause?: unknown }, effect) => {
     if (sqlState === limitExceeded) return isOfNotify(cause) ? later(`${queueFull}${effect}`) : tooLong
     if (sqlState === readOnly) {

@@ -8,12 +8,12 @@ import { copyFile, mkdtemp, open, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { Clock } from '../../base/clock.ts'
-import { describeError } from '../../base/errors.ts'
+import { codeOf, describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import { Keyring } from '../../base/keyring.ts'
 import { ifExists } from '../../base/os/if-exists.ts'
 import { readPages } from './copied-rows.ts'
-import type { CopyStorage, StoredCopy } from './copy-storage.ts'
+import type { StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import type { Receipt } from './receipt.ts'
 import { readReceipt } from './receipt-file.ts'
@@ -21,8 +21,6 @@ import { rowsFile, SqliteStorage } from './sqlite-storage.ts'
 
 export interface CopySnapshot {
   readonly state: StoredCopy
-  /** By table. */
-  readonly rows: ReadonlyMap<string, readonly Row[]>
   /** Undefined if the folder has no receipt of this copy. */
   readonly receipt: Receipt | undefined
 }
@@ -34,20 +32,29 @@ const walHeaderBytes = 32
 /** SQLite restarts its WAL after 4 MB of changes, so only a very busy node spoils several attempts. */
 const attemptsMax = 10
 
-/** @throws {CopyUnusable} if the copy is missing, incomplete or damaged, or if its key is missing */
-export async function readSnapshot(folder: string, clock: Clock, keyring: Keyring): Promise<CopySnapshot> {
+/**
+ * @param take  called with each page of each table, and at least once for each table
+ * @throws {CopyUnusable} if the copy is missing, incomplete or damaged, or if its key is missing
+ */
+export async function readSnapshot(
+  folder: string,
+  clock: Clock,
+  keyring: Keyring,
+  take: (table: string, rows: readonly Row[]) => unknown,
+): Promise<CopySnapshot> {
   // A container may have no other writable folder than the working directory.
   const scratch = await makeScratch(tmpdir()).catch(() => makeScratch(dirname(folder)))
   const storage = new SqliteStorage(scratch, clock, keyring)
   try {
     await duplicate(folder, scratch)
     const state = requireComplete(await storage.readState())
-    const rows = new Map<string, readonly Row[]>()
-    for (const { name } of state.entities) rows.set(name, await readTable(storage, name))
+    for (const { name } of state.entities)
+      for await (const rows of readPages(storage, name)) await take(name, rows)
     // Readers of a snapshot do not need the cluster's secret, so it stays sealed.
     const receipt = await readReceipt(join(scratch, receiptFile), state.id, new Keyring([]))
-    return { state, rows, receipt }
+    return { state, receipt }
   } catch (error) {
+    if (codeOf(error) === 'spool-failed') throw error
     const reason = describeError(error).replace(scratch, folder)
     throw new CopyUnusable(`the local copy in ${folder} cannot be used: ${reason}`)
   } finally {
@@ -89,10 +96,4 @@ function requireComplete(state: StoredCopy | undefined): StoredCopy {
   if (!first) return state
   const more = others.length > 0 ? ` and of ${others.length} more tables` : ''
   throw new CopyUnusable(`it is incomplete, and may lack entities of ${first.name}${more}`)
-}
-
-async function readTable(storage: CopyStorage, table: string): Promise<readonly Row[]> {
-  const rows: Row[] = []
-  for await (const page of readPages(storage, table)) rows.push(...page)
-  return rows
 }

@@ -83,7 +83,10 @@ export class CopyStore implements Store, RowSearch {
       const values = new Set<Json>(ids ?? [null])
       return (row) => values.has(row[column] ?? null)
     })
-    const tests = [...choices, ...(await Promise.all(words.map((word) => this.#testOfWord(request, word))))]
+    const tests = [
+      ...choices,
+      ...(await Promise.all(words.map((word) => this.#testOfWord(entity, request, word)))),
+    ]
     const matches = (row: Row) => hasTags(row, tags) && tests.every((test) => test(row))
     return select(this.#rows(entity, where), matches, { order: orderOf(request), skipped, size })
   }
@@ -120,12 +123,15 @@ export class CopyStore implements Store, RowSearch {
   readonly page = refuse
   readonly write = refuse
 
-  async #testOfWord({ columns, related }: SearchRequest, word: string): Promise<RowTest> {
+  async #testOfWord(listed: Table, { columns, related }: SearchRequest, word: string): Promise<RowTest> {
     // Ids are searched only for words of 8 characters or more, since shorter ones occur in many ids.
     const searched = /^[\da-f-]{8,}$/i.test(word) ? [...columns, 'id'] : columns
     const tests = await Promise.all(
       related.map(async ({ own, entity, other, column }): Promise<RowTest> => {
-        const values = await this.#valuesOf(entity, other, (row) => containsWord(row[column], word))
+        // A million consumers can have the word, so only those that the listed rows refer to are kept.
+        const referred = await this.#valuesOf(listed, own)
+        const isFound = (row: Row) => referred.has(row[other] ?? null) && containsWord(row[column], word)
+        const values = referred.size > 0 ? await this.#valuesOf(entity, other, isFound) : referred
         return (row) => values.has(row[own] ?? null)
       }),
     )

@@ -1,9 +1,12 @@
 // Where commands write a configuration, which has all secrets.
 import { rename, rm, writeFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
+import { tmpdir } from 'node:os'
+import { dirname, resolve } from 'node:path'
 import { Flags } from '@oclif/core'
+import { Spool } from '../../base/os/spool.ts'
 import { systemRandom } from '../../base/random.ts'
 import { FileNotWritten } from '../errors.ts'
+import type { Printer } from '../printer.ts'
 
 export const outputFlag = Flags.string({
   char: 'o',
@@ -11,10 +14,35 @@ export const outputFlag = Flags.string({
   description: 'a file that only you can read; default: standard output',
 })
 
+/**
+ * Collects an export, and writes it once it is complete, since a truncated file can be valid YAML.
+ * @param run  passes whole lines to `write`
+ */
+export async function writeExport(
+  run: (write: (text: string) => Promise<void>) => Promise<unknown>,
+  output: string | undefined,
+  dir: string,
+  printer: Printer,
+): Promise<void> {
+  await using file = new Spool(output === undefined ? tmpdir() : dirname(resolve(dir, output)))
+  let isEmpty = true
+  await run((text) => {
+    isEmpty &&= !hasEntities(text)
+    return file.add(text)
+  })
+  if (isEmpty) printer.line('warn', 'The file has no entities.')
+  await writeConfig(file, output, dir)
+}
+
 /** Writes all of it or nothing. */
-export async function writeConfig(text: string, output: string | undefined, dir: string): Promise<void> {
+export async function writeConfig(
+  file: string | Spool,
+  output: string | undefined,
+  dir: string,
+): Promise<void> {
+  const text = typeof file === 'string' ? [file] : file.read()
   if (output === undefined) {
-    process.stdout.write(text)
+    for await (const part of text) await new Promise((resolve) => process.stdout.write(part, resolve))
     return
   }
   const path = resolve(dir, output)

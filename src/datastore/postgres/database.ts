@@ -40,7 +40,10 @@ export { lockKeyOf, NotReplicated }
 
 type Work<T> = (trx: Kysely<Tables>, sealing: Sealing) => Promise<T>
 
-/** Sends statements without parameters in one round trip, and returns the rows of each. */
+/**
+ * Sends statements in one round trip, and returns the rows of each. A statement with parameters must be
+ * alone, and cannot be the first of its transaction.
+ */
 export type ReadBatch = (statements: readonly RawBuilder<unknown>[]) => Promise<unknown[][]>
 
 export interface DatabaseDeps {
@@ -295,8 +298,10 @@ export class Database {
     ]
     try {
       return await work(async (statements) => {
-        const texts = statements.map((statement) => statement.compile(this.primary).sql)
-        const results = await connection.query([...opening.splice(0), ...texts].join('; '))
+        const compiled = statements.map((statement) => statement.compile(this.primary))
+        const texts = compiled.map((statement) => statement.sql)
+        const text = [...opening.splice(0), ...texts].join('; ')
+        const results = await connection.query(text, compiled[0]?.parameters)
         return [results]
           .flat()
           .slice(-texts.length)

@@ -9,9 +9,11 @@ import { noteIfSealed, openValue } from '../../base/sealed-row.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { type Table, wholeFilter } from '../../model/tables/define.ts'
 import type { ReadBatch } from '../postgres/database.ts'
+import { type Activation, newestActivation, noActivation, Sealing } from '../postgres/sealing.ts'
+import { selectedOwners, selectOwners } from './owner-selection.ts'
 import { hasValues } from './postgres-reader.ts'
 import { headOf, selectHead } from './stamped.ts'
-import type { TakeRows } from './store.ts'
+import type { OwnerSelection, TakeRows } from './store.ts'
 
 /**
  * Rows per turn of the event loop. Processing them takes a few milliseconds. Higher blocks the thread for
@@ -39,12 +41,18 @@ export async function scanStamped(
   entities: readonly Table[],
   take: TakeRows,
   keyring: Keyring,
+  selection?: OwnerSelection,
 ): Promise<Stamped<number>> {
-  const [head = [], ...columns] = await read([selectHead(), ...entities.map(selectColumns)])
+  const activations = selection && !keyring.isEmpty ? [sql.raw(newestActivation)] : []
+  const [head = [], ...results] = await read([selectHead(), ...entities.map(selectColumns), ...activations])
   const stamp = headOf(head)
-  const cursors = entities.map(
-    (entity, i) => new Cursor(`scanned_${i}`, entity, columns[i] as Column[], keyring),
-  )
+  const [activation = noActivation] = (results[entities.length] ?? []) as Activation[]
+  const isSelected =
+    selection && (await selectOwners(read, selection.searches, new Sealing(keyring, activation)))
+  const cursors = entities.map((entity, i) => {
+    const owned = isSelected ? selection.owned.find((one) => one.entity.name === entity.name) : undefined
+    return new Cursor(`scanned_${i}`, entity, results[i] as Column[], keyring, owned?.owner)
+  })
   let count = 0
   for (const cursor of cursors) {
     while (!cursor.isDone) {
@@ -52,7 +60,7 @@ export async function scanStamped(
       const rows = cursor.next()
       if (rows.length === 0) continue
       for (const row of rows) noteIfSealed(keyring, cursor.entity.name, row)
-      take(cursor.entity, rows)
+      await take(cursor.entity, rows)
       count += rows.length
       await nextTurn()
     }
@@ -79,10 +87,16 @@ class Cursor {
   readonly #name: RawBuilder<unknown>
   readonly #columns: readonly Column[]
   readonly #texts: readonly TextColumn[]
+  readonly #condition: RawBuilder<unknown>
   #state: 'new' | 'open' | 'exhausted' = 'new'
   #rows: Fetched[] = []
 
-  constructor(name: string, entity: Table, columns: readonly Column[], keyring: Keyring) {
+  /** @param owner  the column that must have one of the selected owners */
+  constructor(name: string, entity: Table, columns: readonly Column[], keyring: Keyring, owner?: string) {
+    // Selected rows keep the order of a whole scan, in which plans list their deletions and warnings.
+    this.#condition = owner
+      ? sql`${sql.ref(`entity.${owner}`)} in ${selectedOwners} order by entity.ctid`
+      : hasValues(wholeFilter(entity))
     this.entity = entity
     this.#name = sql.id(name)
     this.#columns = columns
@@ -104,7 +118,7 @@ class Cursor {
     if (this.#state !== 'new') return []
     const declaration = sql`
       declare ${this.#name} no scroll cursor for select ${sql.join(this.#columns.map(selectColumn))}
-      from ${sql.table(this.entity.name)} entity where ${hasValues(wholeFilter(this.entity))}`
+      from ${sql.table(this.entity.name)} entity where ${this.#condition}`
     return [declaration]
   }
 

@@ -2,6 +2,7 @@
 
 import { flushCompileCache } from 'node:module'
 import { GatewayConfiguration } from '../../admin/declarative/configuration.ts'
+import type { TakeKind } from '../../admin/declarative/configuration-reader.ts'
 import {
   type Ask,
   type ConfigurationService,
@@ -22,7 +23,7 @@ import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
 import { convertApis } from '../../kong08/conversion/conversion.ts'
 import { copyTokens } from '../../kong08/conversion/tokens.ts'
 import { GatewayModel } from '../../model/model.ts'
-import { readConfiguredRows } from '../../node/host/copy-export.ts'
+import { scanConfiguredRows } from '../../node/host/copy-export.ts'
 import { pluginTypes, shippedParts } from '../../node/host/plugins.ts'
 import { workingDirAt } from '../../node/host/working-dir.ts'
 import { loadPlugins } from '../../plugins/api/plugin-loader.ts'
@@ -43,10 +44,11 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const undoPlanner = new UndoPlanner({ changeLog, model, clock })
   const convert = () => convertApis({ store, model, plugins, timeouts: apiTimeouts })
   const options = { model, clock, random, store, rewind, undoPlanner, apis: { convert, copyTokens } }
-  const readCopy = () =>
-    readConfiguredRows(workingDirAt(setup.workingDir).copyDir, model.entities, connection.keyring)
+  const { path: spoolDir, copyDir } = workingDirAt(setup.workingDir)
+  const scanCopy = (take: TakeKind) => scanConfiguredRows(copyDir, model.entities, connection.keyring, take)
+  const beforeWrite = () => node.call('beforeWrite')
   const abilities = node.forward(['findUnmet'])
-  return serviceOf(new GatewayConfiguration({ ...options, abilities, readCopy }))
+  return serviceOf(new GatewayConfiguration({ ...options, abilities, scanCopy, spoolDir, beforeWrite }))
 }
 
 // The system would kill the larger process, which is the node.
@@ -58,6 +60,7 @@ flushCompileCache()
 
 const { promise: opened, resolve } = Promise.withResolvers<ConfigurationService>()
 const ask = <T>(call: Ask<T>) => opened.then(call).catch((error) => Promise.reject(encodeError(error)))
+const writeText = (text: string) => node.call('writeText', text)
 const methods: ChildMethods = {
   open: (setup) => resolve(open(setup)),
   plan: (...args) => ask((service) => service.plan(...args)),
@@ -65,8 +68,8 @@ const methods: ChildMethods = {
   apply: (...args) => ask((service) => service.apply(...args)),
   load: (...args) => ask((service) => service.load(...args)),
   undo: (...args) => ask((service) => service.undo(...args)),
-  export: (...args) => ask((service) => service.export(...args)),
-  exportCopy: (...args) => ask((service) => service.exportCopy(...args)),
+  export: (request) => ask((service) => service.export(request, writeText)),
+  exportCopy: (request) => ask((service) => service.exportCopy(request, writeText)),
   exportApis: () => ask((service) => service.exportApis()),
   errorFields: (...args) => ask((service) => service.errorFields(...args)),
   activateKey: (...args) =>

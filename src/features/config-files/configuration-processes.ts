@@ -3,8 +3,11 @@
 // would use all cores for its garbage.
 
 import { type ChildProcess, fork } from 'node:child_process'
+import type { CopiedFile, ExportedFile, ExportRequest } from '../../admin/declarative/configuration.ts'
 import type { ConfigurationService, RunApart } from '../../admin/declarative/configuration-service.ts'
+import type { WriteText } from '../../admin/declarative/export/export.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
+import { TroopError } from '../../base/errors.ts'
 import type { ClusterZones } from '../../base/net/zones.ts'
 import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { ActivationProgress, ActivationRequest } from '../../datastore/keyring/keyring.ts'
@@ -31,7 +34,10 @@ export interface ConfigurationSetup extends Pick<ModelOptions, 'streamListeners'
 }
 
 /** The RPC methods of the child process, configuration-child.ts. */
-export interface ChildMethods extends ConfigurationService {
+export interface ChildMethods extends Omit<ConfigurationService, 'export' | 'exportCopy'> {
+  /** The exports pass their text to `writeText`. */
+  export(request: ExportRequest): Promise<ExportedFile>
+  exportCopy(request: ExportRequest): Promise<CopiedFile>
   /** Comes first. It is a message because arguments of a process are public, and the setup has a password. */
   open(setup: ConfigurationSetup): void
   activateKey(database: DatabaseOptions, request: ActivationRequest): Promise<Committed<number>>
@@ -40,6 +46,8 @@ export interface ChildMethods extends ConfigurationService {
 /** The RPC methods of the node, which the child process calls. */
 export interface ParentMethods extends Pick<NodeAbilities, 'findUnmet'> {
   onProgress(progress: ActivationProgress): void
+  beforeWrite(): void
+  readonly writeText: WriteText
 }
 
 const flags = [
@@ -49,7 +57,6 @@ const flags = [
   '--no-turbofan',
   // With a high limit, V8 would let the heap quadruple between two collections.
   '--heap-growing-percent=50',
-  '--max-semi-space-size=8',
 ]
 
 /**
@@ -60,6 +67,9 @@ const heapMbMax = { writer: 4096, reader: 1024 }
 
 /** 20,000 entities that all change take this much, and little of it is garbage. */
 const initialHeapMb = 300
+
+const memoryHint =
+  'repeat it on a node with more memory, or make it smaller: split the files, limit them with --tags, or choose a more recent change'
 
 /** A smaller heap fails also for small files. */
 const heapMbMin = 64
@@ -73,6 +83,8 @@ function heapFlags(mbMax: number): string[] {
   return [
     `--initial-old-space-size=${Math.min(initialHeapMb, Math.floor(mb / 3))}`,
     `--max-old-space-size=${mb}`,
+    // New objects take three times this size, which a small container cannot spare.
+    `--max-semi-space-size=${mb < initialHeapMb ? 2 : 8}`,
   ]
 }
 
@@ -146,6 +158,8 @@ class ConfigurationProcess {
   readonly activateKey: ChildMethods['activateKey']
   readonly #process: ChildProcess
   readonly #ended = Promise.withResolvers<unknown>()
+  #writeText: WriteText | undefined
+  #mayHaveWritten = false
 
   constructor(setup: ConfigurationSetup, heapMb: number, methods: Partial<ParentMethods>) {
     // The file is .ts in a checkout and .js in the package, like this one.
@@ -158,23 +172,29 @@ class ConfigurationProcess {
     this.#process = child
     child.on('error', this.#ended.resolve)
     child.on('close', (code, signal) => this.#ended.resolve(new Error(signal ?? `code ${code}`)))
-    const rpc = new ThreadRpc<ChildMethods>(portOf(child), methods, decodeError)
+    const beforeWrite = () => {
+      this.#mayHaveWritten = true
+    }
+    const ownMethods = { ...methods, beforeWrite, writeText: (text: string) => this.#writeText?.(text) }
+    const rpc = new ThreadRpc<ChildMethods>(portOf(child), ownMethods, decodeError)
     // Calls after the end fail as well, which `rpc.abort` would not see to.
-    const untilEnd = <T>(call: Promise<T>) => Promise.race([call, this.#ended.promise.then(refuse)])
+    const untilEnd = <T>(call: Promise<T>) =>
+      Promise.race([call, this.#ended.promise.then((cause) => Promise.reject(this.#explainEnd(cause)))])
     rpc.notify('open', setup)
     const remote = rpc.forward(
       ['plan', 'planShadow', 'apply', 'load', 'undo', 'export', 'exportCopy', 'exportApis', 'errorFields'],
       untilEnd,
     )
-    this.activateKey = (...args) => untilEnd(rpc.call('activateKey', ...args)).catch(doubtOutcome)
-    this.service = {
-      ...remote,
-      apply: (...args) => remote.apply(...args).catch(doubtOutcome),
-      load: (...args) => remote.load(...args).catch(doubtOutcome),
-      undo: (request, actor) => {
-        const result = remote.undo(request, actor)
-        return actor === undefined ? result : result.catch(doubtOutcome)
-      },
+    const exportBy =
+      <T>(method: (request: ExportRequest) => Promise<T>) =>
+      (request: ExportRequest, write: WriteText) => {
+        this.#writeText = write
+        return method(request)
+      }
+    this.service = { ...remote, export: exportBy(remote.export), exportCopy: exportBy(remote.exportCopy) }
+    this.activateKey = (...args) => {
+      beforeWrite()
+      return untilEnd(rpc.call('activateKey', ...args))
     }
   }
 
@@ -182,13 +202,17 @@ class ConfigurationProcess {
     this.#process.kill('SIGKILL')
     await this.#ended.promise
   }
-}
 
-/** The process may have ended after its commit. */
-function doubtOutcome(error: unknown): never {
-  throw error instanceof WorkerFailed ? new OutcomeUnknown(error) : error
-}
-
-function refuse(cause: unknown): never {
-  throw new WorkerFailed('the process for the configuration ended', { cause })
+  /** V8 aborts when its heap is full, and the kernel kills a process when the container's memory is. */
+  #explainEnd(cause: unknown): Error {
+    const { killed, signalCode } = this.#process
+    if (killed || (signalCode !== 'SIGABRT' && signalCode !== 'SIGKILL')) {
+      const ended = new WorkerFailed('the process for the configuration ended', { cause })
+      return this.#mayHaveWritten ? new OutcomeUnknown(ended) : ended
+    }
+    const reason = `the job ${signalCode === 'SIGKILL' ? 'was killed, most likely because it ' : ''}ran out of memory`
+    if (this.#mayHaveWritten)
+      return new OutcomeUnknown(cause, `${reason}: the change may or may not have happened`, memoryHint)
+    return new TroopError('out-of-memory', `${reason}; nothing was changed`, { cause, hint: memoryHint })
+  }
 }

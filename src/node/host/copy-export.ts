@@ -1,15 +1,20 @@
 // Writes a local copy as a file from which `troop config import` makes the same gateway. Each row of the copy
 // is in the file, except the users.
 
-import { exportGateway } from '../../admin/declarative/export.ts'
-import type { StoredRows } from '../../admin/declarative/planning/matching.ts'
-import type { Snapshot } from '../../admin/declarative/planning/undo-plan.ts'
-import { countOtherRows } from '../../admin/declarative/reading/other-rows.ts'
+import { access, constants } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname } from 'node:path'
+import type { TakeKind } from '../../admin/declarative/configuration-reader.ts'
+import { exportGateway, type WriteText } from '../../admin/declarative/export/export.ts'
+import { yamlOf } from '../../admin/declarative/export/item-yaml.ts'
+import { countOtherRows, lineOf } from '../../admin/declarative/reading/other-rows.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import { Keyring } from '../../base/keyring.ts'
+import { Spool } from '../../base/os/spool.ts'
 import { systemRandom } from '../../base/random.ts'
 import { findSealed } from '../../base/sealed-row.ts'
+import type { Position } from '../../base/stamp.ts'
 import { type CopySnapshot, readSnapshot } from '../../catalog/local-copy/copy-snapshot.ts'
 import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import { GatewayModel } from '../../model/model.ts'
@@ -21,7 +26,6 @@ import type { LoadedConfig } from '../../settings/config.ts'
 import { findMissingPlugins, importedTables, loadUsablePlugins, pluginTypes } from './plugins.ts'
 
 export interface CopyExport {
-  readonly text: string
   /** Says which copy it is: its position, its cluster and its size. */
   readonly summary: string
   /** The numbers of rows that only an import writes; empty without such rows. */
@@ -33,9 +37,25 @@ export interface CopyExport {
 /** It is a comment, since older versions refuse a file with an unknown member. */
 const keyComment = '# Active key of the keyring: '
 
-/** @throws {CopyUnusable} */
-export async function exportCopy(folder: string, { config, path }: LoadedConfig): Promise<CopyExport> {
-  const snapshot = await readSnapshot(folder, systemClock, new Keyring(config.keyring_keys))
+/** Facts about one table of a copy. */
+interface Tally {
+  length: number
+  readonly damagedIds: unknown[]
+  /** Only for the tables of plugin configurations. */
+  readonly pluginNames: Set<string>
+}
+
+type Tallies = ReadonlyMap<string, Tally>
+
+/**
+ * @param write  the text is complete only if the export resolves
+ * @throws {CopyUnusable}
+ */
+export async function exportCopy(
+  folder: string,
+  { config, path }: LoadedConfig,
+  write: WriteText,
+): Promise<CopyExport> {
   // The rows of a plugin that does not load are exported as they are.
   const { plugins } = await loadUsablePlugins(config, path)
   const { entities } = new GatewayModel({
@@ -43,21 +63,50 @@ export async function exportCopy(folder: string, { config, path }: LoadedConfig)
     clock: systemClock,
     random: systemRandom,
   })
-  const tables = configuredTables(entities)
-  for (const table of tables.values()) requireKnownShape(snapshot, table, folder)
-  const names = new Set([...tables.values(), usersTable].map(({ name }) => name))
-  const otherRows = new Map([...snapshot.rows].filter(([name, rows]) => !names.has(name) && rows.length > 0))
-  const stored = configuredRows(snapshot, entities)
-  const file = exportGateway({ entities, stored, otherRows, tags: [], format: 'kong', isBackup: true })
-  const summary = summarize(snapshot)
-  const { keyId } = snapshot.state
-  const keyLine = keyId === undefined ? '' : `${keyComment}${keyId}\n`
-  return {
-    text: `# From a local copy: ${summary}\n${keyLine}${file}`,
-    summary,
-    otherRows: countOtherRows(otherRows),
-    warnings: [...findLag(snapshot), ...(await findGaps(snapshot, plugins))],
+  const kinds = kindsByTable(entities)
+  const isOther = (table: string) => !kinds.has(table) && table !== usersTable.name
+  const tallies = new Map<string, Tally>()
+  const dir = await access(tmpdir(), constants.W_OK).then(tmpdir, () => dirname(folder))
+  await using otherRows = new Spool(dir)
+  let snapshot!: CopySnapshot
+  const addOtherRows = async (table: string, rows: readonly Row[]) => {
+    // Only the first page of the section, and of each table, keeps its heading.
+    const skipped = otherRows.count === 0 ? 0 : tallies.has(table) ? 2 : 1
+    const lines = yamlOf({ _rows: { [table]: rows.map(lineOf) } }).split('\n')
+    await otherRows.add(lines.slice(skipped).join('\n'))
   }
+  const scan = async (take: TakeKind) => {
+    const keyring = new Keyring(config.keyring_keys)
+    snapshot = await readSnapshot(folder, systemClock, keyring, async (table, rows) => {
+      const kind = kinds.get(table)
+      if (kind) await take(kind, rows)
+      else if (isOther(table) && rows.length > 0) await addOtherRows(table, rows)
+      addToTally(tallies, table, rows)
+    })
+    for (const kind of kinds.values())
+      requireKnownShape(snapshot, tableOf(entities.get(kind) as Entity), folder)
+    const { keyId } = snapshot.state
+    const keyLine = keyId === undefined ? '' : `${keyComment}${keyId}\n`
+    await write(`# From a local copy: ${summarize(snapshot, tallies)}\n${keyLine}`)
+  }
+  const options = { entities, tags: [], isBackup: true, nowMs: systemClock.now(), dir }
+  await exportGateway({ ...options, format: 'kong' }, scan, write)
+  for await (const text of otherRows.read()) await write(text)
+  return {
+    summary: summarize(snapshot, tallies),
+    otherRows: countOtherRows(
+      new Map([...tallies].filter(([table, { length }]) => isOther(table) && length > 0)),
+    ),
+    warnings: [...findLag(snapshot), ...(await findGaps(tallies, plugins))],
+  }
+}
+
+function addToTally(tallies: Map<string, Tally>, table: string, rows: readonly Row[]): void {
+  const tally: Tally = tallies.get(table) ?? { length: 0, damagedIds: [], pluginNames: new Set() }
+  tally.length += rows.length
+  tally.damagedIds.push(...rows.filter(findSealed).map(({ id }) => id))
+  if (table.endsWith('plugins')) for (const { name } of rows) tally.pluginNames.add(String(name))
+  tallies.set(table, tally)
 }
 
 /** Returns the id of the key that was active for the rows in a file of `exportCopy`. */
@@ -66,29 +115,28 @@ export function exportedKeyOf(text: string): string | undefined {
 }
 
 /**
- * Returns the rows of an ordinary export.
+ * Passes on the rows of an ordinary export, and returns their position.
  * @throws {CopyUnusable}
  */
-export async function readConfiguredRows(
+export async function scanConfiguredRows(
   folder: string,
   entities: ReadonlyMap<string, Entity>,
   keyring: Keyring,
-): Promise<Snapshot> {
-  const snapshot = await readSnapshot(folder, systemClock, keyring)
-  const absent = configuredTables(entities)
-    .values()
-    .find(({ name }) => !snapshot.rows.has(name))
-  if (absent) throw new CopyUnusable(`the local copy lacks ${absent.name}`)
-  return { stored: configuredRows(snapshot, entities), position: snapshot.state.stamp.position }
+  take: TakeKind,
+): Promise<Position> {
+  const kinds = kindsByTable(entities)
+  const { state } = await readSnapshot(folder, systemClock, keyring, (table, rows) => {
+    const kind = kinds.get(table)
+    return kind && take(kind, rows)
+  })
+  const absent = kinds.keys().find((table) => !state.entities.some(({ name }) => name === table))
+  if (absent) throw new CopyUnusable(`the local copy lacks ${absent}`)
+  return state.stamp.position
 }
 
-/** Returns the rows that files have a form for, by the name of their entity. */
-function configuredRows({ rows }: CopySnapshot, entities: ReadonlyMap<string, Entity>): StoredRows {
-  return new Map([...configuredTables(entities)].map(([kind, { name }]) => [kind, rows.get(name) ?? []]))
-}
-
-function configuredTables(entities: ReadonlyMap<string, Entity>): ReadonlyMap<string, Table> {
-  return new Map(configuredKinds(entities).map((kind) => [kind, tableOf(entities.get(kind) as Entity)]))
+/** Has the kinds that files have a form for. */
+function kindsByTable(entities: ReadonlyMap<string, Entity>): ReadonlyMap<string, string> {
+  return new Map(configuredKinds(entities).map((kind) => [tableOf(entities.get(kind) as Entity).name, kind]))
 }
 
 /** The file would lack the columns that this version does not know. */
@@ -104,8 +152,8 @@ function requireKnownShape(
   )
 }
 
-function summarize({ state: { stamp }, rows, receipt }: CopySnapshot): string {
-  const count = rows.values().reduce((sum, { length }) => sum + length, 0)
+function summarize({ state: { stamp }, receipt }: CopySnapshot, tallies: Tallies): string {
+  const count = tallies.values().reduce((sum, { length }) => sum + length, 0)
   const cluster = receipt ? `, cluster ${receipt.registration.credentials.id}` : ''
   return `change ${stamp.position}, digest ${stamp.digest.slice(0, 8)}${cluster}, ${count} ${count === 1 ? 'entity' : 'entities'}`
 }
@@ -119,17 +167,16 @@ function findLag({ state: { stamp }, receipt }: CopySnapshot): readonly string[]
 }
 
 /** A node copies only the tables of the plugins that it has loaded. */
-async function findGaps({ rows }: CopySnapshot, plugins: readonly Plugin[]): Promise<readonly string[]> {
-  const absent = importedTables(plugins).filter(({ name }) => !rows.has(name))
-  const distinct = async ({ name }: Table, column: string) =>
-    (rows.get(name) ?? []).map((row: Row) => String(row[column]))
+async function findGaps(tallies: Tallies, plugins: readonly Plugin[]): Promise<readonly string[]> {
+  const absent = importedTables(plugins).filter(({ name }) => !tallies.has(name))
+  const distinct = async ({ name }: Table) => [...(tallies.get(name)?.pluginNames ?? [])]
   const missing = await findMissingPlugins(plugins, { distinct })
   return [
     ...absent.map(({ name }) => `The copy does not have the table ${name}, so the file lacks its entities.`),
-    ...[...rows].flatMap(([table, all]) =>
-      all
-        .filter(findSealed)
-        .map(({ id }) => `The entity ${id} of ${table} is damaged. Correct it in the file, or remove it.`),
+    ...[...tallies].flatMap(([table, { damagedIds }]) =>
+      damagedIds.map(
+        (id) => `The entity ${id} of ${table} is damaged. Correct it in the file, or remove it.`,
+      ),
     ),
     ...missing.map(
       (name) =>

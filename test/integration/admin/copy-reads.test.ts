@@ -7,7 +7,6 @@ import { expect } from 'chai'
 import { sql } from 'kysely'
 import { describeError } from '../../../src/base/errors.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
-import { readSnapshot } from '../../../src/catalog/local-copy/copy-snapshot.ts'
 import type { StoredCopy } from '../../../src/catalog/local-copy/copy-storage.ts'
 import { CopyStore } from '../../../src/catalog/local-copy/copy-store.ts'
 import { ReceiptFile } from '../../../src/catalog/local-copy/receipt-file.ts'
@@ -17,11 +16,11 @@ import { DatastoreAway } from '../../../src/datastore/postgres/errors.ts'
 import { PostgresRowSearch } from '../../../src/datastore/rows/row-search.ts'
 import type { RowChange } from '../../../src/event-log/event.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
-import { exportCopy } from '../../../src/node/host/copy-export.ts'
 import { pluginTypes } from '../../../src/node/host/plugins.ts'
 import { openConfiguration } from '../../../src/node/host/stored-configuration.ts'
 import { configurationRequest } from '../../../src/reports/configuration-change.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
+import { exportWholeCopy, readWholeSnapshot } from '../../support/admin/exports.ts'
 import { type GatewayAdmin, patientDatabase, startGatewayAdmin } from '../../support/admin/gateway-admin.ts'
 import { CopyNode } from '../../support/catalog/copy-node.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
@@ -132,7 +131,7 @@ describe('reads of the local copy', () => {
       node.copy.apply([change], stamp)
       const paths = ['/jwts', '/jwts/absent', '/consumers/mira/jwt', '/consumers/mira']
       const responses = await Promise.all(paths.map((path) => fetch(cutOff.origin + path)))
-      const reason = await reasonOf(readSnapshot(folder, parts.clock, noKeys()))
+      const reason = await reasonOf(readWholeSnapshot(folder, parts.clock, noKeys()))
       unlock.resolve()
       await holding
       await node.filled()
@@ -150,7 +149,7 @@ describe('reads of the local copy', () => {
         Promise.all((await readdir(killed)).map((name) => readFile(join(killed, name))))
       const before = Buffer.concat(await contents())
       expect(
-        (await readSnapshot(killed, parts.clock, noKeys())).rows.get('gateway_consumers'),
+        (await readWholeSnapshot(killed, parts.clock, noKeys())).rows.get('gateway_consumers'),
       ).to.have.length(1201)
       expect(Buffer.concat(await contents()).equals(before)).to.equal(true)
     })
@@ -171,7 +170,10 @@ describe('reads of the local copy', () => {
       while (position < partCount) await commit(++position)
       for (let round = 0; round < 3; round++) {
         const commits = [commit(++position), commit(++position)]
-        const [{ state, rows }] = await Promise.all([readSnapshot(busy, parts.clock, noKeys()), ...commits])
+        const [{ state, rows }] = await Promise.all([
+          readWholeSnapshot(busy, parts.clock, noKeys()),
+          ...commits,
+        ])
         const ages = rows.get('rows')?.map((row) => state.stamp.position - Number(row.position))
         expect(ages?.sort()).to.eql([0, 1, 2, 3].flatMap((age) => Array(partRows).fill(age)))
       }
@@ -189,10 +191,10 @@ describe('reads of the local copy', () => {
         (await readFile(path, 'latin1')).replaceAll('hushhush-hmac', 'hushhush-hmaC'),
         'latin1',
       )
-      expect(await reasonOf(readSnapshot(damaged, parts.clock, noKeys()))).to.include(
+      expect(await reasonOf(readWholeSnapshot(damaged, parts.clock, noKeys()))).to.include(
         `${path}: an entity is damaged`,
       )
-      expect(await reasonOf(readSnapshot(dir, parts.clock, noKeys()))).to.include(
+      expect(await reasonOf(readWholeSnapshot(dir, parts.clock, noKeys()))).to.include(
         `${dir} cannot be used: there is no rows.db`,
       )
     })
@@ -222,7 +224,7 @@ describe('reads of the local copy', () => {
         circumstances: {},
       })
       receipts.stop()
-      const { warnings } = await exportCopy(behind, await loadConfig())
+      const { warnings } = await exportWholeCopy(behind, await loadConfig())
       expect(warnings.join()).to.include(
         `confirmed change ${later.position}, but the file lacks the changes after ${stamp.position}`,
       )
@@ -236,7 +238,7 @@ describe('reads of the local copy', () => {
     const configuration = () => openConfiguration(successor, kong08Plugins, parts)
 
     before(async () => {
-      text = (await exportCopy(folder, await loadConfig())).text
+      text = (await exportWholeCopy(folder, await loadConfig())).text
     })
     beforeEach(async () => {
       other = await testDatabase()

@@ -1,12 +1,12 @@
 // A placeholder that nobody has filled does not become a secret through the Admin API.
 import { expect } from 'chai'
 import { readGateway } from '../../../src/admin/declarative/declarative.ts'
-import { exportGateway } from '../../../src/admin/declarative/export.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import { pluginTypes } from '../../../src/node/host/plugins.ts'
+import { exportRows } from '../../support/admin/exports.ts'
 import { type GatewayAdmin, startGatewayAdminOnPostgres } from '../../support/admin/gateway-admin.ts'
 
 const plugins = pluginTypes([])
@@ -80,13 +80,13 @@ describe('a placeholder as a secret in the Admin API', () => {
 describe('an export of a stored secret', () => {
   const model = new GatewayModel({ plugins, clock: systemClock, random: systemRandom })
 
-  function readExport(key: string) {
+  async function readExport(key: string) {
     const consumer = systemRandom.uuid()
     const stored = new Map([
       ['consumers', [{ id: consumer, username: 'bob' }]],
       ['keyauth_credentials', [{ id: systemRandom.uuid(), consumer, key }]],
     ])
-    const text = exportGateway({ entities: model.entities, stored, tags: [], format: 'kong' })
+    const text = await exportRows(stored, { entities: model.entities })
     return readGateway([{ name: 'kong.yml', bytes: Buffer.from(text) }], { model, environment: {} })
   }
 

@@ -13,6 +13,7 @@ import { FileApplier } from '../../../src/features/config-files/file-applier.ts'
 import { uncheckedAbilities as abilities } from '../../../src/model/row-needs.ts'
 import { migrateDatastore, migratePatiently } from '../../../src/node/host/datastore.ts'
 import type { Plugin } from '../../../src/plugins/api/plugin.ts'
+import { withText } from '../../support/admin/exports.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase, parts } from '../../support/event-log/log.ts'
@@ -131,10 +132,12 @@ describe('a scarce datastore @slow', () => {
     proxy.onRequest = (data) => {
       if (data.includes('application_name')) logins++
     }
-    const exported = createProcesses({ port: proxy.port }).run((service) => service.export([], 'kong'))
+    const exported = createProcesses({ port: proxy.port }).run((service) =>
+      withText((write) => service.export({ tags: [], format: 'kong' }, write)),
+    )
     await Promise.race([exported, eventually(() => expect(logins).to.be.above(1))])
     await allow(2)
-    expect((await exported).config).to.include('_format_version')
+    expect((await exported).text).to.include('_format_version')
   })
 
   it('is migrated on the only connection, and the settings of a migration end with it', async () => {

@@ -10,12 +10,12 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { codeOf, describeError } from '../../../src/base/errors.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import { type Address, parseAddress } from '../../../src/base/net/address.ts'
-import { readSnapshot } from '../../../src/catalog/local-copy/copy-snapshot.ts'
 import { parseKeys } from '../../../src/cluster/transport/keys.ts'
 import { connectPsk } from '../../../src/cluster/transport/tls.ts'
 import { linkProtocol } from '../../../src/hybrid/tls/greeting.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { type SettingName, settingsList } from '../../../src/settings/settings.ts'
+import { readWholeSnapshot } from '../../support/admin/exports.ts'
 import { asking, tokenHeader } from '../../support/admin/users.ts'
 import type { Issued } from '../../support/network/issuing.ts'
 import { clusterKey, GuardedNode, keyringKey, tokens } from '../../support/node/guarded-node.ts'
@@ -506,7 +506,7 @@ function copyDir(): string {
 
 /** Resolves with the rows as text, or with the reason why they cannot be read. */
 function readCopy(keys: readonly string[]): Promise<string> {
-  return readSnapshot(copyDir(), systemClock, new Keyring(keys)).then(
+  return readWholeSnapshot(copyDir(), systemClock, new Keyring(keys)).then(
     ({ rows }) => JSON.stringify([...rows]),
     describeError,
   )

@@ -6,9 +6,9 @@ import { expect } from 'chai'
 import { Keyring } from '../../../src/base/keyring.ts'
 import { readReceipt } from '../../../src/catalog/local-copy/receipt-file.ts'
 import { readCopyId } from '../../../src/node/control/token.ts'
-import { exportCopy } from '../../../src/node/host/copy-export.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
+import { exportWholeCopy } from '../../support/admin/exports.ts'
 import { expectRight, KeyedCluster, takeReport } from '../../support/cluster/keyed-cluster.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
 import { nameOf } from '../../support/node/far-planes.ts'
@@ -174,7 +174,7 @@ describe('nodes with sealed copies', () => {
     const { started } = await launchWaiting(two, first)
     const refused = await cluster.troop(two, 'config', 'export', '--copy')
     expect([refused.code, refused.stdout.includes('later-secret')]).to.deep.equal([1, false])
-    const exporting = exportCopy(dirOf(two).copyDir, await loadConfig({ path: two.configPath }))
+    const exporting = exportWholeCopy(dirOf(two).copyDir, await loadConfig({ path: two.configPath }))
     expect(await exporting.catch(String)).to.include(`sealed with the key ${first.id}`)
 
     await giveKeys(two, first, second)

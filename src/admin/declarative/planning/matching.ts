@@ -62,6 +62,7 @@ export class Matching {
   readonly #entities: ReadonlyMap<string, Entity>
   readonly #stored: StoredRows
   readonly #matches = new Map<Entry, Match>()
+  readonly #derivedIds = new Map<Entry, string>()
   /** The new ids of stored rows whose id the file changes, by kind and old id. */
   readonly #movedIds = new Map<string, string>()
   readonly #indexes = new Map<string, ReadonlyMap<Json | undefined, Row>>()
@@ -76,6 +77,11 @@ export class Matching {
 
   of(entry: Entry): Match {
     return this.#matches.get(entry) as Match
+  }
+
+  /** Returns the id under which the entry's row was also looked for. */
+  derivedIdOf(entry: Entry): string | undefined {
+    return this.#derivedIds.get(entry)
   }
 
   get hasMovedIds(): boolean {
@@ -112,6 +118,7 @@ export class Matching {
     for (const entry of entries) take(entry, free.get(entry.fields.id as string))
     // Only an entry that has no row yet needs a derived id.
     const derived = found.size < entries.length ? this.#deriveIds(entries, found) : new Map<Entry, string>()
+    for (const [entry, id] of derived) this.#derivedIds.set(entry, id)
     if (kind === 'certificates') this.#matchCertificates(entries, snis, derived, free, take)
     this.#matchMaskedKeys(kind, entries, derived, free, take)
     this.#chooseIds(kind, entries, derived, free, found)

@@ -7,9 +7,18 @@ export class RowLabels {
   readonly #entities: ReadonlyMap<string, Entity>
   readonly #rowsOf: (kind: string) => readonly Row[]
   readonly #indexes = new Map<string, ReadonlyMap<Json | undefined, Row>>()
+  readonly #others: RowLabels | undefined
 
-  /** @param rowsOf  called once per kind; later changes to its rows are not seen */
-  constructor(entities: ReadonlyMap<string, Entity>, rowsOf: (kind: string) => readonly Row[]) {
+  /**
+   * @param rowsOf  called once per kind; later changes to its rows are not seen
+   * @param others  finds the rows that `rowsOf` lacks
+   */
+  constructor(
+    entities: ReadonlyMap<string, Entity>,
+    rowsOf: (kind: string) => readonly Row[],
+    others?: RowLabels,
+  ) {
+    this.#others = others
     this.#entities = entities
     this.#rowsOf = rowsOf
   }
@@ -18,16 +27,20 @@ export class RowLabels {
     return labelOf(this.#entry(kind, row))
   }
 
+  find(kind: string, id: Json | undefined): Row | undefined {
+    return id ? (this.#index(kind).get(id) ?? this.#others?.find(kind, id)) : undefined
+  }
+
   nameOf(kind: string, id: string): string | undefined {
     const { key = 'name', secrets } = this.#entities.get(kind) as Entity
     if (secrets?.includes(key)) return undefined
-    return (this.#index(kind).get(id)?.[key] ?? undefined) as string | undefined
+    return (this.find(kind, id)?.[key] ?? undefined) as string | undefined
   }
 
   #entry(kind: string, row: Row): Labelled {
     const entity = this.#entities.get(kind) as Entity
     const references = foreignFields(entity).flatMap(([field, reference]) => {
-      const other = row[field] && this.#index(reference).get(row[field])
+      const other = this.find(reference, row[field])
       return other ? [[field, this.#entry(reference, other)] as const] : []
     })
     return { entity, fields: row, references: new Map(references) }

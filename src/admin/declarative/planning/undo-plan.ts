@@ -1,12 +1,11 @@
 // The types of an undo plan. src/admin/history builds the plan from the log, and configuration.ts writes it
 // like a file's plan.
 import type { Position } from '../../../base/stamp.ts'
-import type { ReportedError } from '../../../reports/configuration-change.ts'
-import type { UndoRange, UndoReport } from '../../../reports/undo.ts'
+import type { UndoReport } from '../../../reports/undo.ts'
 import type { StoredRows } from './matching.ts'
 import type { Plan } from './plan.ts'
 
-/** All rows of the configuration, as of a position. */
+/** The rows that a job concerns, as of a position. */
 export interface Snapshot {
   readonly stored: StoredRows
   readonly position: Position
@@ -14,9 +13,5 @@ export interface Snapshot {
 
 /** `changes` lists referenced rows before the rows that refer to them. */
 export type UndoPlan = Pick<Plan, 'changes' | 'kept' | 'nameOf'> &
-  Pick<UndoReport, 'warnings' | 'undoes' | 'openings'>
-
-export interface UndoPlanning {
-  /** @returns  the plan, or the errors that prevent the undo */
-  plan(range: UndoRange, snapshot: Snapshot): Promise<UndoPlan | ReportedError[]>
-}
+  Pick<UndoReport, 'warnings' | 'undoes' | 'openings'> &
+  Pick<Snapshot, 'position'>

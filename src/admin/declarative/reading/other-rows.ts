@@ -1,7 +1,7 @@
 // Reads and writes `_rows`, the section of a backup with the rows that files cannot otherwise express: Kong
 // 0.8's APIs with their consumers and plugins, tokens, and sessions. Each row is a line of JSON, as Postgres
 // stored it. Nothing validates these rows, so only an import writes them, and never the Admin API.
-import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
+import { isObject, type Json, type Row } from '../../../base/json.ts'
 import type { StoreTransaction } from '../../../datastore/rows/store.ts'
 import type { Table, TableField } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
@@ -14,15 +14,13 @@ export type OtherRows = ReadonlyMap<string, readonly Row[]>
 
 const rowsAtOnce = 2000
 
-export function sectionOf(rows: OtherRows): JsonObject {
+export function lineOf(row: Row): string {
   // Dollar signs are escaped, so that no value is mistaken for a placeholder when the file is read.
-  const lineOf = (row: Row) => JSON.stringify(row).replaceAll('$', '\\u0024')
-  const tables = [...rows].map(([table, list]) => [table, list.map(lineOf)])
-  return tables.length > 0 ? { _rows: Object.fromEntries(tables) } : {}
+  return JSON.stringify(row).replaceAll('$', '\\u0024')
 }
 
 /** For example `2 of apis, 40 of gateway_sessions`. */
-export function countOtherRows(rows: OtherRows): string {
+export function countOtherRows(rows: ReadonlyMap<string, { readonly length: number }>): string {
   return [...rows].map(([table, { length }]) => `${length} of ${table}`).join(', ')
 }
 

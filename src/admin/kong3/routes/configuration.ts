@@ -3,7 +3,7 @@
 
 import type { RouterContext } from '@koa/router'
 import { z } from 'zod'
-import { type JsonObject, tryParseObject } from '../../../base/json.ts'
+import { tryParseObject } from '../../../base/json.ts'
 import { decodeText } from '../../../base/text.ts'
 import {
   type ConfigurationRequest,
@@ -12,7 +12,7 @@ import {
   reportedError,
 } from '../../../reports/configuration-change.ts'
 import { anyObject, listOf, text } from '../../../reports/member-types.ts'
-import type { CopiedFile, ExportedFile } from '../../declarative/configuration.ts'
+import type { CopiedFile, ExportedFile, ExportRequest } from '../../declarative/configuration.ts'
 import {
   type Ask,
   type ConfigurationResult,
@@ -38,6 +38,7 @@ import {
   sendResult,
   statusOf,
 } from '../configuration-results.ts'
+import { sendExport } from '../export-response.ts'
 import { readInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
 import { ReaderPlans } from '../reader-plans.ts'
@@ -81,9 +82,8 @@ export function configurationRoutes(
   const runRequest = <T>({ files, api_tokens, at }: ConfigurationRequest, ask: Ask<T>): Promise<T> =>
     api_tokens || at !== undefined ? runInChild(ask) : run(charactersOf(files), ask)
 
-  const sendExport = (ctx: RouterContext, body: JsonObject): void => {
+  const logExport = (ctx: RouterContext): void => {
     if (!isReader(ctx)) audit.logExport(ctx)
-    send(ctx, 200, body)
   }
 
   const sendPlan = async (ctx: RouterContext): Promise<void> => {
@@ -109,20 +109,22 @@ export function configurationRoutes(
   }
 
   const exportStored = async (ctx: RouterContext): Promise<void> => {
-    const { tags, format } = parseSelection(ctx)
-    const at = parseMoment('at', queryOf(ctx).at)
-    const ask: Ask<ExportedFile> = (service) => service.export(tags, format, isReader(ctx), at)
-    const file = await (at === undefined ? run(0, ask, isReader(ctx)) : runInChild(ask, isReader(ctx)))
-    sendExport(ctx, exportBody(file))
+    const asked = parseExport(ctx)
+    await sendExport(ctx, options, (write) => {
+      const ask: Ask<ExportedFile> = (service) => service.export(asked, write)
+      return asked.at === undefined ? run(0, ask, isReader(ctx)) : runInChild(ask, isReader(ctx))
+    })
+    logExport(ctx)
   }
 
   // Always in a process of its own: during an outage, requests need this thread for their lookups.
   const exportCopy = async (ctx: RouterContext): Promise<void> => {
-    const { tags, format } = parseSelection(ctx)
-    const ask: Ask<CopiedFile> = (service) => service.exportCopy(tags, format, isReader(ctx))
-    const { position, ...file } = await runInChild(ask, isReader(ctx))
+    const asked = parseExport(ctx)
+    const { position } = await sendExport<CopiedFile>(ctx, options, (write) =>
+      runInChild((service) => service.exportCopy(asked, write), isReader(ctx)),
+    )
     ctx.set(copyHeader, String(position))
-    sendExport(ctx, exportBody(file))
+    logExport(ctx)
   }
 
   const exportPresent = orFromCopy(options.copy, exportStored, exportCopy)
@@ -174,7 +176,8 @@ export function configurationRoutes(
         200: jsonResponse('The file, and what means something else', converted),
       },
       async handle(ctx) {
-        sendExport(ctx, { ...(await runInChild((service) => service.exportApis())) })
+        send(ctx, 200, { ...(await runInChild((service) => service.exportApis())) })
+        logExport(ctx)
       },
     },
     {
@@ -213,10 +216,10 @@ export function configurationRoutes(
   ]
 }
 
-function parseSelection(ctx: RouterContext): { tags: readonly string[]; format: 'kong' | 'deck' } {
-  const { tags = '', format = 'kong' } = queryOf(ctx)
+function parseExport(ctx: RouterContext): ExportRequest {
+  const { tags = '', format = 'kong', at } = queryOf(ctx)
   if (format !== 'kong' && format !== 'deck') throw badRequest('format: expected kong or deck')
-  return { tags: tags.split(',').filter(Boolean), format }
+  return { tags: tags.split(',').filter(Boolean), format, isMasked: isReader(ctx), at: parseMoment('at', at) }
 }
 
 function isOn(parameter: string | undefined): boolean {
@@ -240,9 +243,4 @@ async function readFile(ctx: RouterContext): Promise<string> {
   if (body === undefined) throw badRequest('The body is not UTF-8')
   const config = tryParseObject(body)?.config
   return typeof config === 'string' ? config : body
-}
-
-/** Without warnings, the body is that of Kong. */
-function exportBody({ config, warnings }: ExportedFile): JsonObject {
-  return warnings.length > 0 ? { config, warnings } : { config }
 }

@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { parse } from 'yaml'
 import { readGateway } from '../../../../src/admin/declarative/declarative.ts'
-import { exportGateway } from '../../../../src/admin/declarative/export.ts'
 import { systemClock } from '../../../../src/base/clock.ts'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
@@ -9,6 +8,7 @@ import { convertApis } from '../../../../src/kong08/conversion/conversion.ts'
 import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { GatewayModel } from '../../../../src/model/model.ts'
 import { pluginTypes } from '../../../../src/node/host/plugins.ts'
+import { exportRows } from '../../../support/admin/exports.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 
 const model = new GatewayModel({
@@ -33,8 +33,7 @@ async function convert(tables: Readonly<Record<string, readonly JsonObject[]>>) 
     },
   } satisfies Parameters<typeof convertApis>[0]['store']
   const { rows, notes } = await convertApis({ store, model, plugins, timeouts })
-  const options = { tags: [], format: 'kong', keepsConsumers: true } as const
-  const text = exportGateway({ entities: model.entities, stored: rows, ...options })
+  const text = await exportRows(rows, { entities: model.entities, keepsConsumers: true })
   const { errors } = await readGateway([{ name: 'f', bytes: Buffer.from(text) }], { model, environment: {} })
   expect(errors.map(String)).to.deep.equal([])
   const { _format_version: _, _transform: __, ...file } = parse(text)

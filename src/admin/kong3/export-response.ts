@@ -1,0 +1,45 @@
+// Sends an export as `{"config": "…"}`. A truncated file can be valid YAML, so the response begins only when
+// the export is complete, and it has a Content-Length.
+import { tmpdir } from 'node:os'
+import { finished, Readable } from 'node:stream'
+import type { RouterContext } from '@koa/router'
+import type { Clock, Timer } from '../../base/clock.ts'
+import { Spool } from '../../base/os/spool.ts'
+import type { ConfigurationOptions, ExportedFile } from '../declarative/configuration.ts'
+import type { WriteText } from '../declarative/export/export.ts'
+import { send } from '../server/reply.ts'
+
+/** Node's `fetch` waits five minutes for a response, and starts over at each interim response. */
+const interimMs = 240_000
+
+export async function sendExport<File extends ExportedFile>(
+  ctx: RouterContext,
+  { clock, spoolDir = tmpdir() }: Pick<ConfigurationOptions, 'clock' | 'spoolDir'>,
+  run: (write: WriteText) => Promise<File>,
+): Promise<File> {
+  const body = new Spool(spoolDir)
+  using _ = ctx.get('Prefer') === 'processing' ? reportProcessing(ctx, clock) : undefined
+  try {
+    await body.add('{"config":"')
+    const file = await run((text) => body.add(JSON.stringify(text).slice(1, -1)))
+    // Without warnings, the body is that of Kong.
+    await body.add(file.warnings.length > 0 ? `","warnings":${JSON.stringify(file.warnings)}}\n` : '"}\n')
+    send(ctx, 200, {})
+    ctx.body = Readable.from(body.read(), { objectMode: false })
+    ctx.length = body.bytes
+    return file
+  } finally {
+    finished(ctx.res, () => void body[Symbol.asyncDispose]())
+  }
+}
+
+/** Only for clients that ask, since others can take the status 102 for the final response. */
+function reportProcessing(ctx: RouterContext, clock: Clock): Disposable {
+  const schedule = (): Timer =>
+    clock.after(interimMs, () => {
+      ctx.res.writeProcessing()
+      timer = schedule()
+    })
+  let timer = schedule()
+  return { [Symbol.dispose]: () => timer.cancel() }
+}

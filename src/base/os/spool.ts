@@ -1,0 +1,95 @@
+// Holds texts that may not fit into memory. All but the first go to a temporary file, which has no name and
+// so disappears with the process. The texts can have secrets, so the file is encrypted with a key that exists
+// only in memory.
+import { createCipheriv, createDecipheriv } from 'node:crypto'
+import { type FileHandle, open, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describeError, TroopError } from '../errors.ts'
+import { systemRandom } from '../random.ts'
+
+interface Extent {
+  readonly position: number
+  readonly length: number
+}
+
+/** A usual configuration fits into this size, and needs no disk. */
+const heldBytesMax = 2 * 2 ** 20
+
+const tagBytes = 16
+
+export class Spool {
+  readonly #dir: string
+  readonly #key = Buffer.from(systemRandom.hex(32), 'hex')
+  readonly #texts: (string | Extent)[] = []
+  #file: FileHandle | undefined
+  #fileBytes = 0
+  #bytes = 0
+
+  constructor(dir: string) {
+    this.#dir = dir
+  }
+
+  get count(): number {
+    return this.#texts.length
+  }
+
+  /** The size of all texts in UTF-8. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /**
+   * Await each call before the next.
+   * @throws {TroopError} `spool-failed`
+   */
+  async add(text: string): Promise<void> {
+    this.#bytes += Buffer.byteLength(text)
+    try {
+      this.#texts.push(this.#bytes <= heldBytesMax ? text : await this.#write(text))
+    } catch (error) {
+      const message = `cannot write a temporary file in ${this.#dir}: ${describeError(error).split(',')[0]}`
+      throw new TroopError('spool-failed', message, { hint: 'make room on that disk, and try again' })
+    }
+  }
+
+  /** Yields the texts from index `start` up to, but not including, `end`. */
+  async *read(start = 0, end = this.count): AsyncGenerator<string, undefined> {
+    for (const text of this.#texts.slice(start, end))
+      yield typeof text === 'string' ? text : await this.#read(text)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#file?.close()
+  }
+
+  async #write(text: string): Promise<Extent> {
+    if (!this.#file) {
+      const path = join(this.#dir, `troop-spool-${systemRandom.uuid()}`)
+      this.#file = await open(path, 'ax+', 0o600)
+      await rm(path)
+    }
+    const position = this.#fileBytes
+    const cipher = createCipheriv('aes-256-gcm', this.#key, nonceOf(position))
+    const sealed = Buffer.concat([cipher.update(text), cipher.final(), cipher.getAuthTag()])
+    this.#fileBytes += sealed.length
+    await this.#file.appendFile(sealed)
+    return { position, length: sealed.length }
+  }
+
+  /** The tag makes a short or damaged read throw. */
+  async #read({ position, length }: Extent): Promise<string> {
+    const sealed = Buffer.alloc(length)
+    await this.#file?.read(sealed, 0, length, position)
+    const decipher = createDecipheriv('aes-256-gcm', this.#key, nonceOf(position))
+    const text = decipher.setAuthTag(sealed.subarray(-tagBytes)).update(sealed.subarray(0, -tagBytes))
+    decipher.final()
+    return text.toString()
+  }
+}
+
+/** A nonce must not repeat under one key, and each text has a position of its own. */
+function nonceOf(position: number): Buffer {
+  const nonce = Buffer.alloc(12)
+  nonce.writeBigUInt64BE(BigInt(position))
+  return nonce
+}

@@ -1,0 +1,42 @@
+// Finds the owners that a scan selects. Their ids stay in a setting of the transaction, from which the
+// cursors of all tables read them.
+
+import { type RawBuilder, sql } from 'kysely'
+import type { ReadBatch } from '../postgres/database.ts'
+import type { Sealing } from '../postgres/sealing.ts'
+import { hasTags } from './postgres-reader.ts'
+import type { OwnerSearch } from './store.ts'
+
+/** With more matches, it is faster to read whole tables, and sorting could exceed the statement timeout. */
+const matchesMax = 200_000
+
+export const selectedOwners = sql`(select unnest(current_setting('troop.owners')::uuid[]))`
+
+/** Fills `selectedOwners`. Returns false if the searches match too many rows. */
+export async function selectOwners(
+  read: ReadBatch,
+  searches: readonly OwnerSearch[],
+  sealing: Sealing,
+): Promise<boolean> {
+  const queries = [sql`select null::uuid where false`, ...searches.map((one) => queryOf(one, sealing))]
+  const [[found] = []] = await read([
+    sql`
+      select count(*) < ${sql.lit(matchesMax)} as "isWhole",
+        set_config('troop.owners', coalesce(array_agg(distinct id), '{}')::text, true) is null
+      from (${sql.join(queries, sql` union all `)} limit ${sql.lit(matchesMax)}) owners(id)`,
+  ])
+  return (found as { isWhole: boolean }).isWhole
+}
+
+function queryOf({ entity, owner, tags, among }: OwnerSearch, sealing: Sealing): RawBuilder<unknown> {
+  const [table, id] = [sql.table(entity.name), sql.ref(`entity.${owner}`)]
+  const owners = sql`select ${id} from ${table} entity where ${id} is not null`
+  if (!among) return sql`${owners} and ${hasTags(tags && { every: tags })}`
+  const [own, other] = [sql.ref(`entity.${among.column}`), sql.ref(`wanted.${among.column}`)]
+  // The values can be secrets, so they are parameters, which Postgres keeps out of its log of failed queries.
+  const records = among.values.map((value) => sealing.sealFilter(entity.name, { [among.column]: value }))
+  const wanted = sql`jsonb_populate_recordset(null::${table}, ${JSON.stringify(records)}::jsonb) wanted`
+  if (among.isSample) return sql`select (${owners} and ${own} = ${other} limit 1) from ${wanted}`
+  const orUnset = among.values.includes(null) ? sql`or ${own} is null` : sql``
+  return sql`${owners} and (${own} in (select ${other} from ${wanted}) ${orUnset})`
+}

@@ -1,0 +1,72 @@
+// A node under a memory limit, on a database with many consumers that each have a key and an ACL group.
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { systemClock } from '../../../src/base/clock.ts'
+import { pastTheLog } from '../datastore/past-the-log.ts'
+import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
+import { until } from '../wait.ts'
+import { programOf, troopProgram } from './bundle.ts'
+import { MemoryGroup, useOf } from './memory-limit.ts'
+import { type Launch, NodeProcess } from './node-process.ts'
+
+export interface Crowd {
+  readonly consumers: number
+  readonly limitMb: number
+}
+
+/** The consumers are `caller-1` and so on. The first ten and their credentials have the tag `team`. */
+export async function addConsumers(database: TestDatabase, count: number): Promise<void> {
+  const tags = `case when i <= 10 then '["team"]'::jsonb end`
+  const rows = {
+    gateway_consumers: `(id, tags, username) select md5(i::text)::uuid, ${tags}, 'caller-' || i`,
+    gateway_keyauth_credentials: `(consumer, tags, key) select md5(i::text)::uuid, ${tags}, 'key-' || md5('k' || i)`,
+    gateway_acls: `(consumer, tags, "group") select md5(i::text)::uuid, ${tags}, 'group-' || i % 10`,
+  }
+  for (const [table, selection] of Object.entries(rows)) {
+    // The role skips the checks of foreign keys.
+    const insert = `set local session_replication_role = replica;
+      insert into ${table} ${selection} from generate_series(1, ${count}) i`
+    await pastTheLog(database, table, () => database.query(insert))
+  }
+}
+
+export class CrowdedNode {
+  readonly process: NodeProcess
+  readonly group: MemoryGroup
+
+  private constructor(process: NodeProcess, group: MemoryGroup) {
+    this.process = process
+    this.group = group
+  }
+
+  /** Resolves once the local copy is complete. */
+  static async start(program: Launch, { consumers, limitMb }: Crowd, releases: AsyncDisposableStack) {
+    const database = releases.adopt(await testDatabase(), (one) => one.drop())
+    await addConsumers(database, consumers)
+    const group = await MemoryGroup.make(limitMb * 2 ** 20, releases)
+    const process = await NodeProcess.start(database, {}, { ...program, through: group.through })
+    releases.defer(() => process.remove())
+    const isFilled = async () =>
+      /^troop_local_copy_state\{state="complete"\} 1$/m.test((await process.ask('GET', '/metrics')).text)
+    await until(isFilled, { pause: () => systemClock.sleep(500) })
+    return new CrowdedNode(process, group)
+  }
+
+  /** Runs a command within the node's limit, as `kubectl exec` would. Rejects unless it exits with 0. */
+  troop(...words: readonly string[]): Promise<{ readonly stdout: string; readonly stderr: string }> {
+    const { configPath, dir, how } = this.process
+    const [shell = '', ...through] = this.group.through
+    const program = how.checkout === undefined ? troopProgram : programOf(how.checkout)
+    const args = [...through, process.execPath, program, ...words, '-c', configPath]
+    return promisify(execFile)(shell, args, { cwd: dir })
+  }
+
+  /** Returns the highest sample of the anonymous memory of all processes within the limit, in MB. */
+  async peakDuring(work: Promise<unknown>): Promise<number> {
+    const ended = work.then(() => true)
+    let peak = 0
+    do peak = Math.max(peak, useOf(this.group.dir).anonymous)
+    while (!(await Promise.race([ended, systemClock.sleep(20)])))
+    return Math.round(peak / 2 ** 20)
+  }
+}

@@ -1,0 +1,66 @@
+import { mkdtemp, readdir, readFile, readlink, rm, truncate } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { expect } from 'chai'
+import fc from 'fast-check'
+import { ExternalSort } from '../../../../src/base/os/external-sort.ts'
+import { Spool } from '../../../../src/base/os/spool.ts'
+
+const texts = Array.from({ length: 4 }, (_, i) => `secret ${i} ü😀\n`.repeat(100_000))
+
+const collect = (parts: AsyncIterable<unknown>) => Readable.from(parts).toArray()
+
+describe('a spool', () => {
+  let dir: string
+
+  beforeEach(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'troop-spools-'))
+  })
+  afterEach(() => rm(dir, { recursive: true }))
+
+  async function filled(place = dir): Promise<Spool> {
+    const spool = new Spool(place)
+    for (const text of texts) await spool.add(text)
+    return spool
+  }
+
+  /** The file has no name, so only Linux's /proc leads to it. */
+  async function openFiles(): Promise<string[]> {
+    const paths = (await readdir('/proc/self/fd')).map((fd) => `/proc/self/fd/${fd}`)
+    const targets = await Promise.all(paths.map((path) => readlink(path).catch(() => '')))
+    return paths.filter((_, i) => targets[i]?.startsWith(dir))
+  }
+
+  it('returns its texts and their size, and leaves no file behind', async () => {
+    await using spool = await filled()
+    expect((await collect(spool.read())).join('') === texts.join('')).to.equal(true)
+    expect(spool.bytes).to.equal(Buffer.byteLength(texts.join('')))
+    expect(await readdir(dir)).to.deep.equal([])
+  })
+
+  it('writes no text in clear, and notices a file that is cut short', async function () {
+    if (process.platform !== 'linux') this.skip()
+    await using spool = await filled()
+    const [path = ''] = await openFiles()
+    const content = await readFile(path)
+    expect([content.length > 4e6, content.includes('secret')]).to.deep.equal([true, false])
+    await truncate(path, content.length - 1000)
+    expect(await collect(spool.read()).catch((error) => error)).to.be.an('error')
+  })
+
+  it('names the directory that it cannot write to', async () => {
+    const error = await filled(join(dir, 'absent')).catch((error) => error)
+    expect(error).to.include({ code: 'spool-failed' })
+    expect(error.message).to.include(join(dir, 'absent'))
+  })
+
+  it('lets a sort merge several runs, with duplicates and in the order of UTF-16', async () => {
+    const starts = fc.sample(fc.string({ unit: fc.constantFrom(...'ab\x01ü\uffff😀'), maxLength: 6 }), 5000)
+    const records = starts.map((start) => start + 'x'.repeat(2500))
+    await using sort = new ExternalSort(dir)
+    for (const record of records) await sort.add([record])
+    const sorted = (await collect(sort.sorted())).flat()
+    expect(sorted.join() === records.sort().join()).to.equal(true)
+  })
+})
