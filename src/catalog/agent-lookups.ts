@@ -12,6 +12,7 @@ import type { CheckedReads } from './checked-reads.ts'
 import { LookupTimeout, LookupUnavailable } from './errors.ts'
 import type { KeyFilter } from './key-filter.ts'
 import { cacheKey, isStorableKey, type Query } from './keys.ts'
+import { batchedLookupsMax } from './lookup-batcher.ts'
 import { LookupFallback } from './lookup-fallback.ts'
 import { requireOpened } from './opened-rows.ts'
 
@@ -23,10 +24,7 @@ export interface LookupLimits {
    * The time that a lookup may take, retries included. Default 10,000, which is above the store's own limits.
    */
   readonly lookupMs?: number
-  /**
-   * Bounds the reads that run at once. Default 64: more than the pool has connections, so that these never
-   * idle.
-   */
+  /** Bounds the lookups that are loaded at once. Default: `batchedLookupsMax`. */
   readonly flightsMax?: number
   /** Bounds the lookups that wait. Default 20,000. */
   readonly waitersMax?: number
@@ -51,7 +49,7 @@ export class AgentLookups {
 
   constructor(
     deps: AgentLookupsDeps,
-    { lookupMs = 10_000, flightsMax = 64, waitersMax = 20_000 }: LookupLimits,
+    { lookupMs = 10_000, flightsMax = batchedLookupsMax, waitersMax = 20_000 }: LookupLimits,
   ) {
     const { cache, history } = deps
     const applied = () => (history.isLoaded ? history.stamp : undefined)

@@ -1,15 +1,18 @@
 // Reads the datastore for the catalog, and checks the stamp of each result against the applied history.
+import type { Clock } from '../base/clock.ts'
 import type { Stamped } from '../base/stamp.ts'
 import type { FoundRows, ReadSource, Relation, StampedReader } from '../datastore/rows/store.ts'
 import type { Lookup } from '../model/tables/define.ts'
 import type { AppliedHistory, LogFollower } from './applied-history.ts'
 import { DatastoreMarkedDown } from './errors.ts'
 import type { Query } from './keys.ts'
+import { LookupBatcher } from './lookup-batcher.ts'
 
 export interface CheckedReadsDeps {
   readonly store: StampedReader
   readonly history: AppliedHistory
   readonly follower: LogFollower
+  readonly clock: Clock
   readonly isAway: () => boolean
   readonly relationsOf: (lookup: Lookup) => readonly Relation[]
   /** Must reset the history. */
@@ -18,9 +21,11 @@ export interface CheckedReadsDeps {
 
 export class CheckedReads {
   readonly #deps: CheckedReadsDeps
+  readonly #batcher: LookupBatcher
 
   constructor(deps: CheckedReadsDeps) {
     this.#deps = deps
+    this.#batcher = new LookupBatcher(deps.store, deps.clock)
   }
 
   /** Only the first round of a lookup tries the replica. The result can be ahead of the applied position. */
@@ -53,9 +58,8 @@ export class CheckedReads {
     return result
   }
 
-  #findIn(source: ReadSource, { entity, lookup, values }: Query): Promise<FoundRows> {
-    const { store, relationsOf } = this.#deps
-    return store.find(entity, lookup, [values], source, relationsOf(lookup))
+  #findIn(source: ReadSource, query: Query): Promise<FoundRows> {
+    return this.#batcher.find(query, source, this.#deps.relationsOf(query.lookup))
   }
 
   /** Reads from the primary, and starts a full reload if the stamp shows another history. */

@@ -1,7 +1,8 @@
 // Errors of violated constraints, with the messages of the Admin API.
 
-import { TroopError } from '../../base/errors.ts'
+import { codeOf, TroopError } from '../../base/errors.ts'
 import type { Json, Row } from '../../base/json.ts'
+import { isBusy } from '../postgres/errors.ts'
 
 export class AlreadyExists extends TroopError {
   /** The values that another row has: of one column, or of several that are unique together. */
@@ -42,6 +43,11 @@ export class NoReplica extends TroopError {
   constructor() {
     super('datastore-away', 'no read replica answers')
   }
+}
+
+/** False if a read has failed because the datastore is away or busy, so that other keys would fail too. */
+export function mayDependOnKeys(error: unknown): boolean {
+  return codeOf(error) !== 'datastore-away' && !isBusy(error)
 }
 
 /** A row changed after the caller read it. */
