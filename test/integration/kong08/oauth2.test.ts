@@ -766,6 +766,24 @@ describe('oauth2', () => {
     expect(await days()).equal(30)
   })
 
+  it('keeps an expired token only for its refresh token', async () => {
+    configure({ token_expiration: 7200 })
+    const keptHours = () =>
+      Math.round((Number(writer.rows(oauth2Token).at(-1)?.expires_at) - Date.now()) / 3_600_000)
+    await askToken(byClient)
+    expect(keptHours(), 'client credentials').equal(2)
+    await askToken({ ...client, code: await newCode(), grant_type: 'authorization_code' })
+    expect(keptHours(), 'authorization code').equal(14 * 24)
+    await authorize({ ...asking, response_type: 'token' })
+    expect(keptHours(), 'implicit').equal(2)
+    const { refresh_token } = json(await askToken(byPassword))
+    expect(keptHours(), 'password').equal(14 * 24)
+    const renewal = { ...client, grant_type: 'refresh_token', refresh_token: String(refresh_token) }
+    expect((await askToken(renewal)).status).equal(200)
+    expect(keptHours(), 'refresh token').equal(14 * 24)
+    expect(writer.rows(oauth2Token)).length(4)
+  })
+
   it('ignores the parameters of PKCE, which Kong 0.8 does not know', async () => {
     const code = await newCode({ ...asking, code_challenge: 'any' })
     const grant = { ...client, code, grant_type: 'authorization_code' }

@@ -120,15 +120,15 @@ export class GrantStore {
     const { random, clock } = this.#host
     const seconds = Number(config.token_expiration ?? 0)
     const ends = seconds > 0
-    const refreshSeconds = this.#model.refreshSeconds(config)
+    const refreshSeconds = this.#model.refreshSeconds(config) || Number.POSITIVE_INFINITY
+    // Every node keeps the row on its disk, and only a refresh token needs it after the access token.
+    const keptSeconds = renewable ? Math.max(seconds, refreshSeconds) : seconds
     return {
       token_type: 'bearer',
       expires_in: seconds,
       access_token: random.hex(16),
       refresh_token: ends && renewable ? random.hex(16) : null,
-      // The row must outlive its access token.
-      expires_at:
-        ends && refreshSeconds > 0 ? clock.now() + Math.ceil(Math.max(refreshSeconds, seconds) * 1000) : null,
+      expires_at: ends && Number.isFinite(keptSeconds) ? clock.now() + Math.ceil(keptSeconds * 1000) : null,
     }
   }
 

@@ -19,7 +19,7 @@ export const oauth2Tokens: Entity = {
       text({ ...required, default: 'bearer', one_of: ['bearer'] }),
       'How clients present the token.',
     ),
-    // The row expires later, with the refresh token.
+    // A row with a refresh token expires later.
     expires_in: described(
       { type: 'integer', ...required },
       'Seconds from its creation for which the access token is valid. With 0 it never expires.',

@@ -396,6 +396,38 @@ describe('oauth2 for a route', () => {
     expect(writer.rows(tableOf(oauth2Tokens))[1]?.expires_at).equal(null)
   })
 
+  for (const [refresh_token_ttl, renewable] of [
+    [1000, 1000],
+    [50, 100],
+    [0, null],
+  ] as const) {
+    it(`keeps an expired token only for its refresh token, with a refresh_token_ttl of ${refresh_token_ttl}`, async () => {
+      configure({ token_expiration: 100, refresh_token_ttl, enable_implicit_grant: true })
+      const keptSeconds = () => {
+        const end = writer.rows(tableOf(oauth2Tokens)).at(-1)?.expires_at
+        return end && Math.round((Number(end) - Date.now()) / 50_000) * 50
+      }
+      await token({ ...app, grant_type: 'client_credentials' })
+      expect(keptSeconds(), 'client credentials').equal(100)
+      await exchange({ code: await newCode() })
+      expect(keptSeconds(), 'authorization code').equal(renewable)
+      await post('/oauth2/authorize', { ...provider, client_id: app.client_id, response_type: 'token' })
+      expect(keptSeconds(), 'implicit').equal(100)
+      const [, { refresh_token }] = await token(byPassword)
+      expect(keptSeconds(), 'password').equal(renewable)
+      expect(await exchange({ grant_type: 'refresh_token', refresh_token: String(refresh_token) })).equal(200)
+      expect(keptSeconds(), 'refresh token').equal(renewable)
+      expect(writer.rows(tableOf(oauth2Tokens))).length(4)
+    })
+  }
+
+  it('never deletes a token that never expires', async () => {
+    configure({ token_expiration: 0 })
+    await token({ ...app, grant_type: 'client_credentials' })
+    await token(byPassword)
+    expect(writer.rows(tableOf(oauth2Tokens)).map(({ expires_at }) => expires_at)).deep.equal([null, null])
+  })
+
   it('renews tokens, with the same refresh token if it is reused @slow', async () => {
     const renew = (refresh_token: unknown) =>
       token({ ...app, grant_type: 'refresh_token', refresh_token: String(refresh_token) })
