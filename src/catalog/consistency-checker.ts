@@ -95,6 +95,7 @@ const absentHash = valueHash(null)
 export class ConsistencyChecker {
   readonly #catalog: CheckedCatalog
   #running: RunningCheck | undefined
+  #repair: Promise<unknown> | undefined
 
   constructor(catalog: CheckedCatalog) {
     this.#catalog = catalog
@@ -125,7 +126,16 @@ export class ConsistencyChecker {
    * differ from those of the main thread: usually the few that changed during the scan.
    */
   async repairRows(): Promise<void> {
-    await new ConsistencyCheck(this.#catalog).run('differing rows')
+    const repair = new ConsistencyCheck(this.#catalog).run('differing rows')
+    this.#repair = repair
+    await repair.finally(() => {
+      if (this.#repair === repair) this.#repair = undefined
+    })
+  }
+
+  /** Like `repairRows`, but shares a repair that is running. */
+  async whenRowsRepaired(): Promise<void> {
+    await (this.#repair ?? this.repairRows())
   }
 
   #start(): RunningCheck {

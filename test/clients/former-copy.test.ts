@@ -2,7 +2,13 @@
 import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { callers, expectRight, KeyedCluster, takeReport } from '../support/cluster/keyed-cluster.ts'
+import {
+  callers,
+  expectRight,
+  KeyedCluster,
+  takeReport,
+  withoutEvents,
+} from '../support/cluster/keyed-cluster.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { eventually } from '../support/wait.ts'
 
@@ -54,6 +60,10 @@ describe('the former local copy', () => {
     })
     expectRight(await cluster.visit(node))
     expect(await statusOf('key-398')).to.equal(401)
+    // Without its receipt, the node begins a new copy.
+    await restart(() => rm(join(node.dir, 'work', 'copy', 'receipt')))
+    expectRight(await cluster.visit(node))
+    expect(await statusOf('key-398')).to.equal(401)
     await eventually(async () =>
       expect((await node.askGateway('GET', '/health')).body.copy).to.equal('failed'),
     )
@@ -82,7 +92,7 @@ describe('the former local copy', () => {
   })
 
   it('is set aside and reported if a table has lost its rows without events', async () => {
-    await restart(() => cluster.sql(withoutEvents(`delete from ${keys}`)))
+    await restart(() => cluster.sql(withoutEvents(keys, `delete from ${keys}`)))
     await cluster.settled()
     expect((await takeReport(node)).differences).to.have.length(callers)
     const aside = join(node.dir, 'work', 'copy-set-aside')
@@ -97,12 +107,3 @@ describe('the former local copy', () => {
     expect(await takeReport(node)).to.include({ complete: false, differences: null })
   })
 })
-
-function withoutEvents(statement: string): string {
-  return `alter table ${keys} disable trigger user; ${statement};
-    do $$ declare name text; begin
-      for name in select tgname from pg_trigger where tgrelid = '${keys}'::regclass and not tgisinternal loop
-        execute format('alter table ${keys} enable always trigger %I', name);
-      end loop;
-    end $$`
-}

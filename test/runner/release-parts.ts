@@ -37,7 +37,7 @@ const parts: Readonly<Record<string, Part>> = {
   postgres: { files: ['clients/postgres-upgrade'] },
   outages: {
     files: [
-      'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,former-copy}',
+      'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,former-copy,restarts}',
       'system/catalog/{resume,full-disk}',
       'system/settings/postgres-roles',
     ],

@@ -40,21 +40,26 @@ export const copyFaults = {
       return ends.call
     },
   },
-  /** A node restarts, and rows change while it reads their pages for its new copy. */
-  'changes during a fill': {
-    forMs: [300, 1000],
-    begin(world, [who, which]) {
+  /**
+   * A node restarts, and rows change while it is down and while it catches up. Some nodes lose their receipt,
+   * and so fill a new copy. Others lose the datastore at some step of the start.
+   */
+  'changes during a start': {
+    forMs: [400, 3000],
+    begin(world, [who, how, then]) {
       const node = withCopy(world, who)
       if (!node) return undefined
       const { scheduler, workload } = world
-      node.process.kill()
-      world.start(node.host, node.directory)
-      const changes = Array.from({ length: 25 }, (_, i) =>
-        scheduler.after(8 * i, () => workload.changePast(1, which + i / 7)),
-      )
-      return () => {
-        for (const change of changes) change.cancel()
-      }
+      const ends = new Ends()
+      const later = (delayMs: number, act: () => void) =>
+        scheduler.after(delayMs, () => ends.areOver || act())
+      node.process.onDeath(() => {
+        for (let i = 0; i < 35; i++) later(10 * i, () => workload.changePast(1, how + i / 7))
+        if (then < 0.3) later(1, () => node.directory.disk?.overwrite('receipt', undefined))
+        if (then > 0.6) later(rebootMs + 500 * (then - 0.6), () => cutOff(world, node, ends))
+      })
+      restart(world, node, how)
+      return ends.call
     },
   },
   /** The datastore goes down. Then one node or all are killed, lose power or are stopped, and start again. */

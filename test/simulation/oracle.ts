@@ -212,7 +212,9 @@ export class Oracle {
 
   /** It registered for its start, at once or after it had resumed a life. */
   started(node: SimulatedNode, life: Position): void {
-    this.#recordOf(node).startLife = life
+    const record = this.#recordOf(node)
+    if (record.loads === 0) this.restores.checkFullStart(node)
+    record.startLife = life
   }
 
   /** It goes on with the life of an earlier process, which must have run on the same machine. */
@@ -285,19 +287,20 @@ export class Oracle {
   }
 
   begunToServe(node: SimulatedNode): void {
-    const { states, lives } = this.#recordOf(node)
+    const { states, lives, startLife } = this.#recordOf(node)
     const state = states.at(-1) as State
     const { position } = state
     const { name, life } = lives.at(-1) ?? { name: '', life: 0 }
     this.restarts.checkAcknowledged(node, state)
-    // A data plane loads from its copy also if its link works.
-    const isResumed =
-      !hasLoadedFromDatastore(this.#recordOf(node)) &&
-      (!node.dataPlane || node.agent.copyState.resumedMs !== undefined)
+    // A node loads from its copy also if it reaches the datastore.
+    const hasRead = hasLoadedFromDatastore(this.#recordOf(node))
+    const isResumed = !hasRead && node.agent.copyState.resumedMs !== undefined
+    if (!hasRead && !isResumed && !node.dataPlane && lives.length === 1)
+      this.fail('C6', `${node.label} serves APIs that it has not compared with the datastore`)
     if (isResumed) this.restarts.checkResumed(node, name, life, state)
-    // Such a node needs no lease, and so may lack any write that it has not acknowledged. A data plane whose
-    // link has failed after its registration has the lease of its last run, which is checked above.
-    if (isResumed && (node.dataPlane || node.settings.copy?.start === 'always')) return
+    // Such a node needs no lease, and so may lack any write that it has not acknowledged. A node that has
+    // lost the datastore after its registration has the lease of its last run, which is checked above.
+    if (isResumed && (node.dataPlane || startLife || node.settings.copy?.start === 'always')) return
     // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew,
     // and catches up. Its new registration can have the position of the lost one.
     const isKept = this.#registrations.get(node) === this.#world.datastore.stateAt(life)
@@ -681,7 +684,10 @@ export class Oracle {
     if (entity !== 'nodes' || row?.status !== 'alive') return false
     if (row.name !== node.name && (node.dataPlane || isDataPlane(String(row.name)))) return false
     // A data plane that starts from its copy fetches only what it has missed.
-    if (node.dataPlane && position <= (this.#recordOf(node).startLife ?? position)) return false
+    const { startLife, lives } = this.#recordOf(node)
+    if (node.dataPlane && position <= (startLife ?? position)) return false
+    // The node's own join stands for those that it has missed while it was down.
+    if (startLife === lives[0]?.life && position < (startLife ?? 0)) return false
     const isBack = old != null && old.status === 'alive' && old.life === row.life
     if (row.life !== null && !isBack) return false
     return node.settings.purgeOnJoin === 'all' || row.name === node.name

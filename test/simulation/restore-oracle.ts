@@ -76,6 +76,17 @@ export class RestoreOracle {
     this.#world.oracle.fail('start', `${node.label} has a valid copy, and does not start: ${reason}`)
   }
 
+  /** The node has registered for its start, and has not loaded its copy. */
+  checkFullStart(node: SimulatedNode): void {
+    const { datastore, oracle, marks } = this.#world
+    const { receipt, copy, hasKey, registrations } = this.#startOf(node)
+    if (!receipt || copy?.state.id !== receipt.copyId || !isComplete(copy)) return
+    if (!hasKey || !this.#couldRead(node) || registrations.has('unknown')) return
+    if (oracle.hasLostWrites || marks.counts.has('fault: datastore errors')) return
+    if (!datastore.has(copy.state.stamp) || !datastore.has(receipt.stamp)) return
+    oracle.fail('start', `${node.label} fills a new copy, although the log leads on from its own`)
+  }
+
   /** The node goes on with the life of its receipt. */
   checkResumed(node: SimulatedNode): void {
     if (!this.#startOf(node).registrations.has('committed')) return

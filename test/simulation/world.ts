@@ -76,6 +76,8 @@ export class World {
   isRestoring = false
   /** The number of faults that have begun or ended. */
   faultSteps = 0
+  /** The sentences of errors that a scenario causes on purpose. */
+  readonly expectedErrors = new Set<string>()
   readonly #seats: string[]
   readonly #hostNames = new Map<string, string>()
   readonly #incarnations = new Map<string, number>()
@@ -493,6 +495,7 @@ export class World {
 
   /** The errors of a server or a disk are reported as errors. */
   #mayFail(sentence: string, { directory, host, missingPlugin }: SimulatedNode): boolean {
+    if (this.expectedErrors.has(sentence)) return true
     if (sentence.endsWith('cannot run a row that concerns them')) return missingPlugin !== undefined
     if (sentence === 'the receipt of the local copy cannot be written') {
       return !directory.disk?.isHealthySince(this.scheduler.now - aftermathMs)

@@ -56,9 +56,10 @@ export interface CopyStorage extends CopyRows {
   readonly former: CopyRows
   /**
    * Returns the state of the last commit, or undefined if there is no copy. It ignores a successor, and
-   * rejects if the copy's key is missing.
+   * rejects if the copy's key is missing, or its file is damaged.
+   * @param only  limits the search for damage to these entities, since it takes seconds for a large file
    */
-  readState(): Promise<StoredCopy | undefined>
+  readState(only?: readonly string[]): Promise<StoredCopy | undefined>
   /**
    * Returns a port for one worker. Its reads see the last commit of the copy, and do not wait for other
    * calls. Must not be called while there is a successor.

@@ -33,11 +33,6 @@ import { Succession, type SuccessionOptions } from './succession.ts'
 
 export interface CopyOptions {
   readonly storage: CopyStorage
-  /**
-   * True on a data plane: a start goes on with the copy of the last run, and does not read its rows again.
-   * Default false.
-   */
-  readonly isKept?: boolean | undefined
   /** Rows per page of the fill. More need fewer reads and block this thread longer. Default 1,000. */
   readonly pageRows?: number | undefined
   /**
@@ -113,10 +108,6 @@ export class LocalCopy implements CatalogCopy {
     this.#options = options
   }
 
-  get isKept(): boolean {
-    return this.#options.isKept ?? false
-  }
-
   /** The copy's id while every logged entity is complete, also on the disk. */
   get completeId(): string | undefined {
     return this.#completeId
@@ -153,10 +144,11 @@ export class LocalCopy implements CatalogCopy {
   /**
    * Returns the state that the last run left, or undefined if it left no copy. `findMissingEntity` tells
    * whether it fits.
+   * @param only  see `CopyStorage.readState`
    * @throws {CopyUnusable}
    */
-  inspect(): Promise<StoredCopy | undefined> {
-    return this.#options.storage.readState().catch((cause) => {
+  inspect(only?: readonly string[]): Promise<StoredCopy | undefined> {
+    return this.#options.storage.readState(only).catch((cause) => {
       throw new CopyUnusable('the local copy cannot be read', cause)
     })
   }
@@ -193,7 +185,7 @@ export class LocalCopy implements CatalogCopy {
   }
 
   async scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy> {
-    const state = await this.inspect()
+    const state = await this.inspect(entities.map(({ name }) => name))
     if (!state) throw new CopyUnusable('there is no local copy')
     this.#options.keyring.assumeActive(state.keyId)
     const missing = findMissingEntity(state, source.entities())
@@ -206,7 +198,10 @@ export class LocalCopy implements CatalogCopy {
       throw new CopyUnusable('the local copy cannot be read', cause)
     }
     const follow = () => {
-      if (!this.#isStopped) this.#open(source, state, { storedRows })
+      if (this.#isStopped) return
+      // The node starts while the rest of the file is checked. Workers read nothing before the next commit.
+      this.inspect().catch((error) => this.#content === content && this.#discard(source, error))
+      const content = this.#open(source, state, { storedRows })
     }
     return { stamp: state.stamp, follow }
   }

@@ -51,7 +51,7 @@ export class ReceiptKeeper {
   /** Set while the receipt of the last run is written back. */
   #reverted: Receipt | undefined
   /**
-   * Describes the copy that a data plane has started with. It stands in while a new copy fills, until the
+   * Describes the copy that the node has started with. It stands in while a new copy fills, until the
    * node acknowledges a change.
    */
   #standing: Pick<Receipt, 'copyId' | 'stamp' | 'isEmpty' | 'circumstances'> | undefined

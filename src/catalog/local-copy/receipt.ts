@@ -73,6 +73,13 @@ export interface Applicant {
   readonly refusesStale: boolean
 }
 
+/** Names the circumstances that tell where a node runs. They do not affect how its copy stores rows. */
+export const locations = {
+  host: 'the host name',
+  postgres: 'the address, database, schema or user of Postgres',
+  controlPlane: 'cluster_control_plane',
+}
+
 export const noReceipt = 'the last run left no complete copy'
 
 /**
@@ -104,7 +111,15 @@ export function findObstacle(receipt: Receipt, applicant: Applicant, now: number
   )
 }
 
-export function findLeaseProblem({ leaseEndsAt, writtenAt }: Receipt, now: number): string | undefined {
+/** Returns true if the receipt's copy was written by the same version, with the same schemas. */
+export function hasSameFormat(receipt: Receipt, circumstances: Receipt['circumstances']): boolean {
+  return Object.entries(circumstances).every(
+    ([subject, value]) =>
+      receipt.circumstances[subject] === value || Object.values(locations).includes(subject),
+  )
+}
+
+function findLeaseProblem({ leaseEndsAt, writtenAt }: Receipt, now: number): string | undefined {
   if (leaseEndsAt === null)
     return 'this node has left the cluster, was removed from it, or ran with cluster.on_stale: refuse'
   if (now < writtenAt) return 'the clock of this node was set back'

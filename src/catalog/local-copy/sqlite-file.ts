@@ -46,6 +46,9 @@ const settings = `
   pragma journal_size_limit = ${16 * 2 ** 20};
   create table if not exists state (id integer primary key, stamp text not null, state text not null);`
 
+/** In place of a table, `quick_check` takes the number of errors at which it stops. */
+const wholeFile = '1'
+
 /** Unlike `replace`, an update writes only the pages that change. The list of entities fills several. */
 const storeState = `
   insert into state values (0, ?, ?)
@@ -73,6 +76,8 @@ export class SqliteFile {
   readonly #searches = new Map<string, Search[]>()
   /** The statements that have created tables and indexes since the file was opened. */
   readonly #defined = new Set<string>()
+  /** True if `readState` has opened the file, and has not checked all of it yet. */
+  #isUnchecked = false
 
   /** @param keys  by id; may grow */
   constructor(
@@ -93,9 +98,12 @@ export class SqliteFile {
     return existsSync(`${this.path}-wal`)
   }
 
-  readState(): StoredCopy | undefined {
+  readState(only?: readonly string[]): StoredCopy | undefined {
     if (!existsSync(this.path)) return undefined
-    if (!this.#database) this.#checkPages()
+    if (!this.#database || this.#isUnchecked) {
+      for (const part of only?.map(nameOf) ?? [wholeFile]) this.#checkPages(part)
+      this.#isUnchecked = only !== undefined
+    }
     const state = this.#storedState()
     // This throws if the key is missing, so that no caller begins to use the copy.
     if (state) this.#sealing()
@@ -199,10 +207,10 @@ export class SqliteFile {
     return this.#knownSealing
   }
 
-  /** Reads the whole file. It finds pages that have lost rows, which no checksum of a row can show. */
-  #checkPages(): void {
+  /** Reads all pages of a table or of the file. It finds lost rows, which no checksum of a row can show. */
+  #checkPages(part: string): void {
     try {
-      const { quick_check: verdict } = this.#prepare('pragma quick_check(1)').get() ?? {}
+      const { quick_check: verdict } = this.#prepare(`pragma quick_check(${part})`).get() ?? {}
       if (verdict !== 'ok') throw new CopyUnusable('the file is damaged')
     } catch (error) {
       this.close()

@@ -40,8 +40,8 @@ export class SqliteFolder {
     this.#keys.set(key.id, key)
   }
 
-  readState(): StoredCopy | undefined {
-    return this.#copy.readState()
+  readState(only?: readonly string[]): StoredCopy | undefined {
+    return this.#copy.readState(only)
   }
 
   beginSuccessor(): void {

@@ -53,8 +53,8 @@ export class SqliteStorage implements CopyStorage {
     this.#readers = new ReaderThreads(this.#path, keyring)
   }
 
-  async readState(): Promise<StoredCopy | undefined> {
-    return (await this.#rpc()).call('readState')
+  async readState(only?: readonly string[]): Promise<StoredCopy | undefined> {
+    return (await this.#rpc()).call('readState', only)
   }
 
   connect(): ReaderPort {

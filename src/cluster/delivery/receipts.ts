@@ -24,8 +24,8 @@ export interface Receipts {
   /** True if the node could start from its copy now, and writers would count it. */
   readonly hasLease: boolean
   /**
-   * Invalidates the receipt of the last run. Must be called before the node registers, unless `carryOver`
-   * follows.
+   * Invalidates the receipt of the last run. Must be called before the node registers, except on a data plane
+   * that has kept its copy.
    */
   begin(): Promise<void>
   /** Restores the receipt of the last run, after the datastore has refused every attempt to register. */

@@ -262,7 +262,8 @@ export const familyGroups: readonly FamilyGroup[] = [
         ['reason'],
         'log_loads_total',
         'Full loads of the configuration. Those not at `start` mean that the change log could not be followed.',
-        ({ followed }) => by('reason', followed.loads),
+        // The follower does not count a load from the local copy.
+        ({ followed }) => by('reason', { start: 1, ...followed.loads }),
       ),
       counter(
         'log_lost_changes_total',

@@ -20,16 +20,12 @@ export function copyOptions(
     describe: memoize((loaded: readonly Plugin[]) => circumstancesOf(config, description, loaded)),
   })
   let describer = describerOf(datastore.description)
-  const isCarried = config.role === 'data_plane'
   return {
-    copy: {
-      storage: folder.storage,
-      isKept: isCarried,
-      queueBytesMax: copyQueueBytes(),
-    },
+    copy: { storage: folder.storage, queueBytesMax: copyQueueBytes() },
     resumption: {
       receipts: folder.receipts,
       mode: modeOf(config),
+      isDataPlane: config.role === 'data_plane',
       self: () => applicantOf(config),
       circumstances() {
         if (describer.description !== datastore.description) describer = describerOf(datastore.description)

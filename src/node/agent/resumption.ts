@@ -9,8 +9,8 @@ import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import {
   type Applicant,
-  findLeaseProblem,
   findObstacle,
+  hasSameFormat,
   noReceipt,
   type Receipt,
   type ReceiptStorage,
@@ -19,6 +19,7 @@ import { type ReceiptContents, ReceiptKeeper } from '../../catalog/local-copy/re
 import type { SavedLife } from '../../cluster/delivery/receipts.ts'
 import { OtherHistory } from '../../event-log/errors.ts'
 import type { LogEvent } from '../../event-log/event.ts'
+import type { EventLog } from '../../event-log/event-log.ts'
 
 export interface ResumptionOptions {
   readonly receipts: ReceiptStorage
@@ -26,12 +27,14 @@ export interface ResumptionOptions {
   /** Called for each receipt, since a reload can bring plugins. */
   readonly circumstances: () => Receipt['circumstances']
   readonly self: () => Promise<Pick<Applicant, 'name' | 'address'>>
+  readonly isDataPlane: boolean
 }
 
 export interface ResumptionDeps extends ResumptionOptions {
   readonly refusesStale: boolean
   readonly copy: LocalCopy
-  readonly catalog: () => Pick<AgentCatalog, 'applied' | 'loadFromCopy'>
+  readonly log: Pick<EventLog, 'head' | 'hasBoth'>
+  readonly catalog: () => Pick<AgentCatalog, 'applied' | 'loadFromCopy' | 'whenRowsRepaired'>
   readonly savedLife: () => SavedLife | undefined
   readonly clock: Clock
   readonly logger: Logger
@@ -43,10 +46,17 @@ export interface Resumed {
   readonly stamp: Stamp
 }
 
-type Rules = Pick<Applicant, 'mode' | 'refusesStale'>
-
 /** A disk that stalls must not keep the node from asking Postgres again. */
 const inspectionLimitMs = 10_000
+
+/** A load from the copy that takes longer counts as stalled, and the node loads from the datastore. */
+const loadLimitMs = 60_000
+
+/**
+ * A node applies this many missed events within seconds. With more, it serves sooner if it loads from
+ * Postgres and fills a new copy in the background.
+ */
+const backlogMax = 50_000
 
 export class Resumption {
   readonly receipts: ReceiptKeeper
@@ -87,23 +97,42 @@ export class Resumption {
    * copy.
    */
   async load(): Promise<Resumed | string> {
-    const { mode, refusesStale } = this.#deps
-    const found = await this.#load({ mode, refusesStale })
-    if (typeof found !== 'string') this.receipts.adopt(found.receipt)
+    if (this.#loadFailure) return this.#loadFailure
+    const receipt = await this.#withinLimit(inspectionLimitMs, this.#inspect()).catch(describeError)
+    if (typeof receipt === 'string') return receipt
+    const found = await this.#loadCatalog(receipt)
+    if (typeof found !== 'string') this.receipts.adopt(receipt)
     return found
   }
 
   /**
-   * Prepares a data plane's start with the datastore, which needs no lease. Returns undefined if the node
-   * must load from the datastore.
+   * Prepares a start with the datastore, which needs no lease, and allows another name or address. Returns
+   * undefined if the node must load from the datastore.
+   * @throws {DatastoreAway} {DatastoreError}
    */
   async loadKept(): Promise<Resumed | undefined> {
-    const { copy, refusesStale, clock } = this.#deps
-    if (!copy.isKept) return undefined
-    const found = await this.#load({ mode: 'always', refusesStale: false })
+    const { copy, circumstances, isDataPlane } = this.#deps
+    const receipt = await this.receipts.former()
+    if (!receipt || !this.receipts.isUntouched || this.#loadFailure) return undefined
+    if (!hasSameFormat(receipt, circumstances())) return undefined
+    const state = await this.#withinLimit(inspectionLimitMs, copy.inspect([])).catch(() => undefined)
+    if (state?.id !== receipt.copyId) return undefined
+    // Such a data plane needs its copy if the link fails, whatever the log has.
+    const isNeeded = isDataPlane && !(await this.#findObstacle(receipt, 'always'))
+    if (!isNeeded && !(await this.#canCatchUp(state.stamp, receipt.stamp))) return undefined
+    const found = await this.#withinLimit(loadLimitMs, this.#loadCatalog(receipt)).catch(describeError)
     if (typeof found === 'string') return undefined
-    if (!refusesStale && !findLeaseProblem(found.receipt, clock.now())) this.receipts.inherit(found.receipt)
+    if (!(await this.#findObstacle(receipt, 'counted'))) this.receipts.inherit(receipt)
     return found
+  }
+
+  /**
+   * Resolves once the whole tables equal those of Postgres, even after edits that bypassed the log. A data
+   * plane fetches only what it has missed.
+   * @throws the error of a read
+   */
+  async checkTables(): Promise<void> {
+    if (!this.#deps.isDataPlane) await this.#deps.catalog().whenRowsRepaired()
   }
 
   /**
@@ -129,35 +158,44 @@ export class Resumption {
     this.#owed = undefined
   }
 
-  async #load(rules: Rules): Promise<(Resumed & { readonly receipt: Receipt }) | string> {
-    const { catalog, clock } = this.#deps
-    if (this.#loadFailure) return this.#loadFailure
-    const late = () => new CopyUnusable('the disk does not answer')
-    const receipt = await withTimeout(clock, inspectionLimitMs, this.#inspect(rules), late).catch(
-      describeError,
-    )
-    if (typeof receipt === 'string') return receipt
+  async #loadCatalog({ stamp, registration }: Receipt): Promise<Resumed | string> {
     try {
-      this.#loaded ??= await catalog().loadFromCopy()
-      if (this.#loaded.position < receipt.stamp.position) this.#owed = receipt.stamp
-      return { life: receipt.registration, stamp: this.#loaded, receipt }
+      this.#loaded ??= await this.#deps.catalog().loadFromCopy()
+      if (this.#loaded.position < stamp.position) this.#owed = stamp
+      return { life: registration, stamp: this.#loaded }
     } catch (error) {
       this.#loadFailure = describeError(error)
       return this.#loadFailure
     }
   }
 
-  async #inspect(rules: Rules): Promise<Receipt | string> {
-    const { receipts, copy, self, circumstances, clock } = this.#deps
+  async #inspect(): Promise<Receipt | string> {
+    const { receipts, copy, mode } = this.#deps
     // This run has begun to register, which may have ended the last run's life.
     if (!this.receipts.isUntouched)
       return (await this.receipts.former()) ? 'the database failed while this node registered' : noReceipt
     const receipt = await receipts.read()
     if (!receipt) return noReceipt
-    const applicant = { ...(await self()), circumstances: circumstances(), ...rules }
-    const obstacle = findObstacle(receipt, applicant, clock.now())
+    const obstacle = await this.#findObstacle(receipt, mode)
     if (obstacle) return obstacle
     return (await copy.inspect())?.id === receipt.copyId ? receipt : noReceipt
+  }
+
+  async #findObstacle(receipt: Receipt, mode: Applicant['mode']): Promise<string | undefined> {
+    const { self, circumstances, refusesStale, clock } = this.#deps
+    const applicant = { ...(await self()), circumstances: circumstances(), mode, refusesStale }
+    return findObstacle(receipt, applicant, clock.now())
+  }
+
+  /** If the log lacks the acknowledged stamp, a load from the datastore reports the lost changes. */
+  async #canCatchUp(copied: Stamp, acknowledged: Stamp): Promise<boolean> {
+    const { log, isDataPlane } = this.#deps
+    if (!(await log.hasBoth(copied, acknowledged))) return false
+    return isDataPlane || (await log.head()).position - copied.position <= backlogMax
+  }
+
+  #withinLimit<T>(limitMs: number, read: Promise<T>): Promise<T> {
+    return withTimeout(this.#deps.clock, limitMs, read, () => new CopyUnusable('the disk does not answer'))
   }
 
   #contents(): ReceiptContents | undefined {

@@ -1,8 +1,8 @@
 // Brings an agent to the point where it may serve: from Postgres if that is usable, else from the local copy,
 // else it waits. After a start from the copy, it runs the skipped steps when Postgres returns.
 //
-// A data plane loads its copy in any case, and then reads only the events that it has missed. Its receipt
-// stays valid meanwhile, so that it can serve from the copy whenever the link fails.
+// With Postgres, too, a node loads its copy if it can, and then reads only the events that it has missed. If
+// Postgres fails meanwhile, it serves from the copy under the same conditions as at a start without Postgres.
 
 import type { CleanupStack } from '../../base/cleanup-stack.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
@@ -170,21 +170,32 @@ export class Startup {
     const catchingUp = this.#catchUp(stamp).then(() => {
       isCurrent = true
     })
-    while (!isCurrent) {
-      const error = asStartDelay(follower.failure)
-      if (error && !resumption?.obstacle) {
+    for (;;) {
+      await waitAtMost(clock, retryMs, catchingUp)
+      this.#requireRunning()
+      const error = isCurrent ? await this.#checkTables() : asStartDelay(follower.failure)
+      const obstacle = resumption?.obstacle
+      if (!error && isCurrent) break
+      if (error && !obstacle) {
         pull.markAway(error)
         this.#beginFromCopy(error)
-        void catchingUp.then(() => this.#stopping.signal.aborted || this.#complete(steps))
+        void this.#runSkipped(resources, steps, () => catchingUp)
         break
       }
-      if (error) await steps.onLoadStalled?.(error, resumption?.obstacle)
-      await waitAtMost(clock, retryMs, catchingUp)
+      if (isCurrent) await this.#wait({ error, obstacle, isCatchingUp: false }, steps)
+      else if (error) await steps.onLoadStalled?.(error, obstacle)
     }
     this.#requireRunning()
     // An earlier heartbeat could give a new lease to a copy of another history.
     resources.use('pull', pull).start()
     return bound
+  }
+
+  /** Returns the error that delays the start; undefined once the whole tables are as in Postgres. */
+  async #checkTables(): Promise<unknown> {
+    return this.#deps.resumption
+      ?.checkTables()
+      .catch((thrown) => asStartDelay(thrown) ?? Promise.reject(thrown))
   }
 
   /**
@@ -210,9 +221,7 @@ export class Startup {
     void follower.resume(stamp)
     const bound = await cluster.resume(resources, life)
     resources.use('pull', pull).start()
-    // The skipped steps end before the node leaves.
-    resources.defer('skipped steps', () => this.#stopping.abort())
-    void this.#runSkipped(steps)
+    void this.#runSkipped(resources, steps, () => this.#registerAgain())
     for (let obstacle = this.#findObstacle(); obstacle; obstacle = this.#findObstacle())
       await this.#wait({ error, obstacle, isCatchingUp: true }, steps)
     if (this.#phase === 'serving') return bound
@@ -236,26 +245,36 @@ export class Startup {
       : undefined
   }
 
-  /** Never rejects. */
-  async #runSkipped(steps: StartSteps): Promise<void> {
-    const { cluster, pull } = this.#deps
-    const { checkSchema, onOutdated } = steps
+  /**
+   * Completes a start from the copy once Postgres is back. Never rejects.
+   * @param rejoin  runs after the check of the schema
+   */
+  async #runSkipped(resources: CleanupStack, steps: StartSteps, rejoin: () => Promise<void>): Promise<void> {
+    const { checkSchema, onReturned, onOutdated } = steps
+    // The skipped steps end before the node leaves.
+    resources.defer('skipped steps', () => this.#stopping.abort())
     try {
       if (checkSchema) await this.#repeat(checkSchema)
-      const registered = cluster.registerAgain()
-      pull.readNow()
-      await registered
-      if (this.#phase === 'catching-up') {
-        // Postgres may have lost the changes for which the node waits.
-        this.#phase = 'reloading'
-        await this.#reload()
-        this.#phase = 'serving'
-      }
+      await rejoin()
       this.#requireRunning()
-      this.#complete(steps)
+      this.#resumedAtMs = undefined
+      this.#deps.logger.info('the start from the local copy is completed')
+      onReturned?.()
     } catch (error) {
       if (!this.#stopping.signal.aborted) onOutdated?.(error)
     }
+  }
+
+  async #registerAgain(): Promise<void> {
+    const { cluster, pull } = this.#deps
+    const registered = cluster.registerAgain()
+    pull.readNow()
+    await registered
+    if (this.#phase !== 'catching-up') return
+    // Postgres may have lost the changes for which the node waits.
+    this.#phase = 'reloading'
+    await this.#reload()
+    this.#phase = 'serving'
   }
 
   /** @throws {StartInterrupted} */
@@ -263,12 +282,6 @@ export class Startup {
     const { follower } = this.#deps
     follower.reset('start')
     return this.#repeat(() => follower.waitForPosition(0, retryMs))
-  }
-
-  #complete({ onReturned }: StartSteps): void {
-    this.#resumedAtMs = undefined
-    this.#deps.logger.info('the start from the local copy is completed')
-    onReturned?.()
   }
 
   /**

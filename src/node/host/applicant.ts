@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
 import { formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
-import type { Applicant, Receipt } from '../../catalog/local-copy/receipt.ts'
+import { type Applicant, locations, type Receipt } from '../../catalog/local-copy/receipt.ts'
 import type { MigrationModule } from '../../datastore/postgres/migrate.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -47,9 +47,8 @@ export function circumstancesOf(
   return {
     'the version of Troop': packageVersion(),
     'the schema of Troop': schemaHash(migrationModules(kong08Plugins), entitiesOf(kong08Plugins)),
-    [role === 'data_plane' ? 'cluster_control_plane' : 'the address, database, schema or user of Postgres']:
-      datastore,
-    'the host name': hostname(),
+    [role === 'data_plane' ? locations.controlPlane : locations.postgres]: datastore,
+    [locations.host]: hostname(),
     ...Object.fromEntries(custom),
   }
 }

@@ -242,3 +242,13 @@ export function expectRight({ allowed, banned, unknown }: Statuses): void {
   const seen = [allowed, banned, unknown].map((counts) => Object.keys(counts ?? {}))
   expect(seen, JSON.stringify({ allowed, banned, unknown })).to.deep.equal([['200'], ['403'], ['401']])
 }
+
+/** Returns SQL that runs `statement` while the table's triggers are off. */
+export function withoutEvents(table: string, statement: string): string {
+  return `alter table ${table} disable trigger user; ${statement};
+    do $$ declare name text; begin
+      for name in select tgname from pg_trigger where tgrelid = '${table}'::regclass and not tgisinternal loop
+        execute format('alter table ${table} enable always trigger %I', name);
+      end loop;
+    end $$`
+}

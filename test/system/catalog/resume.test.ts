@@ -314,6 +314,8 @@ describe('restarts without Postgres', () => {
   it('answers probes if Postgres fails between its registration and its first load', async () => {
     const [node] = nodes
     await end(node, 'SIGKILL')
+    // With a receipt, the node would load its copy instead.
+    await rm(dirOf(node).receiptFile)
     const locking = group.database
       .query('begin; lock table routes; select pg_sleep(600)')
       .catch(() => undefined)

@@ -116,14 +116,31 @@ describe('SQLite file of the local copy', () => {
     expect(after - before).to.be.below(2 * pageBytes)
   })
 
-  it('refuses to open if a page has lost a row', () => {
+  /** Returns the file after its last page has lost a row. */
+  const withLostRow = () => {
+    const pageStart = whole.length - pageBytes
     const bytes = Buffer.from(whole)
     // The header of a page counts its rows.
-    const count = whole.length - pageBytes + 3
-    bytes.writeUInt16BE(bytes.readUInt16BE(count) - 1, count)
+    bytes.writeUInt16BE(bytes.readUInt16BE(pageStart + 3) - 1, pageStart + 3)
     const file = new SqliteFile(path)
     file.clear()
     writeFileSync(path, bytes)
+    return file
+  }
+
+  it('refuses to open if a page has lost a row', () => {
+    expect(() => withLostRow().readState()).to.throw(/damaged/)
+  })
+
+  it('checks only the named tables, until a later call names none', () => {
+    const file = withLostRow()
+    const [keys] = state.entities
+    const both = { ...state, entities: [keys, { ...keys, name: 'routes' }] } as StoredCopy
+    file.commit(both, [])
+    file.close()
+    expect(file.readState([])).to.deep.equal(both)
+    expect(file.readState(['routes'])).to.deep.equal(both)
     expect(() => file.readState()).to.throw(/damaged/)
+    expect(() => file.readState(['routes', 'keys'])).to.throw(/damaged/)
   })
 })
