@@ -219,6 +219,15 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
     expect(report.errors[0]?.message).to.include('needs consumer ann, which would be deleted')
   })
 
+  it('names the consumer that had a key at an earlier moment', async () => {
+    const withKey = (username: string) => ({ consumers: [{ username, keyauth_credentials: [{ key: 'k' }] }] })
+    const at = await apply({ consumers: [...withKey('ann').consumers, { username: 'cy' }] })
+    await apply(withKey('cy'))
+    const request = fileRequest(withKey('bob'), { at })
+    const { changes } = await compare('plan', (gateway) => gateway.plan(request))
+    expect(changes.map(({ label }) => label)).to.include('keyauth credential of consumer ann')
+  })
+
   it('asks before an undo if any other consumer is in a group with a guard', async () => {
     const gold = {
       name: 'gold',
