@@ -28,7 +28,7 @@ jobs:
           - release upgrades postgres keys
           - release outages memory autoscaling zones
           - release load
-          - release jobs
+          - release jobs consumers
           - release models benchmarks
     runs-on: ubuntu-24.04
     timeout-minutes: 60

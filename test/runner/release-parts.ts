@@ -56,6 +56,7 @@ const parts: Readonly<Record<string, Part>> = {
   },
   memory: { files: ['system/memory/{gates,mixed-load}'] },
   jobs: { files: ['system/admin/many-consumers'] },
+  consumers: { files: ['system/consumers/*'] },
   autoscaling: { files: ['system/autoscaling/autoscaling'] },
   zones: { files: ['system/zones/*'] },
   guides: {
