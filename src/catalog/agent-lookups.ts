@@ -24,8 +24,6 @@ export interface LookupLimits {
    * The time that a lookup may take, retries included. Default 10,000, which is above the store's own limits.
    */
   readonly lookupMs?: number
-  /** Bounds the lookups that are loaded at once. Default: `batchedLookupsMax`. */
-  readonly flightsMax?: number
   /** Bounds the lookups that wait. Default 20,000. */
   readonly waitersMax?: number
 }
@@ -47,10 +45,7 @@ export class AgentLookups {
   readonly #fallback: LookupFallback
   readonly #lookupMs: number
 
-  constructor(
-    deps: AgentLookupsDeps,
-    { lookupMs = 10_000, flightsMax = batchedLookupsMax, waitersMax = 20_000 }: LookupLimits,
-  ) {
+  constructor(deps: AgentLookupsDeps, { lookupMs = 10_000, waitersMax = 20_000 }: LookupLimits) {
     const { cache, history } = deps
     const applied = () => (history.isLoaded ? history.stamp : undefined)
     this.#deps = deps
@@ -59,7 +54,7 @@ export class AgentLookups {
     this.flights = cache.createSingleFlight({
       position: () => applied()?.position ?? 0,
       send: (attempt) => void this.#read(attempt),
-      flightsMax,
+      flightsMax: batchedLookupsMax,
       waitersMax,
     })
   }
