@@ -3,9 +3,11 @@
 // only in memory.
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import { type FileHandle, open, rm } from 'node:fs/promises'
+import { totalmem } from 'node:os'
 import { join } from 'node:path'
 import { describeError, TroopError } from '../errors.ts'
 import { systemRandom } from '../random.ts'
+import { groupMemoryBytes } from './group-limits.ts'
 
 interface Extent {
   readonly position: number
@@ -15,18 +17,26 @@ interface Extent {
 /** A usual configuration fits into this size, and needs no disk. */
 const heldBytesMax = 2 * 2 ** 20
 
+/** Without a usable disk, texts may take this share of the memory. An export has several spools. */
+const fallbackShare = 1 / 8
+
 const tagBytes = 16
 
 export class Spool {
   readonly #dir: string
+  readonly #fallbackBytesMax: number
   readonly #key = Buffer.from(systemRandom.hex(32), 'hex')
   readonly #texts: (string | Extent)[] = []
   #file: FileHandle | undefined
   #fileBytes = 0
   #bytes = 0
+  /** After a failed write, the end of the file is unknown, so nothing more is appended. */
+  #failure: unknown
 
-  constructor(dir: string) {
+  /** @param memoryBytes  default: the limit of the container, or else the memory of the machine */
+  constructor(dir: string, memoryBytes = Math.min(groupMemoryBytes(), totalmem())) {
     this.#dir = dir
+    this.#fallbackBytesMax = memoryBytes * fallbackShare
   }
 
   get count(): number {
@@ -44,10 +54,10 @@ export class Spool {
    */
   async add(text: string): Promise<void> {
     this.#bytes += Buffer.byteLength(text)
-    try {
-      this.#texts.push(this.#bytes <= heldBytesMax ? text : await this.#write(text))
-    } catch (error) {
-      const message = `cannot write a temporary file in ${this.#dir}: ${describeError(error).split(',')[0]}`
+    const extent = this.#bytes > heldBytesMax && (await this.#tryWrite(text))
+    this.#texts.push(extent || text)
+    if (this.#failure && this.#bytes - this.#fileBytes > this.#fallbackBytesMax) {
+      const message = `cannot write a temporary file in ${this.#dir}: ${describeError(this.#failure).split(',')[0]}`
       throw new TroopError('spool-failed', message, { hint: 'make room on that disk, and try again' })
     }
   }
@@ -60,6 +70,15 @@ export class Spool {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#file?.close()
+  }
+
+  async #tryWrite(text: string): Promise<Extent | undefined> {
+    try {
+      return this.#failure ? undefined : await this.#write(text)
+    } catch (error) {
+      this.#failure = error
+      return undefined
+    }
   }
 
   async #write(text: string): Promise<Extent> {

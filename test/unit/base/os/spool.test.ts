@@ -19,8 +19,8 @@ describe('a spool', () => {
   })
   afterEach(() => rm(dir, { recursive: true }))
 
-  async function filled(place = dir): Promise<Spool> {
-    const spool = new Spool(place)
+  async function filled(place = dir, memoryBytes?: number): Promise<Spool> {
+    const spool = new Spool(place, memoryBytes)
     for (const text of texts) await spool.add(text)
     return spool
   }
@@ -49,8 +49,13 @@ describe('a spool', () => {
     expect(await collect(spool.read()).catch((error) => error)).to.be.an('error')
   })
 
-  it('names the directory that it cannot write to', async () => {
-    const error = await filled(join(dir, 'absent')).catch((error) => error)
+  it('keeps its texts in memory if it cannot write to its directory', async () => {
+    await using spool = await filled(join(dir, 'absent'))
+    expect((await collect(spool.read())).join('') === texts.join('')).to.equal(true)
+  })
+
+  it('names the directory that it cannot write to if memory is short, too', async () => {
+    const error = await filled(join(dir, 'absent'), 32 * 2 ** 20).catch((error) => error)
     expect(error).to.include({ code: 'spool-failed' })
     expect(error.message).to.include(join(dir, 'absent'))
   })
