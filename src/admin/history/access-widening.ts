@@ -97,7 +97,11 @@ export function findOpenings(inverse: Inverse, options: OpeningOptions): Opening
 
 /** Whether the change brings something back that may have had guards. */
 export function needsHistory(change: Change): boolean {
-  return restoresAccess(change) || (change.kind === 'consumers' && !change.before)
+  return restoresAccess(change) || restoresConsumer(change)
+}
+
+export function restoresConsumer({ kind, before }: Change): boolean {
+  return kind === 'consumers' && !before
 }
 
 /** Whether the change brings back a way for requests to reach a server. */

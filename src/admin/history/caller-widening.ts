@@ -1,6 +1,6 @@
 // Finds the openings in the rows that guards read: consumers, credentials, groups, authorities, keys and
 // vaults.
-import { type Json, type Row, stringsIn } from '../../base/json.ts'
+import type { Json, Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { ConsumerRow, PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import { type Guards, groupsListed, planGuardsOf, textsIn } from '../declarative/guards/guards.ts'
@@ -29,8 +29,8 @@ export class CallerOpenings {
   /** The name of a guard that needs no credential to find a consumer. */
   readonly #finder: string | undefined
   /**
-   * Maps each string in a guard's settings to the name of that guard, to find the guards that name a
-   * consumer.
+   * Maps each string in a guard's settings, in lower case, to the name of that guard, to find the guards that
+   * name a consumer.
    */
   readonly #guardByMention: ReadonlyMap<string, string>
   readonly #denied: ReadonlySet<Id>
@@ -55,7 +55,7 @@ export class CallerOpenings {
     this.#unknown = nameWith('unknown')
     this.#finder = nameWith('finds-consumers') ?? this.#unknown
     this.#guardByMention = new Map(
-      identifying.flatMap(({ name, config }) => mentionsIn(config).map((text) => [text, name])),
+      identifying.flatMap(({ name, config }) => textsIn(config).map((text) => [text, name])),
     )
     this.#standIns = rowsOf(final, 'consumers').filter((consumer) => this.#guardMentioning(consumer))
 
@@ -151,7 +151,7 @@ export class CallerOpenings {
   }
 
   #guardMentioning({ id, username }: Unchecked<ConsumerRow>): string | undefined {
-    return stringsIn([id ?? null, username ?? null])
+    return textsIn([id ?? null, username ?? null])
       .map((text) => this.#guardByMention.get(text))
       .find(Boolean)
   }
@@ -159,11 +159,6 @@ export class CallerOpenings {
   #hasExpired({ expires_at }: Row): boolean {
     return Boolean(expires_at) && Number(expires_at) <= this.#options.nowMs
   }
-}
-
-/** Returns the strings by which settings can name a row. An id can be written in upper case. */
-export function mentionsIn(config: Json = null): string[] {
-  return [...stringsIn(config), ...textsIn(config)]
 }
 
 /** `comes back`, `is deleted` or `gets its former key` */

@@ -169,18 +169,28 @@ export async function listActors(log: ChangeLog, part: string): Promise<string[]
   return [...actors]
 }
 
-/** Returns the events of some tables in a window, oldest first. */
+/**
+ * Returns the events of some tables in a window, oldest first.
+ * @param consumers  if given, an event must write one of these consumers, or change or delete a row of one
+ */
 export async function readTables(
   log: ChangeLog,
   tables: readonly string[],
   { after, until }: Window,
+  consumers?: readonly string[],
 ): Promise<TableEvent[]> {
+  const owner = sql`coalesce(body::jsonb #>> '{old,consumer}', body::jsonb #>> '{new,id}')`
+  const isOfTables = sql`${member('entity')} = any(${tables}::text[])`
+  // The `case` keeps Postgres from parsing the events of other tables.
+  const isWanted = consumers
+    ? sql`case when ${isOfTables} then ${owner} in (select unnest(${consumers}::text[])) end`
+    : isOfTables
   const events: TableEvent[] = []
   for (let start = after; start < until; start += scannedAtOnce) {
     const window = { after: start, until: Math.min(until, start + scannedAtOnce) }
     const rows = await log.select<LogEvent & { last: Position }>(sql`
       with found as (
-        select * from events where ${isWithin(window)} and ${member('entity')} = any(${tables}::text[])
+        select * from events where ${isWithin(window)} and ${isWanted}
       ), ends as materialized (
         select first as start, ${lastOfEvent} as last from (select distinct first from found) event
       )

@@ -28,13 +28,12 @@ const lookBackMs = 3_600_000
 const pluginTable = gatewayTables.plugins.name
 const membershipKinds = ['acls', 'consumer_group_consumers']
 const groupTables = membershipKinds.map((kind) => `gateway_${kind}`)
-const ownerTables = [gatewayTables.routes, gatewayTables.services, gatewayTables.consumers].map(
-  ({ name }) => name,
-)
+const consumerTable = gatewayTables.consumers.name
+const routingTables = [gatewayTables.routes.name, gatewayTables.services.name]
 
 /**
- * The events of plugins, groups and their owners from some time before the undone changes until now, oldest
- * first.
+ * The events of plugins, groups and their owners from some time before the undone changes until now. Those
+ * of one table are in the order of the log.
  */
 export interface GuardHistory {
   readonly events: readonly TableEvent[]
@@ -45,16 +44,22 @@ export interface GuardHistory {
 
 export const noGuardHistory: GuardHistory = { events: [], first: 0, last: 0 }
 
+/** @param consumers  those that come back; an import can leave millions of events about others */
 export async function readGuardHistory(
   changeLog: ChangeLog,
   undone: readonly LoggedChange[],
   head: Position,
+  consumers: readonly string[],
 ): Promise<GuardHistory> {
   const [first, last] = [undone[0], undone.at(-1)] as [LoggedChange, LoggedChange]
   const after = (await changeLog.positionAt(first.at - lookBackMs)) ?? (await changeLog.ends()).oldest
   const window = { after: Math.min(after, first.position - 1), until: head }
-  const events = await readTables(changeLog, [pluginTable, ...groupTables, ...ownerTables], window)
-  return { events, first: first.position, last: last.position }
+  const general = await readTables(changeLog, [pluginTable, ...routingTables], window)
+  const ofConsumers =
+    consumers.length > 0
+      ? await readTables(changeLog, [consumerTable, ...groupTables], window, consumers)
+      : []
+  return { events: [...general, ...ofConsumers], first: first.position, last: last.position }
 }
 
 type Id = Json | undefined
@@ -126,7 +131,9 @@ export class FormerGuards {
       left.filter(({ row }) => !memberships.has(membershipOf(row))),
       ({ row }) => row.consumer,
     )
-    const creations = eventsOf(...ownerTables).filter(({ old, position }) => !old && position < first)
+    const creations = eventsOf(consumerTable, ...routingTables).filter(
+      ({ old, position }) => !old && position < first,
+    )
     this.#createdAt = new Map(creations.map((event) => [event.new?.id, event.position]))
   }
 

@@ -1,10 +1,10 @@
 // Tells which consumers an undo concerns. See declarative/planning/concerned-rows.ts.
+import { stringsIn } from '../../base/json.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import { memberships } from '../../model/entities/consumer-groups.ts'
 import type { Entity } from '../../model/schema.ts'
 import type { ConcernedRows } from '../declarative/planning/concerned-rows.ts'
 import type { StoredRows } from '../declarative/planning/matching.ts'
-import { mentionsIn } from './caller-widening.ts'
 
 /**
  * @param entities  by the names of their tables
@@ -28,8 +28,10 @@ export function addUndoConcerns(
   }
   if (!changesCallers) return
   // `CallerOpenings` reads the consumers that guards name, and asks whether a group has any member.
-  for (const text of new Set(plugins.flatMap(({ config }) => mentionsIn(config))))
-    for (const column of ['id', 'username']) concerned.add('consumers', column, text)
+  for (const text of new Set(plugins.flatMap(({ config = null }) => stringsIn(config)))) {
+    concerned.add('consumers', 'id', text.toLowerCase())
+    concerned.add('consumers', 'username', text, 'any-case')
+  }
   for (const { id } of stored.get('consumer_groups') ?? [])
-    concerned.add(memberships.name, 'consumer_group', id, true)
+    concerned.add(memberships.name, 'consumer_group', id, 'sample')
 }

@@ -18,7 +18,7 @@ import { errorOf, type UndoPlanning } from '../declarative/configuration.ts'
 import type { ConfigurationReader } from '../declarative/configuration-reader.ts'
 import { ConcernedRows } from '../declarative/planning/concerned-rows.ts'
 import type { UndoPlan } from '../declarative/planning/undo-plan.ts'
-import { findOpenings, needsHistory } from './access-widening.ts'
+import { findOpenings, needsHistory, restoresConsumer } from './access-widening.ts'
 import type { ChangeLog, WholeChange } from './change-log.ts'
 import { noGuardHistory, readGuardHistory } from './former-guards.ts'
 import { type Inverse, invert } from './inverse.ts'
@@ -73,8 +73,9 @@ export class UndoPlanner implements UndoPlanning {
       ...this.#findMissingPlugins(inverse),
     ]
     if (errors.length > 0) return errors
+    const restored = inverse.changes.filter(restoresConsumer).map(({ after }) => after?.id as string)
     const history = inverse.changes.some(needsHistory)
-      ? await readGuardHistory(changeLog, events, head)
+      ? await readGuardHistory(changeLog, events, head, restored)
       : noGuardHistory
     return {
       position: head,

@@ -36,7 +36,23 @@ function queryOf({ entity, owner, tags, among }: OwnerSearch, sealing: Sealing):
   // The values can be secrets, so they are parameters, which Postgres keeps out of its log of failed queries.
   const records = among.values.map((value) => sealing.sealFilter(entity.name, { [among.column]: value }))
   const wanted = sql`jsonb_populate_recordset(null::${table}, ${JSON.stringify(records)}::jsonb) wanted`
-  if (among.isSample) return sql`select (${owners} and ${own} = ${other} limit 1) from ${wanted}`
+  if (among.match === 'sample') return sql`select (${owners} and ${own} = ${other} limit 1) from ${wanted}`
+  if (among.match === 'any-case') {
+    const upper = upperCaseFor(among.values.join(''))
+    return sql`${owners} and ${upper(own)} in (select ${upper(other)} from ${wanted})`
+  }
   const orUnset = among.values.includes(null) ? sql`or ${own} is null` : sql``
   return sql`${owners} and (${own} in (select ${other} from ${wanted}) ${orUnset})`
+}
+
+/**
+ * Returns a conversion to upper case that knows the letters of `text`. Beyond ASCII, the result of Postgres'
+ * own depends on the locale of the database.
+ */
+function upperCaseFor(text: string): (value: RawBuilder<unknown>) => RawBuilder<unknown> {
+  // A sigma has two forms in lower case.
+  const letters = new Set(text.toLowerCase().replace(/[σς]/, 'σς'))
+  const lower = [...letters].filter((letter) => /^\P{ASCII}$/u.test(letter.toUpperCase()))
+  const upper = lower.map((letter) => letter.toUpperCase())
+  return (value) => sql`translate(upper(${value} collate "C"), ${lower.join('')}, ${upper.join('')})`
 }

@@ -8,7 +8,7 @@
 import type { Json, Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { isStorable } from '../../../base/text.ts'
-import type { OwnerSearch, OwnerSelection } from '../../../datastore/rows/store.ts'
+import type { OwnerSearch, OwnerSelection, ValueMatch } from '../../../datastore/rows/store.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { configuredKinds, hasAllTags, tableOf } from '../../../model/stored.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
@@ -22,7 +22,7 @@ interface Wanted {
   readonly kind: string
   readonly column: string
   readonly values: Set<Json>
-  readonly isSample: boolean
+  readonly match: ValueMatch
 }
 
 /** Returns the kinds that rows refer to, other than as their owner. */
@@ -37,7 +37,7 @@ export class ConcernedRows {
   readonly #entities: Entities
   readonly #tags: readonly string[]
   readonly #wanted = new Map<string, Wanted>()
-  /** The rows of the last read, each as `consumers <id>`. */
+  /** The rows of the last read, each as `<kind> <id>`. */
   #present: ReadonlySet<string> = new Set()
   #isOutdated = false
 
@@ -66,16 +66,13 @@ export class ConcernedRows {
     return { owned, searches }
   }
 
-  /**
-   * Asks for the rows with this value.
-   * @param isSample  true if any one of them will do
-   */
-  add(kind: string, column: string, value: Json | undefined, isSample = false): void {
+  /** Asks for the rows with this value. */
+  add(kind: string, column: string, value: Json | undefined, match: ValueMatch = 'exact'): void {
     if (value === undefined || !this.partialKinds.includes(kind)) return
     const field = tableOf(this.#entity(kind)).fields[column]
     if (!field || (typeof value === 'string' && !(field.type === 'id' ? isUuid : isStorable)(value))) return
-    const key = `${kind} ${column} ${isSample}`
-    const wanted = this.#wanted.get(key) ?? { kind, column, values: new Set(), isSample }
+    const key = `${kind} ${column} ${match}`
+    const wanted = this.#wanted.get(key) ?? { kind, column, values: new Set(), match }
     if (wanted.values.has(value)) return
     wanted.values.add(value)
     this.#wanted.set(key, wanted)
@@ -126,8 +123,8 @@ export class ConcernedRows {
     if (!owners) return []
     // The label of a plugin names its consumer.
     if (!this.partialKinds.includes(kind)) return [owners]
-    const byValue = [...this.#wanted.values()].flatMap(({ kind: other, column, values, isSample }) =>
-      other === kind ? { ...owners, among: { column, values: [...values], isSample } } : [],
+    const byValue = [...this.#wanted.values()].flatMap(({ kind: other, column, values, match }) =>
+      other === kind ? { ...owners, among: { column, values: [...values], match } } : [],
     )
     return this.#tags.length > 0 ? [...byValue, { ...owners, tags: this.#tags }] : byValue
   }

@@ -133,8 +133,7 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
     await test?.drop()
   })
 
-  function configuration(): GatewayConfiguration {
-    const changeLog = new ChangeLog(database)
+  function configuration(changeLog = new ChangeLog(database)): GatewayConfiguration {
     const history = {
       rewind: rewindBy({ changeLog, model }),
       undoPlanner: new UndoPlanner({ changeLog, model, clock }),
@@ -226,6 +225,48 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
     const request = fileRequest(withKey('bob'), { at })
     const { changes } = await compare('plan', (gateway) => gateway.plan(request))
     expect(changes.map(({ label }) => label)).to.include('keyauth credential of consumer ann')
+  })
+
+  for (const [anonymous, username] of [
+    ['guest', 'Guest'],
+    ['ärger', 'ÄRGER'],
+    ['ΟΔΟΣ', 'Οδος'],
+    ['İpek', 'İpek'],
+  ])
+    it(`asks before an undo if a guard names the consumer ${username} as ${anonymous}`, async () => {
+      await apply({
+        consumers: [{ username, acls: [{ group: 'staff' }] }, { username: 'ann' }, { username: 'Öther' }],
+        plugins: [
+          { name: 'key-auth', config: { anonymous } },
+          { name: 'acl', config: { allow: ['staff'] } },
+        ],
+      })
+      const position = await apply({ keyauth_credentials: [{ consumer: 'ann', key: 'k' }] })
+      const { report } = await compare('undo', (gateway) => gateway.undo(undoOf(position)))
+      expect(report.openings[0]?.message).to.include(`its callers can pass as ${username}`)
+      expect(store.rows).to.equal(6)
+    })
+
+  it('reads the recent events of the consumer that an undo restores, and of no other', async () => {
+    const consumers = names.map((username) => ({ username, acls: [{ group: 'banned' }] }))
+    await apply({ consumers, plugins: [{ name: 'acl', config: { deny: ['banned'] } }] })
+    const id = deriveId('consumers', 'Name3')
+    await test.query(`delete from gateway_acls where consumer = '${id}'`)
+    await test.query(`delete from gateway_consumers where id = '${id}'`)
+    const changeLog = new ChangeLog(database)
+    const { head } = await changeLog.ends()
+    const { parse } = changeLog
+    const owners = new Set<unknown>()
+    Object.assign(changeLog, {
+      parse(row: Parameters<typeof parse>[0]) {
+        const event = parse(row)
+        if (event.entity !== 'gateway_plugins') owners.add(event.new?.consumer ?? event.new?.id ?? id)
+        return event
+      },
+    })
+    const { report } = await configuration(changeLog).undo(undoOf(head))
+    expect(report.openings[0]?.message).to.include('comes back without its former group banned')
+    expect([...owners]).to.deep.equal([id])
   })
 
   it('asks before an undo if any other consumer is in a group with a guard', async () => {
