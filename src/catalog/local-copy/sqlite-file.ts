@@ -7,7 +7,7 @@
 // check.
 
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { pathToFileURL } from 'node:url'
@@ -34,8 +34,14 @@ interface Search {
   readonly from: StatementSync
 }
 
-/** A connection waits for another one only while that opens or closes the write-ahead log. */
+/** A connection waits for another one only to open, restart or close the write-ahead log. */
 const busyMs = 2000
+
+/** SQLite usually restarts the write-ahead log at 4 MB. */
+const walBytesMax = 16 * 2 ** 20
+
+/** A checkpoint keeps waiting even if the reader has moved to the last commit. Only a new one notices. */
+const checkpointWaitMs = 10
 
 /** The cache holds the inner pages of the indexes for a million consumers. */
 const readerSettings = 'pragma query_only = on; pragma cache_size = -6000'
@@ -43,7 +49,7 @@ const readerSettings = 'pragma query_only = on; pragma cache_size = -6000'
 const settings = `
   pragma journal_mode = wal;
   pragma synchronous = full;
-  pragma journal_size_limit = ${16 * 2 ** 20};
+  pragma journal_size_limit = ${walBytesMax};
   create table if not exists state (id integer primary key, stamp text not null, state text not null);`
 
 /** In place of a table, `quick_check` takes the number of errors at which it stops. */
@@ -141,6 +147,7 @@ export class SqliteFile {
       this.close()
       throw error
     }
+    this.#limitWal(database)
   }
 
   find(...question: CopyQuestion): Stamped<readonly string[]> {
@@ -176,6 +183,23 @@ export class SqliteFile {
     this.#searches.clear()
     this.#defined.clear()
     database?.close()
+  }
+
+  /**
+   * SQLite restarts the write-ahead log only at a moment when no reader uses it, which busy readers never
+   * leave (https://sqlite.org/wal.html#avoiding_excessively_large_wal_files). This checkpoint waits for the
+   * running batches, and blocks no new one.
+   */
+  #limitWal(database: DatabaseSync): void {
+    try {
+      if (statSync(`${this.path}-wal`).size <= walBytesMax) return
+      database.exec(`pragma busy_timeout = ${checkpointWaitMs}`)
+      for (let waitedMs = 0; waitedMs < busyMs; waitedMs += checkpointWaitMs)
+        if (!this.#prepare('pragma wal_checkpoint(restart)').get()?.busy) break
+    } catch {
+      // The commit is durable without a checkpoint, and the next one tries again.
+    }
+    database.exec(`pragma busy_timeout = ${busyMs}`)
   }
 
   #imagesFor([entity, lookup, keys, isUnique]: CopyQuestion): readonly string[] {

@@ -1,7 +1,7 @@
 // Reader threads beside the writer's thread, on real files.
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { MessagePort } from 'node:worker_threads'
@@ -73,6 +73,25 @@ describe('the readers of the local copy', () => {
     isWriting = false
     await Promise.all(reading)
     expect(await readdir(folder), 'no mapped index').to.have.members(['rows.db', 'rows.db-wal'])
+  })
+
+  it('let the write-ahead log restart although one of them is always reading @slow', async () => {
+    const batch = Array.from({ length: 2000 }, () => 1)
+    const ports = Array.from({ length: 8 }, connect)
+    await Promise.all(ports.map((port) => ask(port, 1)))
+    let isWriting = true
+    const reading = ports.map(async (port) => {
+      while (isWriting) await ask(port, ...batch)
+    })
+    const sizes: number[] = []
+    for (let position = 2; position < 42; position++) {
+      const note = String(position % 10).repeat(2 ** 20)
+      await commit(position, [toWrite(credential, { ...key(3), note })])
+      sizes.push((await stat(join(folder, 'rows.db-wal'))).size)
+    }
+    isWriting = false
+    await Promise.all(reading)
+    expect(Math.max(...sizes)).to.be.below(24 * 2 ** 20)
   })
 
   it('end before the copy is replaced, and new ones read a sealed successor', async () => {
