@@ -79,6 +79,8 @@ export class CopyContent {
   #retry: Timer | undefined
   /** Defined between two pages of a check in the background. */
   #pause: Timer | undefined
+  /** Counts the pages of checks in the background. */
+  #checkedPages = 0
   readonly #largeCheck: Throttle
   #fault: unknown
   #phase: 'open' | 'stopped' | 'closed' = 'open'
@@ -97,6 +99,7 @@ export class CopyContent {
       const rows = isStored ? (options.storedRows?.get(entity.name) ?? 0) : undefined
       this.#tables.set(entity.name, new TableCopy(entity, options.smallRowsMax, rows))
     }
+    for (const name of state.purged ?? []) this.#tables.get(name)?.requestReread({ isUrgent: true })
     this.#largeCheck = new Throttle(options.clock, largeCheckGapMs, () =>
       this.#reread(({ isLarge }) => isLarge),
     )
@@ -268,8 +271,15 @@ export class CopyContent {
   #state(): StoredCopy {
     const current = [...this.#tables.values()].map(({ state }) => state)
     if (current.some((entity, i) => entity !== this.#entities[i])) this.#entities = current
-    const entities = this.#entities
-    return { id: this.id, keyId: this.#keyId, stamp: this.#stamp, rows: Math.max(0, this.#rows), entities }
+    const purged = [...this.#tables].filter(([, table]) => table.hasPurge).map(([name]) => name)
+    return {
+      id: this.id,
+      keyId: this.#keyId,
+      stamp: this.#stamp,
+      rows: Math.max(0, this.#rows),
+      entities: this.#entities,
+      ...(purged.length > 0 && { purged }),
+    }
   }
 
   #onCommit(state: StoredCopy): void {
@@ -281,15 +291,21 @@ export class CopyContent {
 
   #reread(isChosen: (table: TableCopy) => boolean, reason?: Parameters<TableCopy['requestReread']>[0]): void {
     for (const table of this.#tables.values().filter(isChosen)) table.requestReread(reason)
+    // The stored state lists the purges.
+    if (reason) this.#queue.add([])
     this.#options.onChange?.()
     this.fill()
   }
 
-  /** Incomplete tables come first, and trusted ones last. Those are checked one at a time, with pauses. */
+  /**
+   * Incomplete tables come first, and trusted ones last. Those take turns, one page between two pauses, so a
+   * table that is always due does not keep the others unchecked.
+   */
   #dueTables(): readonly TableCopy[] {
     const due = [...this.#tables.values()].filter(({ isDue }) => isDue)
     const urgent = due.filter(({ isTrusted }) => !isTrusted)
-    const checked = this.#pause ? [] : due.filter(({ isTrusted }) => isTrusted).slice(0, 1)
+    const trusted = this.#pause ? [] : due.filter(({ isTrusted }) => isTrusted)
+    const checked = trusted.filter((_, i) => i === this.#checkedPages % trusted.length)
     return [...urgent.sort((a, b) => Number(a.isComplete) - Number(b.isComplete)), ...checked]
   }
 
@@ -340,6 +356,7 @@ export class CopyContent {
   #pauseCheck(): void {
     const { clock, checkPauseMs, onChecked } = this.#options
     if (!this.#tables.values().some(({ isDue, isLarge }) => isDue && isLarge)) onChecked?.()
+    this.#checkedPages++
     this.#pause?.cancel()
     this.#pause = clock.after(checkPauseMs(), () => {
       this.#pause = undefined
@@ -358,15 +375,18 @@ export class CopyContent {
     const stored = await this.#readStorage((storage) => storage.page(entity.name, pass.after, size))
     if (!stored || this.#tables.get(entity.name) !== table) return true
     if (!digests.has(stamp.digest)) throw new CopyUnusable(`a page of ${entity.name} is of another history`)
-    const wasComplete = table.isComplete
+    const { isComplete: wasComplete, hasPurge: hadPurge } = table
     const { writes, added } = table.takePage(pass, { read, stored, size })
     if (wasComplete && writes.some(({ row }) => row === null)) {
+      // A restart resumes from this copy until its successor is complete.
+      table.requestReread({ isUrgent: true })
+      this.#queue.add([])
       onRowsMissing?.()
       return true
     }
     this.#rows += added
     table.isWriting = writes.length > 0 || table.isComplete !== wasComplete
-    if (table.isWriting) this.#queue.add(writes)
+    if (table.isWriting || table.hasPurge !== hadPurge) this.#queue.add(writes)
     if (wasComplete && writes.length > 0) {
       this.#options.onChange?.()
       logger.warn('local copy differed from the datastore', { entity: entity.name, rows: writes.length })

@@ -96,6 +96,8 @@ export class LocalCopy implements CatalogCopy {
   #former: FormerCopy | undefined
   #completeId: string | undefined
   #readable: ReadableCopy | undefined
+  /** True while the file of the last run is searched for damage. */
+  #isInspecting = false
   #source: CopySource | undefined
   #failure: { readonly error: unknown; readonly atMs: number; readonly attempt: number } | undefined
   #refill: Timer | undefined
@@ -199,9 +201,8 @@ export class LocalCopy implements CatalogCopy {
     }
     const follow = () => {
       if (this.#isStopped) return
-      // The node starts while the rest of the file is checked. Workers read nothing before the next commit.
-      this.inspect().catch((error) => this.#content === content && this.#discard(source, error))
-      const content = this.#open(source, state, { storedRows })
+      void this.#inspectRest(source, state.id)
+      this.#open(source, state, { storedRows })
     }
     return { stamp: state.stamp, follow }
   }
@@ -318,6 +319,14 @@ export class LocalCopy implements CatalogCopy {
     }
   }
 
+  /** Runs while the node starts. The agent's reads queue up behind it, and workers must not overtake it. */
+  async #inspectRest(source: CopySource, id: string): Promise<void> {
+    this.#isInspecting = true
+    await this.inspect().catch((error) => this.#content?.id === id && this.#discard(source, error))
+    this.#isInspecting = false
+    this.#publishState()
+  }
+
   /** Returns infinity for a large table. */
   async #countRows(name: string): Promise<number> {
     const { storage, smallRowsMax = smallRowsDefault } = this.#options
@@ -424,7 +433,8 @@ export class LocalCopy implements CatalogCopy {
 
   #publishState(): void {
     const completeId = this.#content?.isComplete && !this.#succession ? this.#content.id : undefined
-    this.#announce(completeId !== undefined && this.#content?.isLarge ? this.#content.readable : undefined)
+    const isReadable = completeId !== undefined && !this.#isInspecting && this.#content?.isLarge
+    this.#announce(isReadable ? this.#content?.readable : undefined)
     if (completeId === this.#completeId) return
     this.#completeId = completeId
     if (completeId !== undefined) this.#options.logger.info('local copy is complete', { rows: this.rows })

@@ -92,6 +92,11 @@ export class TableCopy {
     return [...(this.#requested?.keys ?? []), ...(this.#pass?.reread?.keys ?? [])]
   }
 
+  /** True from a purge of the table, or of a key, until its rows have been read again. */
+  get hasPurge(): boolean {
+    return [this.#requested, this.#pass?.reread].some((reread) => reread?.isUrgent || reread?.keys.size)
+  }
+
   isPurged(key: string): boolean {
     return this.#requested?.keys.has(key) === true || this.#pass?.reread?.keys.has(key) === true
   }

@@ -29,17 +29,27 @@ import {
 const key = (n: number, more = {}) => rowOf(n, { key: `k${n}`, consumer_id: null, ...more })
 const hourMs = 3_600_000
 
+function emptyDisk() {
+  const datastore = new Datastore()
+  datastore.commit(
+    create(consumer, rowOf(50, {})),
+    ...[1, 2, 3, 4, 5, 6].map((n) => create(credential, key(n))),
+  )
+  return { disk: new SteppedCopy(), datastore }
+}
+
 describe('a worker beside a large local copy', () => {
   let node: Awaited<ReturnType<typeof startNode>>
   let releases: DisposableStack
 
   /** Six credentials are a large table, and one consumer is a small one. */
-  async function startNode({ smallRowsMax = 3, maxBytes = 1_000_000, filterKeysMax = 0 } = {}) {
-    const [clock, disk, datastore] = [new ManualClock(), new SteppedCopy(), new Datastore()]
-    datastore.commit(
-      create(consumer, rowOf(50, {})),
-      ...[1, 2, 3, 4, 5, 6].map((n) => create(credential, key(n))),
-    )
+  async function startNode({
+    smallRowsMax = 3,
+    maxBytes = 1_000_000,
+    filterKeysMax = 0,
+    from: { disk, datastore } = emptyDisk(),
+  } = {}) {
+    const clock = new ManualClock()
     const services = { clock, random: systemRandom, logger: silentLogger, keyring: new Keyring([]) }
     const copy = new LocalCopy({ storage: disk, pageRows: 2, smallRowsMax, ...logOf(datastore), ...services })
     const { catalog, follower } = makeWorld({ datastore, copy, clock, filterKeysMax })
@@ -53,11 +63,11 @@ describe('a worker beside a large local copy', () => {
     const turns = async () => {
       for (let n = 0; n < 10; n++) await settle()
     }
-    await follower.load('start')
+    await (disk.commits.length > 0 ? follower.loadFromCopy() : follower.load('start'))
     await turns()
     const find = async (n: number) => worker.view().one(credential, byKey, `k${n}`)
     // The first miss asks for the reader.
-    await find(6)
+    void find(6)
     await turns()
     const reads = { lookups: 0, pages: [] as string[] }
     const [findRows, page] = [datastore.find.bind(datastore), datastore.page.bind(datastore)]
@@ -230,6 +240,61 @@ describe('a worker beside a large local copy', () => {
     expect(view.holds()).to.equal(false)
   })
 
+  describe('after a restart', () => {
+    async function restart(meanwhile = () => {}) {
+      const { disk, datastore, copy, catalog } = node
+      catalog.stop()
+      await copy.stop()
+      meanwhile()
+      node = await startNode({ from: { disk, datastore } })
+    }
+
+    const purges = {
+      'a purge': () => node.catalog.purgeAll(),
+      'the purge of a key': () => node.catalog.dropKey('keyauth_credentials:k5'),
+    }
+    for (const [name, purge] of Object.entries(purges)) {
+      it(`completes ${name} that the stop has interrupted`, async () => {
+        node.tamper(remove(credential, key(5)))
+        purge()
+        await restart()
+        expect(await node.find(5)).to.equal(null)
+      })
+
+      it(`does not repeat ${name} that was complete`, async () => {
+        purge()
+        await node.pass(200, 5)
+        const { reads } = node
+        await restart(() => reads.pages.splice(0))
+        expect(reads.pages).to.deep.equal([])
+      })
+    }
+
+    it('admits no key that a check has found missing before the stop', async () => {
+      const { catalog, copy, tamper, disk, pass } = node
+      tamper(remove(credential, key(5)))
+      disk.promote = () => new Promise(() => {})
+      catalog.revalidate()
+      await pass(200, 5)
+      expect(copy.status.state).to.equal('filling')
+      await restart(() => disk.dropSuccessor())
+      expect(await node.find(5)).to.equal(null)
+    })
+
+    it('lets workers read the copy only once the whole file is checked', async () => {
+      const { disk } = node
+      const { readState } = disk
+      const checked = Promise.withResolvers<void>()
+      disk.readState = (only) => (only ? readState(only) : checked.promise.then(() => readState()))
+      await restart()
+      await node.find(1)
+      expect(disk.asked).to.equal(0)
+      checked.resolve()
+      for (const n of [2, 3]) await node.turns().then(() => node.find(n))
+      expect(disk.asked).to.equal(1)
+    })
+  })
+
   describe('after a join', () => {
     it('looks up a small table in Postgres until it is checked, and a large one in the copy', async () => {
       const { datastore, catalog, worker, find, turns } = node
@@ -254,6 +319,17 @@ describe('a worker beside a large local copy', () => {
       expect([pages(), reads.pages.filter((name) => name === consumer.name).length]).to.deep.equal([4, 2])
       await pass(hourMs, 10)
       expect(pages()).to.equal(8)
+    })
+
+    it('checks every large table, even if the check of one outlasts the hour', async () => {
+      const { catalog, find, write, tamper, pass } = node
+      write(...Array.from({ length: 9 }, (_, n) => create(consumer, rowOf(51 + n, {}))))
+      tamper(create(credential, key(5, { note: 'edited' })))
+      for (let hour = 0; hour < 12; hour++) {
+        catalog.revalidate()
+        await pass(hourMs)
+      }
+      expect(await find(5)).to.include({ note: 'edited' })
     })
 
     it('repairs a difference in the copy, the caches and the key filter', async () => {

@@ -89,6 +89,11 @@ export class SteppedCopy implements CopyStorage {
     for (const batch of this.batches.splice(0)) void batch.reply()
   }
 
+  /** A new process knows nothing of the last one's successor. */
+  dropSuccessor(): void {
+    this.#successor = undefined
+  }
+
   /** As if the readers had ended. */
   closeReaders(): void {
     for (const port of this.#ports.splice(0)) port.close()
