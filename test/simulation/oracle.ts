@@ -129,6 +129,8 @@ export class Oracle {
     object,
     Map<string, { readonly states: number; readonly loads: number; readonly atMs: number }>
   >()
+  /** The registrations of starts that have kept their copy, each with its host. */
+  readonly #keptLives = new Set<string>()
   /** The state that each node's last registration made. */
   readonly #registrations = new WeakMap<SimulatedNode, State | undefined>()
   #historiesLost = 0
@@ -214,6 +216,7 @@ export class Oracle {
   started(node: SimulatedNode, life: Position): void {
     const record = this.#recordOf(node)
     if (record.loads === 0) this.restores.checkFullStart(node)
+    else this.#keptLives.add(`${node.host} ${life}`)
     record.startLife = life
   }
 
@@ -300,7 +303,9 @@ export class Oracle {
     if (isResumed) this.restarts.checkResumed(node, name, life, state)
     // Such a node needs no lease, and so may lack any write that it has not acknowledged. A node that has
     // lost the datastore after its registration has the lease of its last run, which is checked above.
-    if (isResumed && (node.dataPlane || startLife || node.settings.copy?.start === 'always')) return
+    // That lease passes to its next run, until the node has acknowledged a change.
+    const hasCarriedLease = startLife || this.#keptLives.has(`${node.host} ${life}`)
+    if (isResumed && (node.dataPlane || hasCarriedLease || node.settings.copy?.start === 'always')) return
     // One whose registration was lost before it serves is as one that loses it afterwards: it registers anew,
     // and catches up. Its new registration can have the position of the lost one.
     const isKept = this.#registrations.get(node) === this.#world.datastore.stateAt(life)

@@ -322,6 +322,8 @@ export class Session {
     const statement: Statement = (key, look) =>
       send((reply) => {
         const answer = () => {
+          // Postgres notices that a client has died when it sends the result, and rolls back.
+          if (this.#process.state === 'dead') return release()
           awaitNext()
           try {
             reply.resolve(look())
