@@ -230,7 +230,10 @@ describe('names of services', () => {
         try {
           port = deaf.port
           await serve('::1')
-          name([three, two, '::1'], 600)
+          name([two, three, '::1'], 600)
+          // The IPv6 address arrives in a reply of its own, which the advancing clock could overtake.
+          // After this lookup, the next one starts with `three`.
+          await resolver.resolve('api.test')
           const result = send(0)
           const pause = () => setImmediate().then(() => clock.advance(5))
           await until(() => counters.get('retries') > 0, { pause })
