@@ -1,5 +1,6 @@
 // A data plane with thousands of cached rows, which must read the log because changes by SQL are not pushed.
 import { execFile } from 'node:child_process'
+import { rm } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { troopProgram } from '../../support/node/bundle.ts'
@@ -13,6 +14,7 @@ import {
 import type { NodeProcess } from '../../support/node/node-process.ts'
 import { Planes } from '../../support/node/planes.ts'
 import { eventually } from '../../support/wait.ts'
+import { copyDirOf } from '../consumers/crowded-cluster.ts'
 import { LinkTap } from './link-tap.ts'
 
 describe('a data plane that has missed a revocation', () => {
@@ -59,6 +61,8 @@ describe('a data plane that has missed a revocation', () => {
     controlPlane.signal('SIGTERM')
     await controlPlane.ended()
     await revoke('key-0')
+    // With its copy, the control plane would catch up through the log, and send the event from its memory.
+    await rm(copyDirOf(controlPlane), { recursive: true })
     await controlPlane.launch()
     await eventually(async () => expect(await statusOf('key-0')).to.equal(401))
     expect(dataPlane.output).to.not.include('refuses the call')
