@@ -146,7 +146,11 @@ for (const { consumers, limitMb } of sizes)
       const node = await CrowdedNode.start(program, { consumers: 0, limitMb }, releases)
       const url = `postgres://${kong.user}:${kong.password}@${kong.host}:${kong.port}/${kong.database}`
       await node.troop('config', 'import-kong', '--from', url, '--timeout', '10m')
-      const { body } = await node.process.askGateway('GET', `/consumers/caller-${consumers}/key-auth`)
+      const { status, text, body } = await node.process.askGateway(
+        'GET',
+        `/consumers/caller-${consumers}/key-auth`,
+      )
+      expect(status, text).to.equal(200)
       expect([body.data[0].key, node.group.kills]).to.deep.equal([`key-${consumers}`, 0])
     })
   })
