@@ -10,7 +10,7 @@ interface Span {
   readonly after: Position
   /** Includes the digest at `after`. */
   readonly digests: Map<Position, string>
-  /** The position of the last change, by cache key, or by the prefix of a lookup whose keys all changed. */
+  /** Maps a cache key, or the prefix of a whole lookup, to the log position of its last event. */
   readonly touched: Map<string, Position>
 }
 

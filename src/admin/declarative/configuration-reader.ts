@@ -33,7 +33,7 @@ export interface Past {
   readonly formerRows: StoredRows
   /** Call it once for each present row. */
   isUnchanged(kind: string, row: Row): boolean
-  /** Checks that `isUnchanged` has seen all rows that the log has left, except those of these kinds. */
+  /** Throws if the snapshot lacks a row that the event log says exists. It skips `exceptKinds`. */
   requireSeen(exceptKinds: readonly string[]): void
 }
 

@@ -32,8 +32,8 @@ const consumerTable = gatewayTables.consumers.name
 const routingTables = [gatewayTables.routes.name, gatewayTables.services.name]
 
 /**
- * The events of plugins, groups and their owners from some time before the undone changes until now. Those
- * of one table are in the order of the log.
+ * The event log's entries for plugins, groups and their owners, from before the undone changes until now.
+ * Each table's events are in log order.
  */
 export interface GuardHistory {
   readonly events: readonly TableEvent[]
@@ -44,7 +44,7 @@ export interface GuardHistory {
 
 export const noGuardHistory: GuardHistory = { events: [], first: 0, last: 0 }
 
-/** @param consumers  those that come back; an import can leave millions of events about others */
+/** @param consumers  the consumers that the undo restores; an import can log millions of others */
 export async function readGuardHistory(
   changeLog: ChangeLog,
   undone: readonly LoggedChange[],

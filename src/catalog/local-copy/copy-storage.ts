@@ -29,7 +29,7 @@ export interface StoredCopy {
   readonly rows: number
   /** The list is far larger than a usual change, so a storage does less if it gets the same array again. */
   readonly entities: readonly CopiedEntity[]
-  /** The names of the entities whose purge is unfinished, so that a restart does not undo it. */
+  /** The tables with an unfinished cache purge. After a restart, Postgres still answers for them. */
   readonly purged?: readonly string[]
 }
 

@@ -68,7 +68,7 @@ class Exporter {
   readonly #kinds: readonly string[]
   readonly #items: ExternalSort
   readonly #children: UntaggedChildren
-  /** The rows that belong to no consumer, and those that other rows can name. */
+  /** The rows that stay in memory: entities without a consumer, and the targets of foreign keys. */
   readonly #held: ReadonlyMap<string, Row[]>
   readonly #labels: RowLabels
   /** The ids in the configurations of plugins. */
