@@ -125,10 +125,12 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
     })
 
     it('continues on each node from its last count while the store is away', async () => {
-      const path = await limit({ limit: [100] })
+      const [path, other] = [await limit({ limit: [100] }), await limit({ limit: [100] })]
       expect(await passedOf(60, path)).equal(60)
       for (const node of group.nodes) await node.call(path)
       await stop()
+      // Until a node notices the outage, it assumes that the store may have counted its requests.
+      await passedOf(30, other)
       expect(await passedOf(360, path)).equal(39 + 38 + 37)
     })
   }
