@@ -30,7 +30,7 @@ export function addUndoConcerns(
   // `CallerOpenings` reads the consumers that guards name, and asks whether a group has any member.
   for (const text of new Set(plugins.flatMap(({ config = null }) => stringsIn(config)))) {
     concerned.add('consumers', 'id', text.toLowerCase())
-    concerned.add('consumers', 'username', text, 'any-case')
+    concerned.add('consumers', 'username', text.toLowerCase(), 'any-case')
   }
   for (const { id } of stored.get('consumer_groups') ?? [])
     concerned.add(memberships.name, 'consumer_group', id, 'sample')

@@ -7,6 +7,9 @@ import type { Sealing } from '../postgres/sealing.ts'
 import { hasTags } from './postgres-reader.ts'
 import type { OwnerSearch } from './store.ts'
 
+/** The capitals that `upperCaseFor` does not produce, such as İ, ẞ and the Kelvin sign. */
+const irregularCapitals = String.raw`[\u0130\u0178\u01c5\u01c8\u01cb\u01f2\u03f4\u1e9e\u1f88-\u1ffc\u2126\u212a\u212b]`
+
 /** With more matches, it is faster to read whole tables, and sorting could exceed the statement timeout. */
 const matchesMax = 200_000
 
@@ -39,7 +42,8 @@ function queryOf({ entity, owner, tags, among }: OwnerSearch, sealing: Sealing):
   if (among.match === 'sample') return sql`select (${owners} and ${own} = ${other} limit 1) from ${wanted}`
   if (among.match === 'any-case') {
     const upper = upperCaseFor(among.values.join(''))
-    return sql`${owners} and ${upper(own)} in (select ${upper(other)} from ${wanted})`
+    const isSame = sql`${upper(own)} in (select ${upper(other)} from ${wanted})`
+    return sql`${owners} and (${isSame} or ${own} ~ ${irregularCapitals})`
   }
   const orUnset = among.values.includes(null) ? sql`or ${own} is null` : sql``
   return sql`${owners} and (${own} in (select ${other} from ${wanted}) ${orUnset})`
@@ -50,8 +54,8 @@ function queryOf({ entity, owner, tags, among }: OwnerSearch, sealing: Sealing):
  * own depends on the locale of the database.
  */
 function upperCaseFor(text: string): (value: RawBuilder<unknown>) => RawBuilder<unknown> {
-  // A sigma has two forms in lower case.
-  const letters = new Set(text.toLowerCase().replace(/[σς]/, 'σς'))
+  // A sigma has two forms in lower case. A database in LATIN1 would reject the capitals of ÿ and µ.
+  const letters = new Set(text.replace(/[σς]/, 'σς').replace(/[ÿµ]/g, ''))
   const lower = [...letters].filter((letter) => /^\P{ASCII}$/u.test(letter.toUpperCase()))
   const upper = lower.map((letter) => letter.toUpperCase())
   return (value) => sql`translate(upper(${value} collate "C"), ${lower.join('')}, ${upper.join('')})`

@@ -1,6 +1,7 @@
 // A database whose encoding lacks characters.
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
+import type { Row } from '../../../src/base/json.ts'
 import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
@@ -45,6 +46,17 @@ describe('a database in LATIN1', () => {
   it('gets a warning at the start, which one in UTF8 does not', async () => {
     expect(await migrate(latin1)).to.deep.equal(['LATIN1'])
     expect(await migrate(utf8)).to.deep.equal([])
+  })
+
+  it('finds names in any letter case, although it lacks some capitals', async () => {
+    const { id } = (await admin.json('POST', '/consumers', { username: 'Ämÿ' })).body
+    const among = { column: 'username', values: ['ämÿ', 'µ'], match: 'any-case' } as const
+    const owners = { entity: consumer, owner: 'id' }
+    const selection = { owned: [owners], searches: [{ ...owners, among }] }
+    const ids: unknown[] = []
+    const take = (_: unknown, rows: readonly Row[]) => ids.push(...rows.map((row) => row.id))
+    await new PostgresStore(database).scan([consumer], take, selection)
+    expect(ids).to.deep.equal([id])
   })
 
   it("finds no row under a client's key that it cannot store, and still those under other keys", async () => {

@@ -232,6 +232,11 @@ describeWithKeyring('a job that reads only the consumers that it concerns', (key
     ['ärger', 'ÄRGER'],
     ['ΟΔΟΣ', 'Οδος'],
     ['İpek', 'İpek'],
+    ['İpek', 'i\u0307pek'],
+    ['straße', 'STRAẞE'],
+    ['kim', '\u212aim'],
+    ['\u212aim', 'Kim'],
+    ['haÿ', 'HAŸ'],
   ])
     it(`asks before an undo if a guard names the consumer ${username} as ${anonymous}`, async () => {
       await apply({
