@@ -47,6 +47,12 @@ const statementLimitMs = 30 * 60_000
 /** The lock is polled, so that a waiting node can be stopped and occupies no connection of a pooler. */
 const pollMs = 250
 
+/**
+ * Larger tables are analyzed. Without statistics, Postgres scans a whole table for the credentials of one
+ * consumer. Those of a small table would favor scans while it grows.
+ */
+const analyzedRowsMin = 1000
+
 const settings = {
   'troop.bulk': 'on',
   // See `fillsTables` in datastore/rows/postgres-store.ts.
@@ -132,6 +138,9 @@ async function fill(trx: Kysely<Tables>, sealing: Sealing, transfer: Transfer): 
   return withKong(transfer, async (snapshot, options) => {
     const inventory = await new KongReader(snapshot, { ...options, take }).read()
     requireWhole(inventory)
+    for (const entity of options.model.entities.values())
+      if ((inventory.counts.get(entity.name) ?? 0) >= analyzedRowsMin)
+        await sql`analyze ${sql.table(tableOf(entity).name)}`.execute(trx)
     const [source] = await snapshot.query(placeQuery)
     await replaceRecord(trx, {
       schema: source?.place === (await one(trx, placeQuery)).place ? snapshot.schema : null,

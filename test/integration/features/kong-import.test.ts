@@ -105,6 +105,15 @@ describe("the import of Kong's tables @slow", () => {
     })
   }
 
+  it('leaves statistics for the planner in large tables', async () => {
+    const { run, test } = await gatewayFor(await filledKong('3.9', 1000))
+    await test.query('alter table gateway_keyauth_credentials set (autovacuum_enabled = off)')
+    await run()
+    const analyzed = `select n_distinct from pg_stats
+      where tablename = 'gateway_keyauth_credentials' and attname = 'consumer'`
+    expect(await test.query(analyzed)).to.deep.equal([{ n_distinct: -1 }])
+  })
+
   it('refuses an ai-proxy that needs a translation, and names the way around', async () => {
     const kong = await filledKong()
     const model = '{"provider": "mistral", "options": {"mistral_format": "ollama"}}'
