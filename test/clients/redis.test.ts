@@ -12,7 +12,7 @@ import type { JsonObject, Row } from '../../src/base/json.ts'
 import type { CountRequest } from '../../src/plugins/kit/limits/batch.ts'
 import type { CountInRedis, RunScript } from '../../src/plugins/kit/limits/redis-counters.ts'
 import { countPeriodsInRedis } from '../../src/plugins/kit/limits/redis-periods.ts'
-import { countWindowsInRedis } from '../../src/plugins/shipped/rate-limiting-advanced/redis-windows.ts'
+import { countWindowsInRedis } from '../../src/plugins/kit/limits/redis-windows.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { ManualClock } from '../support/base/manual-clock.ts'
 import {

@@ -149,19 +149,20 @@ export class LocalCounters implements Counting, LocalWindowCounting {
    * back if a later one refuses it. No limit is ever exceeded.
    */
   takeWindows(ask: WindowAsk): WindowTally {
+    const { cost = 1 } = ask
     const takenAt: number[] = []
     let counted = true
     const counts = ask.windows.map(({ seconds, limit }) =>
       this.#withWindow(ask, seconds, (count, nowMs) => {
-        counted &&= usedOf(ask.slides ? count : { ...count, previous: 0 }) < limit
+        counted &&= usedOf(ask.slides ? count : { ...count, previous: 0 }) + cost <= limit
         if (!counted) return count
         takenAt.push(nowMs)
-        return { ...count, current: count.current + 1 }
+        return { ...count, current: count.current + cost }
       }),
     )
-    if (counted) return { counted, counts: withAdded(counts, 1) }
+    if (counted) return { counted, counts: withAdded(counts, cost) }
     for (const [i, at] of takenAt.entries())
-      this.addWindows({ ...ask, windows: ask.windows.slice(i, i + 1) }, -1, at)
+      this.addWindows({ ...ask, windows: ask.windows.slice(i, i + 1) }, -cost, at)
     return { counted, counts }
   }
 

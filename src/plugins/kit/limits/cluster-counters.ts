@@ -118,15 +118,16 @@ export class ClusterCounters implements Counting, WindowCounting {
   takeWindows(ask: WindowAsk): WindowTally | Promise<WindowTally> {
     const counter = windowCounterOf(ask)
     const key = counterKey(counter)
+    const { cost = 1 } = ask
     const counts = ask.ahead && this.#cachedWindows(key, counter)
     if (counts) {
-      if (roomOf(counts, ask.windows) < 1) return { counted: false, counts }
-      this.#cached.get(key)?.add(1)
-      this.#sender.owe(key, counter, 1)
-      return { counted: true, counts: withAdded(counts, 1) }
+      if (roomOf(counts, ask.windows) < cost) return { counted: false, counts }
+      this.#cached.get(key)?.add(cost)
+      this.#sender.owe(key, counter, cost)
+      return { counted: true, counts: withAdded(counts, cost) }
     }
     return this.#sender
-      .ask(key, counter, { wants: true, failsClosed: ask.failsClosed })
+      .ask(key, counter, { wants: true, cost, failsClosed: ask.failsClosed })
       .then(({ result, counted, after }) => ({
         counted,
         counts: withAdded(windowCountsOf(counter.sizes, result), -after),

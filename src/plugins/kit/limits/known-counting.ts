@@ -54,7 +54,7 @@ class KnownCounting implements Counting, WindowCounting {
   }
 
   takeWindows(ask: WindowAsk): WindowTally | Promise<WindowTally> {
-    return this.#take<WindowTally>(windowCounterOf(ask), undefined, {
+    return this.#take<WindowTally>(windowCounterOf(ask), ask.cost, {
       take: (failsClosed) => this.store.takeWindows({ ...ask, failsClosed }),
       read: async () => {
         const stored = await this.store.readWindows(ask.penalizes ? ask : { ...ask, ahead: true })

@@ -2,10 +2,11 @@
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { Counting } from '../../api/host.ts'
-import type { NodeHost } from '../../api/shipped.ts'
+import type { NodeHost, WindowCounting } from '../../api/shipped.ts'
 import { withKnownCounts } from './known-counting.ts'
 import { type RedisConfig, RedisCounters } from './redis-counters.ts'
 import { countPeriodsInRedis, type RedisKey } from './redis-periods.ts'
+import { countWindowsInRedis } from './redis-windows.ts'
 
 export interface PolicyConfig extends RedisConfig {
   readonly policy: 'local' | 'cluster' | 'redis' | null
@@ -24,12 +25,23 @@ export class PolicyCounters {
 
   constructor(host: NodeHost, redisKey: RedisKey) {
     this.#host = host
-    this.#redis = new RedisCounters(host, () => countPeriodsInRedis(redisKey, host.clock))
+    this.#redis = new RedisCounters(host, () => {
+      const countPeriods = countPeriodsInRedis(redisKey, host.clock)
+      return (run, request) => (request.sizes ? countWindowsInRedis : countPeriods)(run, request)
+    })
   }
 
   readonly of = memoize((config: PolicyConfig): Counting => {
     const policy = config.policy ?? 'local'
     const store = policy === 'redis' ? this.#redis.of(config) : this.#host.counters[policy]
+    return withKnownCounts(this.#host, store, config.fault_tolerant)
+  })
+
+  /** Returns the same store as `of`, for windows of any size. */
+  readonly windowsOf = memoize((config: PolicyConfig): WindowCounting => {
+    const policy = config.policy ?? 'local'
+    const store = policy === 'redis' ? this.#redis.of(config) : this.#host.windowCounters?.[policy]
+    if (!store) throw new TypeError('windows are counted only in a node')
     return withKnownCounts(this.#host, store, config.fault_tolerant)
   })
 

@@ -5,8 +5,8 @@ import { andThen } from '../../api/plugin.ts'
 import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
 import { withKnownCounts } from '../../kit/limits/known-counting.ts'
 import { RedisCounters } from '../../kit/limits/redis-counters.ts'
+import { countWindowsInRedis } from '../../kit/limits/redis-windows.ts'
 import { higherOf } from '../../kit/limits/window-batch.ts'
-import { countWindowsInRedis } from './redis-windows.ts'
 import { strategyOf, type WindowConfig } from './window-fields.ts'
 
 export class WindowStores {

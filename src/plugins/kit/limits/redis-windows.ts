@@ -1,6 +1,6 @@
 // Counts requests for windows of any size in Redis.
 import { windowParts } from '../../../base/window-count.ts'
-import type { CountInRedis } from '../../kit/limits/redis-counters.ts'
+import type { CountInRedis } from './redis-counters.ts'
 
 /**
  * Does the same as `tally_windows` in migrations/gateway/0030_dated_counts.ts, with a hash for each size. The

@@ -1,0 +1,131 @@
+// The counters of one caller. Spent tokens are counted by calendar period, and only an operator lowers them.
+//
+// Reserved tokens have a counter for each period's window too, so they never block a later window. It is a
+// sliding window, of which the current and the previous count are added up. So the store forgets a
+// reservation that is not renewed, and needs no record of its holder.
+import { hash } from 'node:crypto'
+import { type Period, type PerPeriod, periods, windowStartsAt } from '../../../base/calendar.ts'
+import type { WindowCount } from '../../../base/window-count.ts'
+import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
+import type { Ask, Counting } from '../../api/host.ts'
+import type { WindowAsk, WindowCounting } from '../../api/shipped.ts'
+import { limitsOf } from '../../kit/limits/limits.ts'
+import { periodCountsTable } from '../../kit/limits/period-limit.ts'
+import type { PolicyCounters } from '../../kit/limits/policy-counters.ts'
+import { redisNameOf } from '../../kit/limits/redis-counters.ts'
+import type { RedisKey } from '../../kit/limits/redis-periods.ts'
+import type { BudgetConfig } from './budget-fields.ts'
+
+/** A reservation lasts for one to two windows after its renewal. The budget decides, not this limit. */
+const windows = [{ seconds: 30, limit: 2 ** 31 }]
+
+export const redisKey: RedisKey = ({ api, identifier }, startsAt, period) =>
+  `ai-budget:${api}:${identifier}:${startsAt}:${period}`
+
+/** The state of one period that has a limit. */
+export interface Balance {
+  readonly period: Period
+  readonly limit: number
+  readonly spent: number
+  readonly reserved: number
+}
+
+export class Account {
+  /** Equal for accounts with the same counters and limits. */
+  readonly id: string
+  /** True if the configuration lets a worker decide by its cached counts. */
+  readonly isAhead: boolean
+  readonly #periods: readonly Period[]
+  readonly #ask: Ask
+  readonly #spent: Counting
+  readonly #reserved: WindowCounting
+
+  constructor(counters: PolicyCounters, plugin: Unchecked<PluginRow>, config: BudgetConfig, caller: string) {
+    const limits = limitsOf(config)
+    this.isAhead = config.sync_rate > 0
+    this.#periods = periods.filter((period) => limits[period] !== undefined)
+    this.#ask = {
+      table: periodCountsTable,
+      api: counters.placeOf(plugin, config),
+      identifier: `tokens:${caller}`,
+      limits,
+      ahead: this.isAhead,
+      failsClosed: !config.fault_tolerant,
+    }
+    this.id = JSON.stringify([this.#ask, config.policy, redisNameOf(config)])
+    this.#spent = counters.of(config)
+    this.#reserved = counters.windowsOf(config)
+  }
+
+  /**
+   * Reads the spent tokens. Call it after reading `reserved`: tokens are spent before their reservation ends,
+   * so none are missed in this order.
+   * @param reserved  by period, in the order of the result
+   */
+  async balances(ahead: boolean, reserved: readonly number[] = []): Promise<Balance[]> {
+    const spent: PerPeriod<number> = await this.#spent.read({ ...this.#ask, ahead })
+    return this.#periods.map((period, i) => ({
+      period,
+      limit: Math.ceil(this.#ask.limits[period] as number),
+      spent: spent[period],
+      reserved: Math.max(0, reserved[i] ?? 0),
+    }))
+  }
+
+  /** Adds to the windows of `at`, which defaults to the present. */
+  spend(tokens: number, at?: number): void {
+    if (tokens !== 0) this.#spent.add(this.#ask, tokens, at)
+  }
+
+  /** Returns the counters of the reservations that begin at the time `at`. */
+  reservationsAt(at: number): ReservedTokens[] {
+    const { api, identifier, failsClosed = false } = this.#ask
+    return this.#periods.map((period) => {
+      const key = hash('sha256', `${api} ${identifier} ${period} ${windowStartsAt(period, at)}`, 'base64url')
+      return new ReservedTokens(this.#reserved, {
+        key,
+        windows,
+        slides: true,
+        ahead: this.isAhead,
+        failsClosed,
+      })
+    })
+  }
+}
+
+/** The reservations of all nodes in one window of a period. */
+export class ReservedTokens {
+  readonly #counting: WindowCounting
+  readonly #ask: WindowAsk
+
+  constructor(counting: WindowCounting, ask: WindowAsk) {
+    this.#counting = counting
+    this.#ask = ask
+  }
+
+  async read(): Promise<number> {
+    return totalOf(await this.#counting.readWindows({ ...this.#ask, ahead: false }))
+  }
+
+  /** Returns the tokens that were reserved before these, or undefined if the counter is full. */
+  async take(tokens: number): Promise<number | undefined> {
+    const { counted, counts } = await this.#counting.takeWindows({ ...this.#ask, cost: tokens })
+    if (!counted) return undefined
+    // The result for a window that has just ended lacks the reservations of the next one.
+    const total = counts[0]?.leftMs === 0 ? await this.read().catch(() => totalOf(counts)) : totalOf(counts)
+    return total - tokens
+  }
+
+  add(tokens: number, at: number): void {
+    if (tokens !== 0) this.#counting.addWindows(this.#ask, tokens, at)
+  }
+}
+
+function totalOf([count]: readonly WindowCount[]): number {
+  return count ? count.current + count.previous : 0
+}
+
+/** Returns the tokens that are neither spent nor reserved. */
+export function remainingOf({ limit, spent, reserved }: Balance): number {
+  return Math.max(0, limit - spent - reserved)
+}

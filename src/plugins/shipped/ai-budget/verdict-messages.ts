@@ -1,0 +1,41 @@
+// Tells a client about its budget. The bodies have OpenAI's form, and the SDKs obey `X-Should-Retry`.
+import { windowEndsAt } from '../../../base/calendar.ts'
+import { Refusal } from '../../api/plugin.ts'
+import type { PluginHeaders } from '../../api/request.ts'
+import { remainingOf } from './account.ts'
+import { type BudgetConfig, budgetFields } from './budget-fields.ts'
+import type { Reservation, Verdict } from './reservation.ts'
+
+/** SDKs retry twice, so a shorter wait would end their attempts before most open answers do. */
+const reservedWaitSeconds = 2
+
+/** SDKs ignore a longer `Retry-After`, and would retry at once. */
+const obeyedWaitSeconds = 60
+
+export function refusalOf(verdict: Verdict, reservation: Reservation, config: BudgetConfig): Refusal {
+  if (verdict.outcome === 'reserved') {
+    const message = 'Open requests have reserved the rest of the token budget'
+    const error = { message, type: 'tokens', param: null, code: 'rate_limit_exceeded' }
+    return new Refusal(429, { error }, { 'X-Should-Retry': 'true', 'Retry-After': `${reservedWaitSeconds}` })
+  }
+  const { demand, takenAt } = reservation
+  const full = verdict.balances.filter(({ limit, spent }) => limit - spent < demand.least)
+  const endsAt = Math.max(...full.map(({ period }) => windowEndsAt(period, takenAt)))
+  const waitSeconds = Math.ceil((endsAt - takenAt) / 1000)
+  const fitsSoon = waitSeconds <= obeyedWaitSeconds && full.every(({ limit }) => limit >= demand.least)
+  const message = config.error_message ?? budgetFields.error_message.default
+  const error = { message, type: 'insufficient_quota', param: null, code: 'insufficient_quota' }
+  const headers = {
+    'X-Should-Retry': `${fitsSoon}`,
+    ...(!config.hide_client_headers && { 'Retry-After': `${waitSeconds}` }),
+  }
+  return new Refusal(config.error_code ?? 429, { error }, headers)
+}
+
+export function setBudgetHeaders(headers: PluginHeaders, { balances }: Verdict): void {
+  for (const balance of balances) {
+    const name = balance.period.replace(/^./, (first) => first.toUpperCase())
+    headers.set(`X-AI-Budget-Limit-${name}`, String(balance.limit))
+    headers.set(`X-AI-Budget-Remaining-${name}`, String(remainingOf(balance)))
+  }
+}
