@@ -36,8 +36,10 @@ export function compileProgram(source: string, translate?: Translate, charsMax =
   return program
 }
 
-/** The `format` of a field for `compilePattern`. */
-export function linearPattern(source: string): Fault | undefined {
-  const reason = validatePreparation(() => compilePattern(source))
-  return reason === undefined ? undefined : new Fault('plugin', `'${source}' is not supported: ${reason}`)
+/** Returns the `format` of a field whose values go to `compile`. */
+export function patternFormat(compile: (source: string) => Pattern) {
+  return (source: string): Fault | undefined => {
+    const reason = validatePreparation(() => compile(source))
+    return reason === undefined ? undefined : new Fault('plugin', `'${source}' is not supported: ${reason}`)
+  }
 }

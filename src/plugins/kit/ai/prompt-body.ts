@@ -1,8 +1,9 @@
 // The JSON body of a request to a model, which is parsed once for all AI plugins.
 import { isUtf8 } from 'node:buffer'
-import { isObject, type Json, type JsonObject, tryParseExact } from '../../../base/json.ts'
+import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import { tryParseLenient } from '../lenient-json.ts'
 
 /**
  * The bytes are the key. So a body that another plugin has set is parsed again, and a long response does not
@@ -54,7 +55,7 @@ export function hasOtherSpelling(object: JsonObject, names: readonly string[]): 
 
 function parsePrompt(bytes: Buffer): JsonObject | undefined {
   if (!isUtf8(bytes)) return undefined
-  const value = tryParseExact(bytes.toString())
+  const value = tryParseLenient(bytes.toString())
   return isObject(value) && fitsDepth(value, depthMax) ? value : undefined
 }
 

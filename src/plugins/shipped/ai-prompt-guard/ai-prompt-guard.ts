@@ -3,11 +3,12 @@ import { described, flag, list, record, text, when } from '../../../model/fields
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { llmFormat, maxRequestBodySize } from '../../kit/ai/llm-fields.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
-import { compilePattern, linearPattern } from '../../kit/pattern.ts'
+import { patternFormat } from '../../kit/pattern.ts'
 import { validatePreparation } from '../../kit/preparation.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
+import { compilePromptPattern } from './prompt-pattern.ts'
 
-const patterns = list(text({ len_min: 1, len_max: 500, format: linearPattern }), {
+const patterns = list(text({ len_min: 1, len_max: 500, format: patternFormat(compilePromptPattern) }), {
   required: false,
   len_max: 10,
 })
@@ -50,7 +51,9 @@ export const aiPromptGuard = defineShippedPlugin({
   },
   checkStored: ({ allow_patterns, deny_patterns }) =>
     validatePreparation(() =>
-      [allow_patterns ?? [], deny_patterns ?? []].flat().map((source) => compilePattern(String(source))),
+      [allow_patterns ?? [], deny_patterns ?? []]
+        .flat()
+        .map((source) => compilePromptPattern(String(source))),
     ),
   open: () => lazyPhases(async () => ({ access: (await import('./prompt-check.ts')).checkPrompt })),
 })

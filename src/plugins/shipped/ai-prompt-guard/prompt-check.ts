@@ -1,10 +1,10 @@
 // Collects the texts of a prompt, and compares them with the patterns. An unreadable prompt is refused.
-import { isObject, type Json, type JsonObject, memberAt } from '../../../base/json.ts'
+import { isObject, type Json, type JsonObject, memberAt, stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import type { LlmFormat } from '../../kit/ai/llm-fields.ts'
 import { badPrompt, hasOtherSpelling, requirePrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
-import { compilePattern } from '../../kit/pattern.ts'
+import { compilePromptPattern } from './prompt-pattern.ts'
 
 interface GuardConfig {
   readonly allow_patterns: readonly string[] | null
@@ -19,14 +19,23 @@ const promptNames = ['messages', 'prompt', 'contents', 'input']
 const systemNames = ['system', 'systemInstruction', 'system_instruction']
 /** A model reads these members beside the prompt. All but the first are llama.cpp's. */
 const sideNames = ['suffix', 'input_prefix', 'input_suffix', 'input_extra', 'chat_template_kwargs']
-const readNames = [...promptNames, ...systemNames, ...sideNames, 'role', 'content', 'parts', 'type', 'text']
+/** In OpenAI's Responses API, these members refer to messages that the provider has stored. */
+const historyNames = ['previous_response_id', 'conversation']
+const innerNames = ['role', 'content', 'parts', 'type', 'text', 'output', 'instructions']
+const readNames = [...promptNames, ...systemNames, ...sideNames, ...historyNames, ...innerNames]
+
+const textTypes = new Set<unknown>(['text', 'input_text', 'output_text'])
+/** Anthropic's parts that a client returns with the result of a tool. `sideTexts` reads them. */
+const callTypes = new Set<unknown>(['tool_use', 'thinking'])
 
 /** A provider may take any further role for the user. */
 const roles = new Set<unknown>(['user', 'system', 'developer', 'assistant', 'model', 'tool', 'function'])
 
+const jsonEscape = /\\(?:u[\da-fA-F]{4}|["\\/bfnrt])/g
+
 const patternsOf = memoize(({ allow_patterns, deny_patterns }: GuardConfig) => ({
-  allowed: (allow_patterns ?? []).map((source) => compilePattern(source)),
-  denied: (deny_patterns ?? []).map((source) => compilePattern(source)),
+  allowed: (allow_patterns ?? []).map(compilePromptPattern),
+  denied: (deny_patterns ?? []).map(compilePromptPattern),
 }))
 
 export async function checkPrompt(request: PluginRequest, config: GuardConfig): Promise<undefined> {
@@ -57,20 +66,30 @@ function checkedText(
 
 /** Returns the texts that can refuse a prompt, but not admit it. */
 function sideTexts(prompt: JsonObject, messages: JsonObject[]): string[] {
-  const ofMessages = messages.map(({ role: _, content, ...others }) =>
-    prompt.prompt == null ? others : content,
+  const ofMessages = messages.map(({ role: _, content = null, ...others }) =>
+    prompt.prompt == null ? [others, callsIn(content)] : content,
   )
-  return stringsIn([ofMessages, sideNames.map((name) => prompt[name])])
+  const texts = stringsIn([ofMessages, sideNames.map((name) => prompt[name] ?? null)])
+  // A server may parse the JSON in a call's arguments, so that the model reads it without the escapes.
+  const decoded = texts.map((text) => text.replace(jsonEscape, (one) => JSON.parse(`"${one}"`)))
+  return [...new Set([...texts, ...decoded])]
 }
 
-function stringsIn(value: unknown): string[] {
-  return typeof value === 'string' ? [value] : Object.values(value ?? {}).flatMap(stringsIn)
+/** A model also reads the names in a call's `input`. */
+function callsIn(content: Json): Json[] {
+  if (!Array.isArray(content)) return []
+  return content.map(readable).map((part) => {
+    if (callTypes.has(part.type)) return [{ ...part, type: null }, JSON.stringify(part.input ?? '')]
+    return part.type === 'tool_result' ? [part.tool_use_id ?? null, callsIn(part.content ?? null)] : null
+  })
 }
 
 function checkedMessages(prompt: JsonObject, config: GuardConfig): JsonObject[] {
   if (promptNames.filter((name) => readable(prompt)[name] != null).length !== 1) refuse()
   // In llama.cpp, this member replaces the conversation.
   if (memberAt(prompt, ['chat_template_kwargs', 'messages']) != null) refuse()
+  const hasHistory = prompt.input != null && historyNames.some((name) => prompt[name] != null)
+  if (hasHistory && !config.allow_all_conversation_history) refuse()
   return messagesOf(prompt, config.llm_format)
     .filter(({ role }) => config.match_all_roles || role === 'user')
     .slice(config.allow_all_conversation_history ? -1 : 0)
@@ -78,7 +97,8 @@ function checkedMessages(prompt: JsonObject, config: GuardConfig): JsonObject[] 
 
 function messagesOf(prompt: JsonObject, format: LlmFormat | null): JsonObject[] {
   const isGemini = format === 'gemini'
-  const messages = typeof prompt.prompt === 'string' ? [] : prompt[isGemini ? 'contents' : 'messages']
+  const listed = isGemini ? prompt.contents : (prompt.messages ?? messagesOfInput(prompt))
+  const messages = typeof prompt.prompt === 'string' ? [] : listed
   if (!Array.isArray(messages)) refuse()
   const instructions = systemNames.map((name) => prompt[name]).filter((value) => value != null)
   return [
@@ -86,9 +106,32 @@ function messagesOf(prompt: JsonObject, format: LlmFormat | null): JsonObject[] 
     ...messages
       .map(readable)
       .map(({ role = isGemini ? 'user' : null, content = null, parts = null, ...others }) =>
-        roles.has(role) ? { ...others, role, content: isGemini ? parts : content } : refuse(),
+        roles.has(role)
+          ? { ...others, role, content: isGemini ? parts : (content ?? ofCall(others)) }
+          : refuse(),
       ),
   ]
+}
+
+/** A message that calls a tool needs no content. */
+function ofCall({ tool_calls, function_call }: JsonObject): string | null {
+  return (tool_calls ?? function_call) == null ? null : ''
+}
+
+/** @see https://platform.openai.com/docs/api-reference/responses/create */
+function messagesOfInput({ input, instructions }: JsonObject): JsonObject[] | undefined {
+  const items = typeof input === 'string' ? [{ role: 'user', content: input }] : input
+  if (!Array.isArray(items)) return undefined
+  const messages = items.map(readable).map(({ type = 'message', ...item }): JsonObject => {
+    if (type === 'message') return item
+    if (item.role != null) refuse()
+    if (type === 'function_call') return { role: 'assistant', function_call: item }
+    if (type === 'function_call_output')
+      return { role: 'tool', content: item.output ?? null, item: { ...item, output: null } }
+    // The provider encrypts or stores its reasoning, so a guard for all roles refuses it.
+    return type === 'reasoning' ? { role: 'assistant' } : refuse()
+  })
+  return instructions == null ? messages : [{ role: 'system', content: instructions }, ...messages]
 }
 
 function textOf(content: Json | undefined, gap: string): string {
@@ -96,7 +139,11 @@ function textOf(content: Json | undefined, gap: string): string {
   if (!Array.isArray(content)) refuse()
   return content
     .map(readable)
-    .map(({ type = 'text', text }) => (type === 'text' && typeof text === 'string' ? text : refuse()))
+    .filter(({ type }) => !callTypes.has(type))
+    .map(({ type = 'text', text, content: result }) => {
+      if (type === 'tool_result') return textOf(result ?? '', gap)
+      return textTypes.has(type) && typeof text === 'string' ? text : refuse()
+    })
     .join(gap)
 }
 

@@ -3,6 +3,7 @@ import { isEmptyList, isObject, type Json, type JsonObject } from '../../../base
 import type { LogRecord } from '../../api/request.ts'
 import { holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
 import { badPrompt, requirePrompt } from '../../kit/ai/prompt-body.ts'
+import { withEscapedBreaks } from '../../kit/lenient-json.ts'
 
 interface TemplateConfig {
   readonly templates: readonly { readonly name: string; readonly template: string }[]
@@ -61,7 +62,7 @@ function valuesOf(properties: Json): Map<string, string> {
 
 function render(template: string, values: ReadonlyMap<string, string>): string {
   const missing = new Set<string>()
-  const rendered = template.replace(blank, (_, name: string) => {
+  const rendered = withEscapedBreaks(template).replace(blank, (_, name: string) => {
     if (!values.has(name)) missing.add(`[${name}]`)
     return values.get(name) ?? ''
   })

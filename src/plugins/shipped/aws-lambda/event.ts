@@ -2,11 +2,12 @@
 import { isUtf8 } from 'node:buffer'
 import { decodeBytes, decodeHeader } from '../../../base/http/header-text.ts'
 import { parseQuery } from '../../../base/http/query.ts'
-import { type Json, tryParseExact } from '../../../base/json.ts'
+import type { Json } from '../../../base/json.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { readParts } from '../../kit/editing/multipart.ts'
 import type { Forwarded } from '../../kit/functions/function-phases.ts'
+import { tryParseLenient } from '../../kit/lenient-json.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import { hasHostOfService } from '../../kit/service-change.ts'
 import type { LambdaConfig } from './schema.ts'
@@ -105,18 +106,8 @@ function parserOf(type: string) {
 
 /** Returns undefined unless the body is an object or a list in JSON. */
 function parseJson(body: Buffer): object | undefined {
-  const text = decodeBytes(body)
-  const value = tryParseExact(text) ?? tryParseExact(withEscapedBreaks(text))
+  const value = tryParseLenient(decodeBytes(body))
   return typeof value === 'object' && value !== null ? value : undefined
-}
-
-/** Kong's parser, lua-cjson, accepts line breaks and tabs inside strings. */
-function withEscapedBreaks(json: string): string {
-  let isInString = false
-  return json.replace(/\\.|["\t\n\r]/g, (token) => {
-    if (token === '"') isInString = !isInString
-    return isInString && token < ' ' ? JSON.stringify(token).slice(1, -1) : token
-  })
 }
 
 function parseParts(body: Buffer, type: string): object | undefined {

@@ -2,13 +2,13 @@
 import type { JsonObject } from '../../../base/json.ts'
 import { described, list, notForConsumers, record, text } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
-import { compilePattern, linearPattern } from '../../kit/pattern.ts'
+import { compilePattern, patternFormat } from '../../kit/pattern.ts'
 import { validatePreparation } from '../../kit/preparation.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { agentRule, checkAgent, isKnownBot } from './agents.ts'
 import { clientLibraries } from './known-bots.ts'
 
-const patterns = list(text({ is_regex: true, format: linearPattern }), { default: [] })
+const patterns = list(text({ is_regex: true, format: patternFormat(compilePattern) }), { default: [] })
 
 export const botDetection = defineShippedPlugin({
   name: 'bot-detection',

@@ -73,12 +73,67 @@ describe('the plugins for prompts', () => {
       for (const prompt of promptsWith('salad')) expect(await outcomeOf(prompt)).deep.equal(prompt)
     })
 
+    it('reads tool calls and their results in each API', async () => {
+      await plugin.configure({ deny_patterns, match_all_roles: true })
+      const assistant = (content: Json, others = {}) => ({ role: 'assistant', content, ...others })
+      const promptsWith = (text: string): Json[] => {
+        const escaped = `{"a":"${text.replace('s', '\\u0073')}"}`
+        const messages = [
+          assistant(null, { tool_calls: [{ function: { arguments: escaped } }] }),
+          { role: 'assistant', function_call: { name: text } },
+          { role: 'tool', content: text },
+          assistant([{ type: 'tool_use', input: { [text]: 1 } }]),
+          assistant([{ type: 'thinking', thinking: text }]),
+          user([{ type: 'tool_result', content: text }]),
+          user([{ type: 'tool_result', content: [{ type: 'text', text }] }, { type: 'tool_result' }]),
+        ]
+        const items = [
+          user([{ type: 'input_text', text }]),
+          assistant([{ type: 'output_text', text }], { type: 'message' }),
+          { type: 'function_call', arguments: escaped },
+          { type: 'function_call_output', output: text },
+        ]
+        return [
+          ...messages.map((message) => ({ messages: [user('hi'), message] })),
+          ...items.map((item) => ({ input: [user('hi'), item] })),
+          { input: text },
+          { input: 'hi', instructions: text },
+        ] as Json[]
+      }
+      for (const prompt of promptsWith('salary'))
+        expect(await outcomeOf(prompt), JSON.stringify(prompt)).equal('bad request')
+      for (const prompt of promptsWith('salad')) expect(await outcomeOf(prompt)).deep.equal(prompt)
+      expect(await passes(assistant(null, { audio: { id: 'a' } }))).equal(false)
+      expect(await outcomeOf({ input: [{ type: 'reasoning', encrypted_content: 'a' }] })).equal('bad request')
+
+      await plugin.configure({ allow_patterns: ['order'], match_all_roles: true })
+      expect(await passes(user('hi'), assistant([{ type: 'tool_use', name: 'order' }]))).equal(false)
+    })
+
+    it('limits the length of a prompt by a count above 1,000', async () => {
+      await plugin.configure({ deny_patterns: ['.{1200,}'] })
+      expect(await outcomeOf({ prompt: 'x'.repeat(1199) })).not.equal('bad request')
+      expect(await outcomeOf({ prompt: 'x'.repeat(1200) })).equal('bad request')
+      expect(await plugin.refusalOf({ deny_patterns: ['.{4000,}'] })).include('repeats too much')
+    })
+
+    it('reads line breaks and tabs inside strings, and sends valid JSON', async () => {
+      expect((await send('{"prompt":"a\nsalary"}')).status).equal(400)
+      await send('{\n"prompt":"a\n\tb"}')
+      expect(plugin.upstream.seen[0]?.body).equal('{"prompt":"a\\n\\tb"}')
+    })
+
     it('refuses what it cannot read', async () => {
       const prompts: Json[] = [
         [],
         {},
         { messages: [user('hi')], chat_template_kwargs: { messages: [user('other')] } },
-        { input: 'hi' },
+        { input: ['hi'] },
+        { input: 'hi', previous_response_id: 'a' },
+        { input: [{ type: 'item_reference', id: 'a' }] },
+        { input: [{ type: 'function_call', ...user('hi') }] },
+        { input: [user([{ type: 'input_image', text: 'hi' }])] },
+        { messages: [user([{ type: 'tool_result', content: [{ type: 'image' }] }])] },
         { prompt: [1, 2] },
         { messages: 'hi' },
         { messages: [null] },
@@ -146,6 +201,11 @@ describe('the plugins for prompts', () => {
       expect(await outcomeOf(say({ a: '"},{"\\\n$&', b: '{{a}}' }))).deep.equal({
         messages: [user('"},{"\\\n$& {{a}}')],
       })
+    })
+
+    it('makes valid JSON of a template with line breaks in its strings', async () => {
+      await plugin.configure({ templates: [{ name: 'say', template: '{\n"prompt": "\\"a\n\t{{a}}"}\n' }] })
+      expect(await outcomeOf(say({ a: 'x' }))).deep.equal({ prompt: '"a\n\tx' })
     })
 
     it('says what is wrong with a request', async () => {
