@@ -127,6 +127,22 @@ describe("the import of Kong's tables @slow", () => {
     )
   })
 
+  it("imports an ai-proxy for Ollama's own API with its OpenAI-compatible endpoint", async () => {
+    const kong = await filledKong()
+    const options = { llama2_format: 'ollama', upstream_url: 'http://ollama:11434/api/chat' }
+    const model = JSON.stringify({ provider: 'llama2', options })
+    await kong.query(
+      `update plugins set config = jsonb_set(config, '{model}', '${model}') where name = 'ai-proxy'`,
+    )
+    const { run, rowOf, findings } = await gatewayFor(kong)
+    await run()
+    expect(findings.join('\n')).to.match(/^warn .*\(ai-proxy\).*OpenAI-compatible API of Ollama/m)
+    expect((await rowOf('plugins', 'ai-proxy')).config.model.options).to.include({
+      llama2_format: 'openai',
+      upstream_url: 'http://ollama:11434/v1/chat/completions',
+    })
+  })
+
   it('takes the standby targets of Kong 3.12', async () => {
     const kong = await filledKong()
     await kong.query('alter table targets add failover boolean default true')

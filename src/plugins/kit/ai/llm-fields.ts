@@ -68,7 +68,7 @@ const authFields = {
 const ofVertex = withoutEffect(optionalText, noCloud)
 const ofOldApi = withoutEffect(optionalFlag, "Troop does not call Hugging Face's older API")
 const formatHelp = (provider: string) =>
-  `The format of the provider \`${provider}\`. Only \`preserve\` allows another than \`openai\`.`
+  `The format of the provider \`${provider}\`. Except with \`preserve\`, \`ollama\` is stored as \`openai\`, and other formats are refused.`
 
 const optionFields = {
   upstream_url: described(

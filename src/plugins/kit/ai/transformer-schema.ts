@@ -1,7 +1,7 @@
 // The parts of the schema that ai-request-transformer and ai-response-transformer share.
 import type { RE2JS } from 're2js'
 import { timerMsMax } from '../../../base/clock.ts'
-import type { Json } from '../../../base/json.ts'
+import type { Json, JsonObject } from '../../../base/json.ts'
 import { host } from '../../../model/checks/formats.ts'
 import { Fault } from '../../../model/fault.ts'
 import { described, flag, integer, optional, record, required, text, when } from '../../../model/fields.ts'
@@ -11,7 +11,7 @@ import type { ValuesOf } from '../../../model/values.ts'
 import { compileProgram } from '../pattern.ts'
 import { validatePreparation } from '../preparation.ts'
 import { type Llm, llmChecks, llmFields, maxRequestBodySize, plainModelFields } from './llm-fields.ts'
-import { validateProvider, warnOfProvider } from './llm-support.ts'
+import { validateProvider, warnOfProvider, withCompatibleEndpoint } from './llm-support.ts'
 
 const chat = 'llm/v1/chat'
 
@@ -60,6 +60,10 @@ export const transformerChecks: readonly EntityCheck[] = [
   { mutually_required: ['config.http_proxy_host', 'config.http_proxy_port'] },
   { mutually_required: ['config.https_proxy_host', 'config.https_proxy_port'] },
 ]
+
+export function normalizeTransformer(config: JsonObject): JsonObject {
+  return { ...config, llm: withCompatibleEndpoint(config.llm as Llm, chat) }
+}
 
 /** A model can make anything of a body, and can be told to refuse one. */
 export const transformerTraits: PluginTraits = {

@@ -4,7 +4,7 @@ import { Fault } from '../../../model/fault.ts'
 import { record, when } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { llmChecks, type Provider, plainModelFields, type RouteType } from '../../kit/ai/llm-fields.ts'
-import { validateProvider, warnOfProvider } from '../../kit/ai/llm-support.ts'
+import { validateProvider, warnOfProvider, withCompatibleEndpoint } from '../../kit/ai/llm-support.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { lacksKey, type ProxyConfig, providersOf, proxyFields } from './proxy-fields.ts'
@@ -51,6 +51,7 @@ export const aiProxy = defineShippedPlugin({
       when('config.llm_format', { eq: 'bedrock' }, 'config.model.provider', { eq: 'bedrock' }),
       when('config.llm_format', { eq: 'gemini' }, 'config.model.provider', { eq: 'gemini' }),
     ],
+    normalize: (config: Json) => normalizeConfig(config as ProxyConfig),
   },
   open: (host) => lazyPhases(async () => (await import('./phases.ts')).openPhases(host)),
 })
@@ -61,6 +62,11 @@ function validateConfig(config: ProxyConfig): string | undefined {
   if (config.fallbacks?.some(({ auth }) => auth?.allow_override))
     return "a client's own key goes only to the first provider: remove auth.allow_override from fallbacks"
   return findInProviders(config, validateProvider)
+}
+
+function normalizeConfig(config: ProxyConfig): ProxyConfig {
+  const fallbacks = config.fallbacks?.map((fallback) => withCompatibleEndpoint(fallback, config.route_type))
+  return { ...withCompatibleEndpoint(config, config.route_type), ...(fallbacks && { fallbacks }) }
 }
 
 /** Returns the first finding, with the place of its provider if that is a fallback. */

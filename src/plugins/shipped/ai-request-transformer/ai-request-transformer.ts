@@ -2,6 +2,7 @@
 import { notForConsumers, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import {
+  normalizeTransformer,
   transformerChecks,
   transformerFields,
   transformerTraits,
@@ -23,6 +24,7 @@ export const aiRequestTransformer = defineShippedPlugin({
   schema: {
     fields: { ...forHttp, ...notForConsumers, config: record(transformerFields) },
     entity_checks: transformerChecks,
+    normalize: normalizeTransformer,
   },
   open: (host) => lazyPhases(async () => (await import('./phases.ts')).openPhases(host)),
 })

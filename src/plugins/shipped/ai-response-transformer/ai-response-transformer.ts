@@ -2,6 +2,7 @@
 import { described, flag, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import {
+  normalizeTransformer,
   transformerChecks,
   transformerFields,
   transformerTraits,
@@ -31,6 +32,7 @@ export const aiResponseTransformer = defineShippedPlugin({
       }),
     },
     entity_checks: transformerChecks,
+    normalize: normalizeTransformer,
   },
   open: (host) => lazyPhases(async () => (await import('./phases.ts')).openPhases(host)),
 })

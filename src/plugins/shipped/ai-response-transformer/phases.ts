@@ -4,7 +4,7 @@ import { isObject, type Json, tryParseExact } from '../../../base/json.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
-import type { NodeHost, TypedRequest, TypedTools } from '../../api/shipped.ts'
+import type { NodeHost, NodeResponse, TypedRequest, TypedTools } from '../../api/shipped.ts'
 import { BodyRewriter } from '../../kit/ai/body-rewriter.ts'
 import type { TransformerConfig } from '../../kit/ai/transformer-schema.ts'
 import { isFieldName } from '../../kit/header-field.ts'
@@ -28,7 +28,9 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
     headers(response, config, request) {
       const tools = accessTools.get(request)
       if (!tools || response.source !== 'service') return
-      response.changeBody(async (body) => {
+      // As in Kong, plugins such as response-transformer edit the model's answer.
+      const nodeResponse = response as NodeResponse
+      nodeResponse.changeBodyFirst(async (body) => {
         if (body.length === 0) return body
         try {
           const text = await rewriter.rewrite(body, request, config, tools)

@@ -101,6 +101,19 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       }
     })
 
+    it("lets response-transformer edit the model's answer, and not its input", async () => {
+      await configure()
+      await at.plugin.setup.add('response-transformer', {
+        remove: { json: ['usage'] },
+        add: { json: ['n:1'] },
+      })
+      at.plugin.upstream.answer = (_request, response) =>
+        response.writeHead(200, { 'Content-Type': 'application/json' }).end('{"usage":0}')
+      at.first.reply = says('{"usage":1}')
+      expect((await at.post('Hello')).body).equal('{"n":"1"}')
+      expect(at.first.asked[0]?.body).nested.property('messages[1].content', '{"usage":0}')
+    })
+
     it('transforms compressed and cached responses', async () => {
       await configure()
       await at.plugin.setup.add('proxy-cache', { strategy: 'memory' })

@@ -87,6 +87,34 @@ describe('the providers of models', () => {
     ])
   })
 
+  it("are stored with the OpenAI-compatible endpoint in place of Ollama's or Anthropic's own", async () => {
+    const ollama = (upstream_url: string, others: JsonObject = {}) =>
+      llm('llama2', { llama2_format: 'ollama', upstream_url }, others)
+    const withPath = { mistral_format: 'ollama', upstream_url: 'http://o.test', upstream_path: '/api/chat' }
+    const cases: [JsonObject, string][] = [
+      [ollama('http://o.test/api/chat'), '/v1/chat/completions'],
+      [ollama('http://o.test/a/api/chat/?b=/api/chat'), '/a/v1/chat/completions?b=/api/chat'],
+      [ollama('http://o.test/api/generate', { route_type: 'llm/v1/completions' }), '/v1/completions'],
+      [llm('mistral', withPath), '/v1/chat/completions'],
+      [llm('anthropic', { upstream_url: 'http://o.test/v1/messages' }), '/v1/chat/completions'],
+    ]
+    for (const [config, path] of cases) {
+      const stored = await complete(config)
+      expect((await callOf(config)).url.href).equal(`http://o.test${path}`)
+      expect(pluginWarnings(aiProxy, config).join()).include('the path is stored as /v1/')
+      expect(JSON.stringify(stored)).not.include('ollama')
+      expect(await complete(stored)).deep.equal(stored)
+    }
+    const own = ollama('http://o.test/api/chat')
+    const url = 'model.options.upstream_url'
+    const moved = 'http://o.test/v1/chat/completions'
+    expect(await complete({ ...own, route_type: 'preserve' })).nested.property(url, 'http://o.test/api/chat')
+    const fallbacks = [{ model: own.model }]
+    expect(await complete(llm('openai', {}, { fallbacks }))).nested.property(`fallbacks[0].${url}`, moved)
+    for (const name of ['ai-request-transformer', 'ai-response-transformer'])
+      expect(await complete({ prompt: 'a', llm: own }, name)).nested.property(`llm.${url}`, moved)
+  })
+
   it('are refused with a way around, if Troop cannot call them', async () => {
     const { model } = llm('mistral', { mistral_format: 'ollama' })
     const cases: [JsonObject, RegExp, string?][] = [
@@ -96,10 +124,10 @@ describe('the providers of models', () => {
         llm('openai', {}, { auth: { header_name: 'a', header_value: 'Bearer {vault://env/a}' } }),
         /whole value/,
       ],
-      [llm('bedrock', {}, { auth: null }), /API key of Bedrock/],
-      [llm('gemini', {}, { auth: { gcp_use_service_account: true } }), /key of the Gemini API/],
+      [llm('bedrock', {}, { auth: null }), /no Claude, Nova.*API key of Bedrock/],
+      [llm('gemini', {}, { auth: { gcp_use_service_account: true } }), /Vertex AI.*key of the Gemini API/],
       [llm('gemini', {}, { llm_format: 'gemini' }), /use route_type preserve/],
-      [llm('anthropic', { upstream_url: 'http://a.test/v1/messages' }), /use route_type preserve/],
+      [llm('anthropic', { upstream_url: 'http://a.test/v1/complete' }), /use route_type preserve/],
       [llm('cohere', {}, { route_type: 'llm/v1/completions' }), /no address of cohere/],
       [llm('openai', { upstream_url: 'http://$(headers.a)/' }), /write the host out/],
       [llm('azure', { azure_instance: null }), /must set 'model.options.azure_instance'/],
@@ -118,6 +146,7 @@ describe('the providers of models', () => {
     expect(pluginWarnings(aiProxy, await complete(llm('anthropic'))).join()).include(
       'not recommend for production',
     )
+    expect(pluginWarnings(aiProxy, await complete(llm('bedrock'))).join()).include('no Claude, Nova')
     expect(pluginWarnings(aiProxy, await complete(llm('openai')))).deep.equal([])
   })
 
