@@ -3,6 +3,7 @@
 
 import { capacityOf } from '../base/admission.ts'
 import type { Clock } from '../base/clock.ts'
+import type { Row } from '../base/json.ts'
 import { LogThrottle } from '../base/logs/log-throttle.ts'
 import { type Logger, silentLogger } from '../base/logs/logger.ts'
 import type { Deadline } from '../base/threads/deadline.ts'
@@ -10,7 +11,8 @@ import { unlimitedMemory } from '../base/threads/memory-budget.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { tableOf } from '../model/stored.ts'
 import type { Plugin } from '../plugins/api/plugin.ts'
-import type { CompressionRule, NodeHost } from '../plugins/api/shipped.ts'
+import type { CompressionRule, NodeHost, ShippedPhases } from '../plugins/api/shipped.ts'
+import type { PeriodUsages, UsageQuestion } from '../plugins/api/token-usage.ts'
 import type { EndedCounts, RequestOwner } from '../reports/ended-requests.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
 import type { AccessLog } from './access-log/access-log.ts'
@@ -136,6 +138,8 @@ export interface Gateway {
   readonly needsHellos: () => boolean
   /** Says what would be done with a request, without doing it. */
   readonly explain: (request: ExplainedRequest) => Promise<RequestExplanation>
+  /** Asks the plugin of an ai-budget row. Returns null if it cannot run, or cannot reach its counters. */
+  tokenUsage(plugin: Row, question: UsageQuestion): Promise<PeriodUsages | null>
   /** Replaces the shadow run; undefined only ends it. */
   setShadow(order: ShadowOrder | undefined): void
   /** See `ShadowRun.take`. Without a run, as after a reload, it returns `failed`. */
@@ -305,6 +309,11 @@ export function createProxy(options: ProxyOptions): Gateway {
     clientAuthoritiesFor: (serverName) => certificateRequests.authoritiesFor(serverName),
     needsHellos: () => options.routes.needsHellos || certificateRequests.isUsed,
     explain: (request) => explainRequest({ ...forecastDeps, fairShare }, request),
+    async tokenUsage(row, question) {
+      const [step] = routeChains.makeChain([row], options.routes.vaults).steps
+      if (!step) return null
+      return (await (step.phases as ShippedPhases).tokenUsage?.(question, step.config, row)) ?? null
+    },
     setShadow(order) {
       shadow?.stop()
       shadow = order && new ShadowRun(forecastDeps, order)

@@ -1,34 +1,35 @@
-// OpenAI's SDK calls a real llama.cpp through key-auth, ai-proxy and ai-budget. TEST_MODEL names the file
-// that programs/small-model.py writes.
+// The SDKs of OpenAI and Anthropic call a real llama.cpp through key-auth, ai-proxy and ai-budget. TEST_MODEL
+// names the file that programs/small-model.py writes.
 import { join } from 'node:path'
 import { expect } from 'chai'
-import type { JsonObject } from '../../src/base/json.ts'
 import { readPage } from '../support/manual/reader.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
-import { chat } from '../support/plugins/scripted-model.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { requirePython } from '../support/programs/python.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
 import { eventually, until } from '../support/wait.ts'
 
-describe("OpenAI's SDK and llama.cpp, with the file of the guide", function () {
+describe('real SDKs and llama.cpp, with the file of the guide', function () {
   this.timeout(120_000)
   const resources = new AsyncDisposableStack()
   let python: string
   let node: NodeProcess
-  let toldTokens = 0
 
   before(async function () {
     const program = requireProgram(this, 'llama-server')
-    python = process.env.TEST_OPENAI_PYTHON ?? requirePython(this, 'openai')
+    python = process.env.TEST_OPENAI_PYTHON ?? requirePython(this, 'openai, anthropic')
     const model = process.env.TEST_MODEL ?? expect.fail('TEST_MODEL must name a model')
     const llama = await ServerProcess.start(program, (port) => [
       '--model',
       model,
       '--ctx-size',
-      '1024',
+      '4096',
+      '--n-predict',
+      '12',
+      '--temp',
+      '0',
       '--threads',
       '1',
       '--offline',
@@ -49,50 +50,53 @@ describe("OpenAI's SDK and llama.cpp, with the file of the guide", function () {
   })
   after(() => resources.disposeAsync())
 
-  async function ask(options: JsonObject): Promise<{ text: string; tokens: number }> {
-    const client = join(import.meta.dirname, 'programs/openai-client.py')
-    return JSON.parse(
-      await runProgram(
-        python,
-        client,
-        `${node.proxy}/v1`,
-        'support-key',
-        JSON.stringify({ max_tokens: 12, ...options }),
-      ),
+  async function ask(kind: string, calls: number): Promise<{ text: string; tokens: number }[]> {
+    const client = join(import.meta.dirname, 'programs/model-clients.py')
+    const variables = [
+      `OPENAI_BASE_URL=${node.proxy}/v1`,
+      'OPENAI_API_KEY=support-key',
+      `ANTHROPIC_BASE_URL=${node.proxy}`,
+      'ANTHROPIC_API_KEY=support-key',
+    ]
+    return JSON.parse(await runProgram('env', ...variables, python, client, kind, `${calls}`))
+  }
+
+  const usagePath = '/plugins/teams/usage/support'
+  beforeEach(() => node.askGateway('PATCH', usagePath, { spent: 0 }))
+
+  const expectSpent = (spent: number) =>
+    eventually(async () =>
+      expect((await node.askGateway('GET', usagePath)).body.periods.month).include({ spent, reserved: 0 }),
     )
-  }
 
-  /** Reads the budget by a request that cannot fit, and the metric. */
-  async function expectCounted(furtherTokens: number): Promise<void> {
-    toldTokens += furtherTokens
-    await eventually(async () => {
-      const { headers } = await node.call('/v1/chat/completions', {
-        method: 'POST',
-        headers: { authorization: 'Bearer support-key', 'content-type': 'application/json' },
-        body: JSON.stringify({ ...chat, n: 9999 }),
-      })
-      expect(2000 - Number(headers.get('x-ai-budget-remaining-month'))).equal(toldTokens)
-      expect((await node.askGateway('GET', '/metrics')).text).include(
-        `consumer="support",source="provider"} ${toldTokens}\n`,
-      )
+  const kinds = [
+    'chat',
+    'chat stream with usage',
+    'chat with tools',
+    'responses',
+    'messages',
+    'messages stream',
+    'messages with tools',
+  ]
+  for (const kind of kinds)
+    it(`counts the tokens of ten calls at once: ${kind}`, async () => {
+      const answers = await ask(kind, 10)
+      for (const { text, tokens } of answers)
+        expect([text.length, tokens]).satisfy((counts: number[]) => counts.every((count) => count > 0))
+      await expectSpent(answers.reduce((sum, { tokens }) => sum + tokens, 0))
     })
-  }
 
-  it('counts the tokens of a whole answer', async () => {
-    const { text, tokens } = await ask({})
+  it('counts a stream whose client does not ask for the usage', async () => {
+    const [{ text, tokens } = expect.fail()] = await ask('chat stream with usage', 1)
     expect(text).include('Paris')
-    await expectCounted(tokens)
+    expect(await ask('chat stream', 1)).deep.equal([{ text, tokens: null }])
+    await expectSpent(2 * tokens)
   })
 
-  it('counts the tokens of a stream, whether the client asks for them or not', async () => {
-    const { text, tokens } = await ask({ stream: true, stream_options: { include_usage: true } })
-    expect(text).include('Paris')
-    await expectCounted(tokens)
-    expect(await ask({ stream: true })).deep.equal({ text, tokens: null })
-    await expectCounted(tokens)
-  })
-
-  it('refuses in a form that the SDK knows', async () => {
-    expect(await ask({ n: 9999 })).deep.equal({ refusal: 'insufficient_quota' })
+  it('charges nothing for the list of models, counting and refusals, whose reasons the SDK shows', async () => {
+    for (const kind of ['models', 'count_tokens']) expect(await ask(kind, 1)).length(1)
+    expect((await ask('too long', 1))[0]?.text).equal('insufficient_quota: Token budget exceeded')
+    expect((await ask('wrong key', 1))[0]?.text).include('Unauthorized')
+    await expectSpent(0)
   })
 })

@@ -76,7 +76,7 @@ describe('quotas on real nodes', () => {
       async counts() {
         const rows = await query(`select used[case cardinality(windows) when 0 then 2 else 6 end]::int as used
           from (table ratelimiting_metrics union all table response_ratelimiting_metrics) as counters
-          where identifier <> '/probe/'`)
+          where identifier <> '/probe/' and identifier not like '%:30'`)
         return rows.map(({ used }) => Number(used))
       },
     },
@@ -89,7 +89,9 @@ describe('quotas on real nodes', () => {
       counts: () =>
         inRedis(async (client) => {
           const read = (key: string) => (key.includes('{') ? client.hget(key, 'current') : client.get(key))
-          return (await Promise.all((await client.keys('*')).map(read))).map(Number)
+          // The windows of 30 seconds have the reservations of ai-budget.
+          const keys = (await client.keys('*')).filter((key) => !key.endsWith(':30'))
+          return (await Promise.all(keys.map(read))).map(Number)
         }),
     },
   }

@@ -278,7 +278,7 @@ describe('policy redis', () => {
   }
 
   it('counts early and late calls in sliding windows as the model does', () =>
-    expectWindowAgreement(countingAt(countWindowsInRedis)))
+    expectWindowAgreement(countingAt(countWindowsInRedis('ratelimit'))))
 
   it('counts early and late calls in periods as the model does', () =>
     expectPeriodAgreement(countingAt(countPeriodsInRedis((_, start, period) => `${start}:${period}`, clock))))
@@ -288,7 +288,7 @@ describe('policy redis', () => {
       redis.eval(script, keys.length, ...keys, ...values) as never
     const countPeriods = countPeriodsInRedis((_, start, period) => `${start}:${period}`, clock)
     await expectRaising((request) => countPeriods(run, request), 'periods')
-    await expectRaising((request) => countWindowsInRedis(run, request), 'sizes')
+    await expectRaising((request) => countWindowsInRedis('ratelimit')(run, request), 'sizes')
   })
 
   it('counts the usage that upstreams report to response-ratelimiting, in the keys of Kong', async () => {

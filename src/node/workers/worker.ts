@@ -306,6 +306,10 @@ class ProxyWorker implements WorkerMethods {
     return (this.#gateway as Gateway).explain(request)
   }
 
+  tokenUsage(...args: Parameters<Gateway['tokenUsage']>): ReturnType<Gateway['tokenUsage']> {
+    return (this.#gateway as Gateway).tokenUsage(...args)
+  }
+
   setShadow(order: ShadowOrder | undefined): void {
     this.#gateway?.setShadow(order)
   }

@@ -1,10 +1,11 @@
 // Loads the code behind a plugin at the first request that needs it, since most nodes never do.
 import type { Phases } from '../api/plugin.ts'
+import type { ShippedPhases } from '../api/shipped.ts'
 
 /** The loaded `headers` and `log` must have nothing to do for a request whose `access` has not run. */
 export function lazyPhases<Config, Request, Tools>(
   load: () => Promise<Phases<Config, Request, Tools>>,
-): Phases<Config, Request, Tools> {
+): Phases<Config, Request, Tools> & Pick<ShippedPhases, 'tokenUsage'> {
   let phases: Phases<Config, Request, Tools> | undefined
   let loading: ReturnType<typeof load> | undefined
   return {
@@ -16,6 +17,11 @@ export function lazyPhases<Config, Request, Tools>(
     headers: (response, config, request) => phases?.headers?.(response, config, request),
     logs: (config, request) => phases?.log !== undefined && phases.logs?.(config, request) !== false,
     log: (record, config, request, times) => phases?.log?.(record, config, request, times),
+    async tokenUsage(...args) {
+      loading ??= load()
+      phases = await loading
+      return (phases as ShippedPhases).tokenUsage?.(...args)
+    },
     stop: () => phases?.stop?.(),
   }
 }

@@ -109,7 +109,8 @@ export class KnownCounts {
       const { arisen, previous } = known
       if (!arisen) return
       const stored = result.used[i] as number
-      arisen.sent += request.forced + result.granted
+      // An operator's correction can take back more than this node has passed.
+      arisen.sent = Math.max(0, arisen.sent + request.forced + result.granted)
       // Replies reach the workers in any order. Only a count below one from before the request has fallen.
       const hasFallen = stored - result.granted - Math.max(0, request.forced) < (floor?.counts[i] ?? 0)
       if (!hasFallen && stored < floorOf(arisen)) {

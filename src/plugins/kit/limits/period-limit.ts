@@ -74,9 +74,7 @@ export function identifierOf(
       return request.service?.id ?? request.clientAddress
     case 'header': {
       const value = request.headers.get(spellingIn(request.headers, header_name ?? ''))
-      if (value === undefined) return request.clientAddress
-      // It may be a secret, and too long for an index. Kong writes it to Redis as it is.
-      return policy === 'redis' ? value : hash('sha256', value)
+      return value === undefined ? request.clientAddress : identifierOfHeader(value, policy)
     }
     case 'path': {
       // Kong compares the normalized path, so another spelling evades no limit.
@@ -86,4 +84,9 @@ export function identifierOf(
     default:
       return addressOr(request, limit_by ?? 'consumer')
   }
+}
+
+/** A header's value may be a secret, and too long for an index. Kong writes it to Redis as it is. */
+export function identifierOfHeader(value: string, policy: KeyConfig['policy']): string {
+  return policy === 'redis' ? value : hash('sha256', value)
 }

@@ -23,11 +23,12 @@ export class PolicyCounters {
   readonly #host: NodeHost
   readonly #redis: RedisCounters
 
-  constructor(host: NodeHost, redisKey: RedisKey) {
+  constructor(host: NodeHost, redisKey: RedisKey, windowsPrefix = 'ratelimit') {
     this.#host = host
     this.#redis = new RedisCounters(host, () => {
       const countPeriods = countPeriodsInRedis(redisKey, host.clock)
-      return (run, request) => (request.sizes ? countWindowsInRedis : countPeriods)(run, request)
+      const countWindows = countWindowsInRedis(windowsPrefix)
+      return (run, request) => (request.sizes ? countWindows : countPeriods)(run, request)
     })
   }
 

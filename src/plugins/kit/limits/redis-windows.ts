@@ -72,25 +72,28 @@ for i, key in ipairs(KEYS) do
 end
 return {now, granted, unpack(reply, 1, (3 + parts) * n)}`
 
-export const countWindowsInRedis: CountInRedis = async (run, request) => {
-  const { identifier, sizes = [], limits, slides, at, wanted, forced, floor } = request
-  const floors = floor?.counts.flatMap((count, i) => [
-    count,
-    ...Array.from({ length: 1 + windowParts }, (_, j) => floor.windows?.[i]?.[j] ?? 0),
-  ])
-  const [now = 0, granted = 0, ...numbers] = await run(
-    script,
-    // The braces keep the keys of one caller on one shard.
-    sizes.map((seconds) => `ratelimit:{${identifier}}:${seconds}`),
-    [
-      wanted,
-      forced,
-      Number(slides),
-      Math.floor(at ?? Number.MAX_SAFE_INTEGER),
-      ...sizes,
-      ...limits.map(Number),
-      ...(floors ?? []),
-    ],
-  )
-  return { granted, used: numbers.slice(0, -sizes.length), leftMs: numbers.slice(-sizes.length), now }
+/** @param prefix  starts each key, since the ACL of a Redis user can depend on it */
+export function countWindowsInRedis(prefix: string): CountInRedis {
+  return async (run, request) => {
+    const { identifier, sizes = [], limits, slides, at, wanted, forced, floor } = request
+    const floors = floor?.counts.flatMap((count, i) => [
+      count,
+      ...Array.from({ length: 1 + windowParts }, (_, j) => floor.windows?.[i]?.[j] ?? 0),
+    ])
+    const [now = 0, granted = 0, ...numbers] = await run(
+      script,
+      // The braces keep the keys of one caller on one shard.
+      sizes.map((seconds) => `${prefix}:{${identifier}}:${seconds}`),
+      [
+        wanted,
+        forced,
+        Number(slides),
+        Math.floor(at ?? Number.MAX_SAFE_INTEGER),
+        ...sizes,
+        ...limits.map(Number),
+        ...(floors ?? []),
+      ],
+    )
+    return { granted, used: numbers.slice(0, -sizes.length), leftMs: numbers.slice(-sizes.length), now }
+  }
 }

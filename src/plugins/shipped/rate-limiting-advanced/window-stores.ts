@@ -15,7 +15,7 @@ export class WindowStores {
 
   constructor(host: NodeHost) {
     this.#host = host
-    this.#redis = new RedisCounters(host, () => countWindowsInRedis)
+    this.#redis = new RedisCounters(host, () => countWindowsInRedis('ratelimit'))
   }
 
   /** @param penalizes  counts a refused request too, in the windows that have refused it */

@@ -43,6 +43,8 @@ const table: readonly (readonly [operation: string, role: Role])[] = [
     'read-only',
   ],
   ['3 get /clustering/(data-planes|status)', 'read-only'],
+  ['3 get /plugins/\\*/usage/\\*', 'read-only'],
+  ['3 patch /plugins/\\*/usage/\\*', 'admin'],
   ['3 get /upstreams/\\*/(health|targets/all)|3 post /(config/plan|explain)', 'read-only'],
   [`(3|0.8) get ${anyRows}`, 'read-only'],
   [`3 \\w+ ${rowsOf(ofConsumers)}`, 'consumer-admin'],

@@ -1,0 +1,194 @@
+// Seeded teams use up their budgets on a node with two workers and on a data plane, beside a provider that
+// keeps its own bill. TEST_SEEDS and TEST_SEED choose the runs, and TEST_RELEASE another commit.
+import { setTimeout } from 'node:timers/promises'
+import { expect } from 'chai'
+import { Redis } from 'ioredis'
+import { seededRandom } from '../../simulation/chance.ts'
+import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
+import { TcpProxy } from '../../support/network/tcp-proxy.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { Planes } from '../../support/node/planes.ts'
+import { checkOutRelease } from '../../support/node/released-checkout.ts'
+import { chat } from '../../support/plugins/scripted-model.ts'
+import { requireProgram } from '../../support/programs/program.ts'
+import { ServerProcess } from '../../support/programs/server-process.ts'
+import { eventually, until } from '../../support/wait.ts'
+import { BillingProvider } from './billing-provider.ts'
+import { drawCall, makeCall, readTimeoutMs, teams } from './team-client.ts'
+
+const budget = 6000
+const clientsPerTeam = 6
+const callsPerClient = 6
+
+/** The seeds go through these in turn. */
+const setups = [
+  ['cluster', 'none'],
+  ['redis', 'none'],
+  ['local', 'none'],
+  ['redis', 'outage'],
+  ['cluster', 'kill'],
+  ['redis', 'kill'],
+  ['cluster', 'outage'],
+] as const
+
+const first = Number(process.env.TEST_SEED ?? 0)
+const count = Number(process.env.TEST_SEEDS ?? (process.env.TEST_SEED ? 1 : setups.length))
+
+describe("token budgets beside the provider's bill", () => {
+  const resources = new AsyncDisposableStack()
+  let postgres: TestServer
+  let planes: Planes
+  let controlPlane: NodeProcess
+  let nodes: NodeProcess[]
+  let redis: Redis
+  let redisLink: TcpProxy
+
+  before(async function () {
+    const program = requireProgram(this, 'redis-server')
+    const server = await ServerProcess.start(program, (port) => [
+      '--port',
+      `${port}`,
+      '--save',
+      '',
+      '--bind',
+      '127.0.0.1',
+    ])
+    resources.defer(() => server.stop())
+    redis = resources.adopt(new Redis(server.port), (made) => made.disconnect())
+    redisLink = resources.adopt(await TcpProxy.to('127.0.0.1', server.port), (made) => made.stop())
+    postgres = resources.adopt(await testServer(), (made) => made.remove())
+    planes = resources.adopt(await Planes.make(await postgres.database()), (made) => made.remove())
+    const commit = process.env.TEST_RELEASE
+    const how = commit
+      ? { checkout: resources.adopt(await checkOutRelease(this, commit), (one) => one.remove()).dir }
+      : {}
+    if (commit) await planes.group.database.query('drop schema public cascade; create schema public')
+    controlPlane = await planes.startControlPlane({}, how)
+    nodes = [
+      await planes.group.start({ workers: 2 }, how),
+      await planes.startDataPlane([controlPlane], { workers: 1 }, how),
+    ]
+    const service = { name: 'model', url: planes.group.upstream.url, read_timeout: readTimeoutMs, retries: 0 }
+    await controlPlane.askGateway('POST', '/services', service)
+  })
+  after(() => resources.disposeAsync())
+
+  /** Returns the path of the new route. */
+  async function addBudget(name: string, policy: string): Promise<string> {
+    const route = { name, paths: [`/${name}/`] }
+    const config = {
+      year: budget,
+      policy,
+      limit_by: 'header',
+      header_name: 'Team',
+      redis: { host: '127.0.0.1', port: redisLink.port, timeout: 2000 },
+    }
+    await until(
+      async () =>
+        (await controlPlane.askGateway('PUT', `/services/model/routes/${name}`, route)).status === 200,
+    )
+    const { status, text } = await controlPlane.askGateway('POST', `/routes/${name}/plugins`, {
+      name: 'ai-budget',
+      instance_name: name,
+      config,
+    })
+    expect(status, text).equal(201)
+    const path = `/${name}/v1/chat/completions`
+    for (const node of nodes)
+      await eventually(async () => expect(await chargeOf(node, path, 'nobody')).equal(0))
+    return path
+  }
+
+  /** A request that can never fit shows the count, up to the budget. */
+  async function chargeOf(node: NodeProcess, path: string, team: string): Promise<number> {
+    const body = JSON.stringify({ ...chat, max_tokens: 10 * budget })
+    const { headers } = await node.call(path, { method: 'POST', headers: { team }, body })
+    return budget - Number(headers.get('x-ai-budget-remaining-year') ?? Number.NaN)
+  }
+
+  async function storedCounts(): Promise<[key: string, count: number][]> {
+    const query = `select api_id || identifier as key, used[6] from ratelimiting_metrics where identifier like 'tokens:%'`
+    const rows = await planes.group.database.query(query).catch(() => [])
+    const keys = await redis.keys('ai-budget:*:year')
+    const inRedis = await Promise.all(keys.map(async (key) => ({ key, used: await redis.get(key) })))
+    return [...rows, ...inRedis].map(({ key, used }) => [String(key), Number(used)])
+  }
+
+  /** Returns the counts that have fallen before `work` ended. */
+  async function fallsDuring(work: Promise<unknown>): Promise<string[]> {
+    const highest = new Map<string, number>()
+    const falls: string[] = []
+    const ended = work.then(() => true)
+    do
+      for (const [key, count] of await storedCounts()) {
+        if (count < (highest.get(key) ?? 0)) falls.push(`${key} fell from ${highest.get(key)} to ${count}`)
+        highest.set(key, count)
+      }
+    while (!(await Promise.race([ended, setTimeout(25)])))
+    return falls
+  }
+
+  const faults = {
+    async none() {},
+    async kill(_policy: string, victim: NodeProcess) {
+      victim.signal('SIGKILL')
+      await victim.ended()
+      await victim.launch()
+    },
+    async outage(policy: string) {
+      await (policy === 'redis' ? redisLink.isolate() : postgres.stop())
+      await setTimeout(2500)
+      await (policy === 'redis' ? redisLink.mend() : postgres.start())
+    },
+  }
+
+  for (let seed = first; seed < first + count; seed++) {
+    const [policy, fault] = setups[seed % setups.length] as (typeof setups)[number]
+
+    it(`seed ${seed}: policy ${policy}, fault ${fault}`, async () => {
+      const random = seededRandom(seed + 1)
+      const provider = new BillingProvider()
+      planes.group.upstream.answer = provider.answer
+      const path = await addBudget(`seed-${seed}`, policy)
+      const used = policy === 'local' ? nodes.slice(0, 1) : nodes
+      const anyNode = () => used[Math.floor(random.fraction() * used.length)] as NodeProcess
+      const plans = teams.flatMap((team) =>
+        Array.from({ length: clientsPerTeam }, () =>
+          Array.from({ length: callsPerClient }, () => drawCall(random, team)),
+        ),
+      )
+      const [victim, faultAtMs] = [anyNode(), 100 + random.fraction() * 400]
+      const urls = new Map(used.map((node) => [node, `${node.proxy}${path}`]))
+
+      const wronglyRefused: string[] = []
+      const clients = plans.map(async (calls) => {
+        for (const call of calls) {
+          const outcome = await makeCall(call, () => urls.get(anyNode()) as string)
+          const bill = provider.billOf(call.team)
+          if (outcome === 'final refusal' && bill + call.needs <= budget)
+            wronglyRefused.push(`${call.team} needed ${call.needs} tokens at a bill of ${bill}`)
+        }
+      })
+      const disturbed = setTimeout(faultAtMs).then(() => faults[fault](policy, victim))
+      const done = Promise.all([...clients, disturbed]).then(() => until(() => provider.open === 0))
+
+      expect({ falls: await fallsDuring(done), wronglyRefused }).deep.equal({ falls: [], wronglyRefused: [] })
+      for (const team of teams) {
+        const bill = provider.billOf(team)
+        expect(bill, `the bill of ${team}`).above(0)
+        expect(await chargeOf(anyNode(), path, team), `the charge of ${team}`).at.most(bill)
+      }
+      if (fault !== 'none') return
+      expect(provider.billOf('bounded')).at.most(budget + provider.billOf('bounded', 'error'))
+      for (const team of ['bounded', 'open'])
+        await eventually(async () => {
+          const { body } = await controlPlane.askGateway('GET', `/plugins/seed-${seed}/usage/${team}`)
+          const counts = Object.values<typeof body>(body.nodes ?? { all: body.periods }).map(
+            ({ year }) => year,
+          )
+          const sumOf = (name: string) => counts.reduce((sum, count) => sum + count[name], 0)
+          expect([sumOf('spent'), sumOf('reserved')], team).deep.equal([provider.billOf(team), 0])
+        })
+    })
+  }
+})

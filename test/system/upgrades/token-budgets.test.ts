@@ -1,0 +1,72 @@
+// A budget of 0.7.0 keeps its count through a rolling upgrade and a rollback.
+import { expect } from 'chai'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
+import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { chat, ScriptedModel } from '../../support/plugins/scripted-model.ts'
+import { requireProgram } from '../../support/programs/program.ts'
+import { ServerProcess } from '../../support/programs/server-process.ts'
+import { eventually } from '../../support/wait.ts'
+
+const policies = ['cluster', 'redis']
+
+describe('token budgets beside 0.7.0 @slow', () => {
+  it('keep their counts in Postgres and in Redis', async function () {
+    const program = requireProgram(this, 'redis-server')
+    await using resources = new AsyncDisposableStack()
+    const checkout = resources.adopt(await checkOutRelease(this, releases['0.7.0']), (made) =>
+      made.remove(),
+    ).dir
+    const server = await ServerProcess.start(program, (port) => [
+      '--port',
+      `${port}`,
+      '--save',
+      '',
+      '--bind',
+      '127.0.0.1',
+    ])
+    resources.defer(() => server.stop())
+    const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
+    await group.database.query('drop schema public cascade; create schema public')
+    const model = new ScriptedModel(group.upstream)
+    const settings = { cluster: patientCluster }
+    const [one, two] = [await group.start(settings, { checkout }), await group.start(settings, { checkout })]
+    await one.askGateway('POST', '/services', { name: 'model', url: group.upstream.url })
+    for (const policy of policies) {
+      const config = { year: 5000, policy, redis: { host: '127.0.0.1', port: server.port, timeout: 20_000 } }
+      await one.askGateway('POST', '/services/model/routes', { name: policy, paths: [`/${policy}`] })
+      await one.askGateway('POST', `/routes/${policy}/plugins`, { name: 'ai-budget', config })
+    }
+
+    let spent = 0
+    async function useAll(): Promise<void> {
+      const post = (node: NodeProcess, policy: string, more = {}) =>
+        node.call(`/${policy}/v1/chat/completions`, {
+          method: 'POST',
+          body: JSON.stringify({ ...chat, ...more }),
+        })
+      spent += 2 * 15
+      for (const policy of policies) {
+        for (const node of [one, two]) expect((await post(node, policy)).status).equal(200)
+        for (const node of [one, two])
+          await eventually(async () => {
+            const { headers } = await post(node, policy, { max_tokens: 9999 })
+            expect(5000 - Number(headers.get('x-ai-budget-remaining-year')), policy).equal(spent)
+          })
+      }
+    }
+
+    await useAll()
+    for (const how of [{}, { checkout }])
+      for (const node of [one, two]) {
+        node.signal('SIGQUIT')
+        await node.ended()
+        node.how = how
+        await node.launch()
+        await useAll()
+      }
+    expect(new Set(model.prompts.map(({ max_tokens }) => max_tokens)), 'the stored cap').deep.equal(
+      new Set([1024]),
+    )
+  })
+})

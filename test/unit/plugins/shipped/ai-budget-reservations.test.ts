@@ -1,0 +1,95 @@
+// Reservations on counters that outlive their holder, as Postgres and Redis do.
+import { expect } from 'chai'
+import { silentLogger } from '../../../../src/base/logs/logger.ts'
+import { LocalCounters, localCountersBuffer } from '../../../../src/limits/counters/local-counters.ts'
+import { PolicyCounters } from '../../../../src/plugins/kit/limits/policy-counters.ts'
+import { Account, redisKey } from '../../../../src/plugins/shipped/ai-budget/account.ts'
+import { Reservation } from '../../../../src/plugins/shipped/ai-budget/reservation.ts'
+import { refusalOf } from '../../../../src/plugins/shipped/ai-budget/verdict-messages.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+
+describe('the reservations of ai-budget', () => {
+  let clock: ManualClock
+  let counters: PolicyCounters
+  const configOf = (limits: object) => ({ policy: 'local', sync_rate: -1, redis: {}, ...limits }) as never
+
+  beforeEach(() => {
+    clock = new ManualClock()
+    const local = new LocalCounters({
+      buffer: localCountersBuffer(64),
+      owner: 1,
+      clock,
+      logger: silentLogger,
+    })
+    counters = new PolicyCounters(
+      { counters: { local }, windowCounters: { local }, clock } as never,
+      redisKey,
+    )
+  })
+
+  async function reserve(
+    least: number,
+    { most = least, limits = { year: 1000 } as object, holder = clock } = {},
+  ) {
+    const config = configOf(limits)
+    const reservation = new Reservation(new Account(counters, {}, config, 'team'), { least, most }, holder)
+    const verdict = (await reservation.verdict) ?? expect.fail('no verdict')
+    const refusal = () => refusalOf(verdict, reservation, config).answer
+    return { reservation, outcome: verdict.outcome, reserved: verdict.balances[0]?.reserved, refusal }
+  }
+
+  it('block others only for a short time, whereas spent tokens refuse them for good', async () => {
+    const { reservation } = await reserve(900)
+    const blocked = await reserve(200)
+    expect(blocked.refusal()).deep.include({
+      status: 429,
+      headers: { 'X-Should-Retry': 'true', 'Retry-After': '2' },
+    })
+    await reservation.settle(801)
+    expect((await reserve(200)).refusal().headers).include({ 'X-Should-Retry': 'false' })
+    expect((await reserve(199)).outcome).equal('granted')
+  })
+
+  it('take only what is left for a request without a limit', async () => {
+    expect(await reserve(10, { most: 600 })).include({ outcome: 'granted', reserved: 600 })
+    const { reservation, reserved } = await reserve(10, { most: 600 })
+    expect([reserved, (await reserve(10, { most: 600 })).outcome]).deep.equal([1000, 'reserved'])
+    await reservation.settle(0)
+    expect(await reserve(400)).include({ outcome: 'granted', reserved: 1000 })
+  })
+
+  it('last while they are renewed, and end with their settlement', async () => {
+    const { reservation } = await reserve(900)
+    for (let seconds = 0; seconds < 200; seconds += 7) {
+      clock.advance(7000)
+      expect(await reserve(101), `after ${seconds} s`).include({ outcome: 'reserved', reserved: 900 })
+    }
+    await reservation.settle(0)
+    expect((await reserve(1000)).outcome).equal('granted')
+  })
+
+  for (const offsetMs of [0, 12_000, 29_999])
+    it(`expire within a minute of their holder's death, ${offsetMs} ms into a window`, async () => {
+      clock.advance(offsetMs)
+      // The timers of this clock never fire.
+      const holder = new ManualClock()
+      holder.advance(offsetMs)
+      await reserve(900, { holder })
+      clock.advance(30_000)
+      expect((await reserve(1000)).outcome).equal('reserved')
+      clock.advance(30_000)
+      expect((await reserve(1000)).outcome).equal('granted')
+    })
+
+  it('do not block the next window of a short period, for which SDKs may wait', async () => {
+    const limits = { minute: 1000 }
+    await (await reserve(500, { limits })).reservation.settle(500)
+    await reserve(500, { limits })
+    expect((await reserve(501, { limits })).refusal().headers).deep.equal({
+      'X-Should-Retry': 'true',
+      'Retry-After': '60',
+    })
+    clock.advance(60_000)
+    expect((await reserve(1000, { limits })).outcome).equal('granted')
+  })
+})
