@@ -9,7 +9,14 @@ import type { Fields } from './schema.ts'
 export function withoutAddedDefaults(fields: Fields, row: Row): Row {
   const defaults = addedDefaults(fields)
   if (defaults.size === 0 || !isObject(row.config)) return row
-  const config = mapObject(row.config, (value, name) => (value === defaults.get(name) ? undefined : value))
+  const wasRequired = (name: string) => fields.config?.fields?.[name]?.wasRequired
+  const { config: given } = row
+  // A node takes a `config` that both lacks one of its fields and has an unknown one for that of a custom
+  // plugin with the same name, and responds with 503 (`isForNamesake`).
+  const hasNewField = [...defaults].some(([name, usual]) => !wasRequired(name) && given[name] !== usual)
+  const config = mapObject(given, (value, name) =>
+    value === defaults.get(name) && !(hasNewField && wasRequired(name)) ? undefined : value,
+  )
   return { ...row, config }
 }
 

@@ -37,7 +37,8 @@ function withoutAuto(field: Field): Field {
 }
 
 function printMember(name: string, member: unknown): Json | undefined {
-  if (['isShownIfSet', 'isAdded', 'isWithoutEffect', 'mayHoldKey', 'embeds'].includes(name)) return undefined
+  if (['isShownIfSet', 'isAdded', 'wasRequired', 'isWithoutEffect', 'mayHoldKey', 'embeds'].includes(name))
+    return undefined
   // A default may have a member called `fields`.
   if (name === 'default') return member as Json
   return name === 'fields' || name === 'shorthand_fields' ? printFields(member as Fields) : print(member)

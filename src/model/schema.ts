@@ -95,6 +95,8 @@ export interface Field extends Constraints {
    * not stored (added-fields.ts), and must not be a list or a record.
    */
   readonly isAdded?: boolean
+  /** With `isAdded`, for a field that a released version has and always stores; see added-fields.ts. */
+  readonly wasRequired?: boolean
   /**
    * True if the field has no effect in Troop. The Admin UI hides it, and the manual lists it below its table.
    */

@@ -4,11 +4,13 @@
 import { formatAddress } from '../../src/base/net/address.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Deadline } from '../../src/base/threads/deadline.ts'
+import { unlimitedMemory } from '../../src/base/threads/memory-budget.ts'
 import type { WriteBatch } from '../../src/base/write-batch.ts'
 import type { Balancing } from '../../src/proxy/balancing/balancing.ts'
 import { Headers } from '../../src/proxy/http/headers.ts'
 import { Attempts, type AttemptsContext } from '../../src/proxy/outbound/attempts.ts'
 import { HttpExchange } from '../../src/proxy/outbound/exchange.ts'
+import { LateResponses } from '../../src/proxy/outbound/late-responses.ts'
 import type {
   Exchange,
   Outbound,
@@ -69,6 +71,7 @@ export class SimulatedOutbound implements Outbound {
       heldBytesMax: 0,
       counters: new ProxyCounters(),
       writes: writes as WriteBatch,
+      lateResponses: new LateResponses({ outbound: this, clock, memory: unlimitedMemory }),
       onExhausted() {},
     }
     this.#context = {

@@ -42,6 +42,7 @@ import { ConcernedRows } from './planning/concerned-rows.ts'
 import { declaredEntities } from './planning/declared-entities.ts'
 import { addFileConcerns } from './planning/file-concerns.ts'
 import { describeIssuedLosses } from './planning/issued-losses.ts'
+import { describeLoosenedBudgets } from './planning/loosened-budgets.ts'
 import { describeLostExpiries } from './planning/lost-expiries.ts'
 import { maskEntries } from './planning/masked-files.ts'
 import type { StoredRows } from './planning/matching.ts'
@@ -436,6 +437,7 @@ export class GatewayConfiguration {
       ...(tags.length > 0 ? describeOutsideRoutes(plan, checks.rows, model) : []),
       ...describeOpenings(plan, stored, model, first?.name),
       ...describeLostExpiries(plan.changes, clock.now()),
+      ...describeLoosenedBudgets(plan.changes),
     ]
     const told = [...unmet, ...warnings.map((fault) => errorOf(fault.toJSON()))]
     const rowsOf = (kind: string) => plan.rowsOf(kind).map(({ row }) => row)

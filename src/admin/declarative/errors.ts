@@ -120,6 +120,13 @@ export class ExpiryRemoved extends FileWarning {
   }
 }
 
+/** A plan removes the answer limit of ai-budget, or resets its counts. */
+export class BudgetLoosened extends FileWarning {
+  constructor(message: string, place: FaultPlace, hint: string) {
+    super('budget-loosened', message, place, hint)
+  }
+}
+
 /** A variable such as `$X` was not filled. Its name would be stored as the value, even as a password. */
 export class NotFilled extends FileWarning {
   constructor(variable: string, place: FaultPlace) {

@@ -11,6 +11,7 @@ import type { AttemptRecord } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import type { LoginOwner } from './connection-login.ts'
 import { describeReason, failureReason } from './failure-reason.ts'
+import type { LateResponses } from './late-responses.ts'
 import type { OutboundRequest, ResponseReceiver } from './outbound.ts'
 import type { ConnectionWaiter, Pool } from './pool.ts'
 import { ReadAhead } from './read-ahead.ts'
@@ -34,6 +35,7 @@ export interface ExchangeContext {
   readonly heldBytesMax: number
   readonly counters: ProxyCounters
   readonly writes: WriteBatch
+  readonly lateResponses: LateResponses
   /** Called when the system has no file descriptor or port left for a connection. */
   onExhausted(): void
 }
@@ -205,9 +207,24 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   abort(): void {
+    const isAwaited = this.#awaitsResponse
     if (!this.#settle()) return
-    this.#connection?.destroy()
+    if (!isAwaited || !this.#readLate('abort', this.#connection)) this.#connection?.destroy()
     this.#tunnel?.close()
+  }
+
+  /** True if the upstream has the whole request, and its response is incomplete. */
+  get #awaitsResponse(): boolean {
+    return (
+      (this.#waiting === 'read' || this.#waiting === 'drain') && !this.#isHeadPending && this.#isBodyEnded
+    )
+  }
+
+  /** Returns true if a plugin takes over the response, and with it the connection. */
+  #readLate(cause: 'timeout' | 'abort' | 'end', connection?: UpstreamConnection): boolean {
+    const reader = this.#request.origin?.lateReader?.(cause)
+    if (reader) this.#context.lateResponses.adopt(this.#request, reader, connection)
+    return reader !== undefined
   }
 
   /** Fails if the current wait exceeds its timeout. Sweeps are rare, so this can be late, but never early. */
@@ -356,6 +373,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     // After an early response, the rest of the body is not sent, so the connection can't be reused.
     const connection = this.#connection
     connection?.release(isReusable && this.#isBodyEnded, connection.hasLogin ? this.#loginOwner : undefined)
+    this.#readLate('end')
     this.#receiver.onEnd(trailers)
   }
 
@@ -496,9 +514,10 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   #failWith(error: UpstreamFailed, repeatable: Repeatable, isHarmless = false): void {
     const connection = this.#connection
+    const isLate = error.reason === 'read-timeout' && this.#awaitsResponse
     if (!this.#stop()) return
     if (connection) this.#pool.onFailure(connection, error.reason)
-    connection?.destroy()
+    if (!isLate || !this.#readLate('timeout', connection)) connection?.destroy()
     this.#owner.onFailure({ error, repeatable, isHarmless })
   }
 

@@ -26,6 +26,7 @@ import { type ExchangeContext, HttpExchange } from './exchange.ts'
 import { HostResolver } from './host-resolver.ts'
 import { Http2Exchange, type Http2ExchangeContext } from './http2-exchange.ts'
 import { Http2Pool } from './http2-pool.ts'
+import { LateResponses } from './late-responses.ts'
 import type {
   Exchange,
   Outbound,
@@ -169,6 +170,11 @@ export class HttpOutbound implements Outbound {
         heldBytesMax,
         counters,
         writes: options.writes ?? new WriteBatch(clock),
+        lateResponses: new LateResponses({
+          outbound: this,
+          clock,
+          memory: options.memory ?? unlimitedMemory,
+        }),
         // Closing idle connections frees descriptors for the whole process.
         onExhausted: () => this.#closeIdle(),
       },
@@ -230,7 +236,9 @@ export class HttpOutbound implements Outbound {
     this.#closeIdle()
   }
 
+  /** Closes the connections that no client waits for. */
   #closeIdle(): void {
+    this.#context.http.lateResponses.closeAll()
     for (const { pool } of this.#pools.values()) pool.closeIdle()
   }
 

@@ -3,6 +3,7 @@
 
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import type { LateReaderSource } from '../../plugins/api/late-reader.ts'
 import type { Refusal } from '../../plugins/api/plugin.ts'
 import type { Balancer } from '../balancing/balancer.ts'
 import type { HashedRequest } from '../balancing/hash-value.ts'
@@ -52,8 +53,11 @@ export interface OutboundRequest {
   readonly clientAddress?: string
   /** Unless this is true, `Host` becomes the name of the target that a balancer chooses. */
   readonly preservesHost?: boolean
-  /** For balancers that look at the request. */
-  readonly origin?: HashedRequest & { readonly route?: { readonly id: string } | null }
+  /** For balancers that look at the request, and for late-responses.ts. */
+  readonly origin?: HashedRequest & {
+    readonly route?: { readonly id: string } | null
+    readonly lateReader?: LateReaderSource
+  }
 }
 
 export interface FailureReceiver {

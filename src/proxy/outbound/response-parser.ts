@@ -165,6 +165,10 @@ export class ResponseParser {
     }
   }
 
+  handOver(callbacks: ParserCallbacks): void {
+    this.#callbacks = callbacks
+  }
+
   /** Stops all callbacks. */
   detach(): void {
     this.#callbacks = undefined

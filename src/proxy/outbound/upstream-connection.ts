@@ -146,6 +146,13 @@ export class UpstreamConnection {
     this.parser.begin(method, user)
   }
 
+  /** Gives the rest of the current response to another user. */
+  handOver(user: ConnectionUser): void {
+    this.#user = user
+    this.parser.handOver(user)
+    this.resume()
+  }
+
   /** Returns false to wait for `onDrain`. */
   write(text: string): boolean {
     return this.#socket.write(text, 'latin1')

@@ -149,6 +149,7 @@ function withOwnReferences(entity: string, document: JsonObject): JsonObject {
 
 /** Kong has these fields only with its router for expressions, or in its paid version. */
 function withAddedFields(entity: string, document: JsonObject): JsonObject {
+  const { fallbacks, include_usage } = proxyFields
   const added: Record<string, JsonObject[]> = {
     // Kong's `priority` has a default, which decK would fill in.
     routes: [
@@ -175,7 +176,7 @@ function withOwnFields(plugin: string, document: JsonObject): JsonObject {
   const one_of = ['parent_drop_probability_fallback', 'parent_probability_fallback']
   const added: Record<string, JsonObject[]> = {
     opentelemetry: [{ sampling_strategy: { type: 'string', one_of } }],
-    'ai-proxy': schemaDocument({ fields: { fallbacks: proxyFields.fallbacks } }).fields as JsonObject[],
+    'ai-proxy': schemaDocument({ fields: { fallbacks, include_usage } }).fields as JsonObject[],
     acl: [{ include_consumer_groups: { type: 'boolean', required: false, default: false } }],
   }
   const fields = (document.fields as readonly JsonObject[]).map((field) => {

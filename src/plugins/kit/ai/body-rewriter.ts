@@ -11,12 +11,12 @@ import type { Destination } from '../../api/stand-in.ts'
 import { FailureLog } from '../failure-log.ts'
 import { ClientCache } from '../http/client-cache.ts'
 import type { HttpResult } from '../http/http-client.ts'
+import { AnswerMeter } from './answer-meter.ts'
 import { KeyFilter, withoutApiKey } from './key-filter.ts'
 import { badPrompt } from './prompt-body.ts'
 import { providerCall } from './provider-call.ts'
 import { estimatePrompt } from './token-estimates.ts'
 import { compileExtraction, type TransformerConfig } from './transformer-schema.ts'
-import { UsageMeter } from './usage-meter.ts'
 import { addModelUse, type ModelUse } from './usage-record.ts'
 
 const extractionOf = memoize(({ transformation_extract_pattern: source }: TransformerConfig) =>
@@ -77,8 +77,7 @@ export class BodyRewriter {
     const startedAt = clock.monotonic()
     const result = await this.#send(providerCall(llm, { routeType: 'llm/v1/chat', body }), config, signal)
     const response = new KeyFilter([llm]).cleanText(result.body.toString())
-    const meter = new UsageMeter()
-    meter.promptEstimate = estimatePrompt(body)
+    const meter = new AnswerMeter({ promptTokens: estimatePrompt(body) })
     meter.onData(Buffer.from(response))
     meter.onEnd()
     return {

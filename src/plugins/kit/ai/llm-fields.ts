@@ -2,6 +2,7 @@
 import { withoutPartialReference } from '../../../model/checks/formats.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
+  added,
   described,
   flag,
   integer,
@@ -165,6 +166,11 @@ export type Provider = ValuesOf<typeof providerFields>
 export type Llm = ValuesOf<typeof llmFields>
 export type Model = Provider['model']
 export type RouteType = Llm['route_type']
+
+export const includeUsage = described(
+  added(flag(true)),
+  'Asks for the usage of a stream with `stream_options`, if a budget or `log_statistics` counts it. Turn it off for a server that rejects this field. Troop then estimates the tokens.',
+)
 
 export const maxRequestBodySize = withoutEffect(
   { type: 'integer', default: 8192, gt: 0 },

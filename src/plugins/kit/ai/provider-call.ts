@@ -1,7 +1,8 @@
 // Builds the request for one provider: its address, its key, its model and its options.
-import { type JsonObject, setMember } from '../../../base/json.ts'
+import { type JsonObject, mapObject, setMember } from '../../../base/json.ts'
 import type { Destination } from '../../api/stand-in.ts'
 import { withAnswerLimit } from './answer-limit.ts'
+import { type Endpoint, endpointOf, type ProviderAddress, rejectsNewFields } from './endpoints.ts'
 import type { Model, Provider, RouteType } from './llm-fields.ts'
 
 /** The part of a request that is the same for all providers. */
@@ -16,10 +17,12 @@ export interface ProviderRequest {
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** Older versions of Azure's API refuse `stream_options` and `max_completion_tokens`, by its changelog. */
-const azureUsageSince = '2024-09-01'
-
-export function providerCall(provider: Provider, question: ProviderRequest): Destination {
+/** @param prepare  makes the last changes to a prompt */
+export function providerCall(
+  provider: Provider,
+  question: ProviderRequest,
+  prepare = (prompt: JsonObject, _endpoint: Endpoint | undefined) => prompt,
+): Destination {
   const { model } = provider
   const auth = question.routeType === 'preserve' ? provider.auth : compatibleAuth(provider)
   const url = providerUrl(model, question)
@@ -30,9 +33,13 @@ export function providerCall(provider: Provider, question: ProviderRequest): Des
     url.searchParams.set(auth.param_name, auth.param_value ?? '')
   if (Buffer.isBuffer(question.body)) return { url, headers, body: question.body }
 
-  const body = { ...promptFor(model, url, question.body, question.routeType) }
-  // Mistral's own API reports the usage of a stream unasked, and answers 422 if it is asked.
-  if (isOldAzure(model, url) || url.hostname.endsWith('.mistral.ai')) delete body.stream_options
+  const address = addressOf(model, url, question.routeType)
+  const prompt = promptFor(model, question.body, question.routeType)
+  const endpoint = endpointOf(address, prompt)
+  const body = {
+    ...prepare(question.routeType === 'preserve' ? prompt : withLimit(prompt, model, endpoint), endpoint),
+  }
+  if (rejectsNewFields(address)) delete body.stream_options
   if (auth?.param_name && auth.param_location === 'body') setMember(body, auth.param_name, auth.param_value)
   headers['content-type'] = 'application/json'
   return { url, headers, body: Buffer.from(JSON.stringify(body)) }
@@ -67,6 +74,21 @@ export function providerUrl(model: Model, question: Omit<ProviderRequest, 'body'
   return url
 }
 
+/** Except with `preserve`, the route type states the format of an address with any path. */
+export function addressOf({ provider, options }: Model, url: URL, routeType: RouteType): ProviderAddress {
+  const operation = operationOf(routeType)
+  return {
+    host: url.hostname,
+    path: routeType === 'preserve' || url.pathname.endsWith(operation) ? url.pathname : operation,
+    apiVersion: url.searchParams.get('api-version'),
+    provider: provider === 'mistral' && options?.mistral_format === 'ollama' ? 'ollama' : provider,
+  }
+}
+
+function operationOf(routeType: RouteType): string {
+  return routeType === 'llm/v1/chat' ? '/chat/completions' : '/completions'
+}
+
 /** Returns the URL below which the provider serves OpenAI's format. */
 function baseOf({ provider, options }: Model): string {
   const bases = {
@@ -90,7 +112,7 @@ function pathOf(
   { routeType, path = '/' }: Omit<ProviderRequest, 'body'>,
 ): string {
   const chosen = options?.upstream_path?.replace(/^\/*/, '/')
-  const operation = routeType === 'llm/v1/chat' ? '/chat/completions' : '/completions'
+  const operation = operationOf(routeType)
   if (routeType === 'preserve' && !chosen) return path
   if (!options?.upstream_url) {
     if (!chosen) return base + operation
@@ -102,9 +124,9 @@ function pathOf(
   return isBase ? `${base.replace(/(?:\/v1)?\/?$/, '')}/v1${operation}` : base
 }
 
-function promptFor(model: Model, url: URL, asked: JsonObject, routeType: RouteType): JsonObject {
+function promptFor(model: Model, asked: JsonObject, routeType: RouteType): JsonObject {
   const named = model.name ? { ...asked, model: model.name } : asked
-  if (routeType !== 'preserve') return withLimit(withOptions(named, model), model, url)
+  if (routeType !== 'preserve') return withOptions(named, model)
   return 'model' in asked ? named : asked
 }
 
@@ -117,27 +139,20 @@ function withOptions(asked: JsonObject, { provider, options }: Model): JsonObjec
   return body
 }
 
-/**
- * Sets the lower one of the request's limit and the model's, under the name that this model knows. The limit
- * is never raised, since ai-budget has reserved no more than the request's.
- */
-function withLimit(body: JsonObject, model: Model, url: URL): JsonObject {
-  const { max_tokens, max_completion_tokens, ...others } = body
-  const asked = [max_tokens, max_completion_tokens].flatMap((limit) =>
-    typeof limit === 'number' && limit >= 1 ? limit : [],
-  )
+/** Sets the lower one of the request's limit and the model's, under a name that the endpoint accepts. */
+function withLimit(body: JsonObject, model: Model, endpoint: Endpoint | undefined): JsonObject {
+  const names = ['max_tokens', 'max_completion_tokens']
+  const asked = names
+    .map((name) => body[name])
+    .flatMap((limit) => (typeof limit === 'number' && limit >= 1 ? limit : []))
   const tokens = Math.min(tokensMaxOf(model), ...asked)
   if (tokens === Infinity) return body
-  const keepsNewName =
-    max_completion_tokens != null && ['openai', 'azure'].includes(model.provider) && !isOldAzure(model, url)
-  return withAnswerLimit(keepsNewName ? body : others, '/completions', tokens)
+  const isRejected = (name: string) => names.includes(name) && !endpoint?.limitNames?.includes(name)
+  const accepted = mapObject(body, (value, name) => (isRejected(name) ? undefined : value))
+  return withAnswerLimit(accepted, endpoint, tokens)
 }
 
 /** Returns Infinity for a model without a limit. */
 export function tokensMaxOf({ options }: Model): number {
   return options?.max_tokens && options.max_tokens > 0 ? options.max_tokens : Infinity
-}
-
-function isOldAzure({ provider }: Model, { searchParams }: URL): boolean {
-  return provider === 'azure' && (searchParams.get('api-version') ?? '') < azureUsageSince
 }

@@ -4,18 +4,17 @@ import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 /** English has about four bytes per token. Prompts get a margin, since budgets reserve by their estimate. */
 const bytesPerToken = { prompt: 3, answer: 4 }
 
-/** The price of an image, a sound or a file, whose bytes say little about its tokens. */
-const mediaTokens = 1000
+/** The price of an image, whose bytes say little about its tokens. Files have it too, by default. */
+export const mediaTokens = 1000
 
-const mediaTypes = new Set<unknown>([
+const imageTypes = new Set<unknown>([
   'image',
   'image_url',
   'input_image',
-  'input_audio',
-  'file',
-  'input_file',
-  'base64',
+  'computer_screenshot',
+  'image_generation_call',
 ])
+const fileTypes = new Set<unknown>(['file', 'input_file', 'input_audio', 'audio_url', 'video_url', 'base64'])
 
 /** The members that hold generated text, in the formats of OpenAI, Anthropic and Gemini. */
 const textNames = new Set([
@@ -29,17 +28,31 @@ const textNames = new Set([
   'reasoning_content',
 ])
 
-/** Counts the whole body, since a model also reads tools and schemas. Nothing in a tool is a medium. */
-export function estimatePrompt({ tools, ...prompt }: JsonObject): number {
-  let media = 0
+/**
+ * Counts the whole body, since a model also reads tools and schemas. Nothing in a tool is a medium.
+ * @param fileTokens  the price of a document, a sound or a video
+ */
+export function estimatePrompt({ tools, ...prompt }: JsonObject, fileTokens = mediaTokens): number {
+  let tokens = 0
   const text = JSON.stringify(prompt, (name, value) => {
     const isPart = isObject(value) && name !== '' && (value.role ?? value.text) === undefined
-    if (!isPart || !(mediaTypes.has(value.type) || value.inlineData || value.inline_data)) return value
-    media++
+    const medium = isPart ? mediumOf(value, name) : undefined
+    if (!medium) return value
+    tokens += medium === 'image' ? mediaTokens : fileTokens
     return null
   })
   const bytes = Buffer.byteLength(text + (JSON.stringify(tools) ?? ''))
-  return Math.ceil(bytes / bytesPerToken.prompt) + media * mediaTokens
+  return Math.ceil(bytes / bytesPerToken.prompt) + tokens
+}
+
+function mediumOf(part: JsonObject, name: string): 'image' | 'file' | undefined {
+  if (imageTypes.has(part.type)) return 'image'
+  // Anthropic's documents have a `source`, and Gemini's parts have no `type`.
+  if (fileTypes.has(part.type) || (name === 'source' && part.type === 'url')) return 'file'
+  const data = part.inlineData ?? part.inline_data ?? part.fileData ?? part.file_data
+  if (!isObject(data)) return undefined
+  const mimeType = data.mimeType ?? data.mime_type
+  return typeof mimeType === 'string' && mimeType.startsWith('image/') ? 'image' : 'file'
 }
 
 /** Counts the generated text in a response, or in one event of a stream. */

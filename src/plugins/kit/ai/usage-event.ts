@@ -5,9 +5,6 @@ import { isEmptyList, isObject, type JsonObject, tryParseObject } from '../../..
 /** The event has some hundred bytes. A longer one than this passes without waiting for its end. */
 const eventBytesMax = 16 * 1024
 
-/** The streams of these endpoints always report usage, and do not know the option. */
-const reportsUnasked = /\/(?:messages|responses|generations)\/?$/
-
 /** Matches after the empty line that ends a server-sent event. */
 export const eventEnd = /(?<=\n\r?\n|\r\r)/
 
@@ -17,8 +14,8 @@ export function dataOf(event: string): string {
 }
 
 /** Returns a prompt that asks for the event, or the same object if nothing has to be added. */
-export function withUsageEvent(prompt: JsonObject, path: string): JsonObject {
-  if (!prompt.stream || (prompt.messages ?? prompt.prompt) == null || reportsUnasked.test(path)) return prompt
+export function withUsageEvent(prompt: JsonObject): JsonObject {
+  if (!prompt.stream) return prompt
   const options = isObject(prompt.stream_options) ? prompt.stream_options : {}
   if (options.include_usage === true) return prompt
   return { ...prompt, stream_options: { ...options, include_usage: true } }

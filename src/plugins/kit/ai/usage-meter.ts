@@ -1,24 +1,26 @@
 // Counts the tokens of one request, for all AI plugins. A plugin takes `meterOf(request)` in `access`, and
-// sends each prompt as `prepare` returns it. It calls `hideUsageEvent` in `headers`, and reads `usage`
+// sends each prompt as `prepare` returns it. It calls `hideUsageEvent` in `headers`, and reads the usage
 // in `log`.
 import type { JsonObject } from '../../../base/json.ts'
+import type { LateReader, LateReaderSource } from '../../api/late-reader.ts'
 import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { PerRequest } from '../per-request.ts'
-import { type AnswerLimit, withAnswerLimit } from './answer-limit.ts'
+import { withAnswerLimit } from './answer-limit.ts'
+import { AnswerMeter, type ExpectedUsage, type Usage } from './answer-meter.ts'
+import type { Endpoint, ProviderAddress } from './endpoints.ts'
 import { estimatePrompt } from './token-estimates.ts'
 import { dropUsageEvent, withUsageEvent } from './usage-event.ts'
-import { UsageReader } from './usage-reader.ts'
 
-export interface Usage {
-  readonly promptTokens: number
-  readonly completionTokens: number
-  readonly totalTokens: number
-  /** True if the provider has not reported all of it. */
-  readonly isEstimated: boolean
+/** What ai-budget has decided for a request. */
+interface BudgetTerms {
+  /** The answer that is reserved for each choice. */
+  readonly tokens: number
+  readonly choices: number
+  /** True if `tokens` has to be written into the prompt. */
+  readonly limitsAnswer: boolean
+  readonly fileTokens: number
 }
-
-export const noUsage: Usage = { promptTokens: 0, completionTokens: 0, totalTokens: 0, isEstimated: false }
 
 const meters = new PerRequest<UsageMeter>()
 
@@ -35,84 +37,85 @@ export function meterOf(request: PluginRequest): UsageMeter {
 }
 
 export class UsageMeter implements ResponseObserver {
-  /** The answer that ai-budget has reserved. That plugin runs after ai-proxy. */
-  answerLimit: AnswerLimit | undefined
-  /** The estimate of the prompt that was prepared last. */
-  promptEstimate = 0
-  /** The provider's status; undefined until it responds. */
-  status: number | undefined
-  /** True if the response consists of server-sent events. */
-  isStream = false
-  #reader = new UsageReader(false)
+  /** Set by ai-proxy: its first provider, and the highest answer limit of all providers, or Infinity. */
+  providers: { readonly address: ProviderAddress; readonly tokensMax: number } | undefined
+  /** Set by ai-budget, which runs after ai-proxy. */
+  budget: BudgetTerms | undefined
+  /** Set by ai-proxy if it logs the usage. */
+  hasStatistics = false
+  /** False if a plugin forbids asking for the usage of a stream. */
+  mayAskForUsage = true
+  /** The newest attempt. */
+  answer = new AnswerMeter({ promptTokens: 0 })
+  #expected: ExpectedUsage = { promptTokens: 0 }
+  /** The attempts that were given up or run in the background. The gateway closes these later. */
+  readonly #late = new Set<AnswerMeter>()
   #hidesUsageEvent = false
-  #runsInBackground = false
-  #isComplete = false
 
   /**
-   * Returns the prompt as it must go to a provider: it asks for usage, and keeps within `answerLimit`. Call
-   * it last, and for a fallback only when its turn has come, since the limit is not known earlier.
-   * @param path  the path at the provider, which tells the format
+   * Returns the prompt as it must go to a provider, or the same object if nothing has to change. Call it
+   * last, and for a fallback only when its turn has come, since the budget's terms are not known earlier.
    */
-  prepare(prompt: JsonObject, path: string): JsonObject {
-    this.promptEstimate = estimatePrompt(prompt)
-    this.#runsInBackground = prompt.background === true
-    const asking = withUsageEvent(prompt, path)
-    this.#hidesUsageEvent ||= asking !== prompt
-    return this.answerLimit?.choices ? withAnswerLimit(asking, path, this.answerLimit.tokens) : asking
+  prepare(prompt: JsonObject, endpoint: Endpoint | undefined): JsonObject {
+    const { budget } = this
+    this.#expected = {
+      promptTokens: estimatePrompt(prompt, budget?.fileTokens),
+      answerTokens: budget && budget.tokens * budget.choices,
+      choices: budget?.choices,
+      isFree: endpoint?.bills === 'nothing',
+      isStream: Boolean(prompt.stream || endpoint?.alwaysStreams),
+      runsInBackground: prompt.background === true,
+    }
+    this.answer = new AnswerMeter(this.#expected)
+    const asks = (budget || this.hasStatistics) && this.mayAskForUsage && endpoint?.acceptsUsageOption
+    const asking = asks ? withUsageEvent(prompt) : prompt
+    this.#hidesUsageEvent = asking !== prompt
+    return budget?.limitsAnswer ? withAnswerLimit(asking, endpoint, budget.tokens) : asking
   }
 
   /** Keeps from the client the event that only `prepare` has asked for. Further calls change nothing. */
   hideUsageEvent(response: PluginResponse): void {
-    if (this.#hidesUsageEvent && this.isStream) response.pipeBody(dropUsageEvent)
+    if (this.#hidesUsageEvent && this.answer.isStream) response.pipeBody(dropUsageEvent)
     this.#hidesUsageEvent = false
   }
 
-  /** The model that the response names. */
-  get model(): string | undefined {
-    return this.#reader.model
+  /** An attempt that has timed out is charged even if nothing more is read, since a fallback can follow. */
+  lateReader(cause: Parameters<LateReaderSource>[0]): LateReader | undefined {
+    const answer = this.#openAnswer()
+    if (cause === 'end') answer.onEnd()
+    if (cause !== 'timeout' && !answer.needsRest && answer.pendingId === undefined) return undefined
+    this.#late.add(answer)
+    return answer
   }
 
-  /** An error of the provider has no usage. Before any response, the usage is the prompt's estimate. */
-  get usage(): Usage {
-    const { promptTokens: prompt, answerTokens: answer, unreportedTokens } = this.#reader
-    if ((this.status ?? 0) >= 300 && prompt === undefined) return noUsage
-    const isPartial = this.#reader.coversOneChoice && (this.answerLimit?.choices ?? 1) > 1
-    const promptTokens = prompt && !isPartial ? prompt : Math.max(prompt ?? 0, this.promptEstimate)
-    const completionTokens = isPartial
-      ? Math.max(answer ?? 0, this.#reader.textTokens || this.#reservedTokens)
-      : (answer ?? this.#unseenTokens) + unreportedTokens
-    const isEstimated = isPartial || !prompt || answer === undefined || unreportedTokens > 0
-    return { promptTokens, completionTokens, totalTokens: promptTokens + completionTokens, isEstimated }
+  /**
+   * Returns the usage of all attempts, once the gateway has stopped reading them.
+   * @param isUnreached  true if the newest attempt has failed without a response or a timeout
+   */
+  finalUsages(isUnreached: boolean): Promise<Usage[]> {
+    const late = [...this.#late].map(({ finalUsage }) => finalUsage)
+    return Promise.all(isUnreached || this.#late.has(this.answer) ? late : [...late, this.answer.usage])
   }
 
-  /** An answer that the meter cannot see, such as a compressed one, costs its limit. */
-  get #unseenTokens(): number {
-    const { promptTokens, textTokens, hasError } = this.#reader
-    if (this.#runsInBackground) return Math.max(0, this.#reservedTokens - textTokens)
-    const isFinished = this.isStream ? this.#isComplete : this.status !== undefined
-    return !isFinished || hasError || textTokens > 0 || promptTokens !== undefined ? 0 : this.#reservedTokens
-  }
-
-  get #reservedTokens(): number {
-    return this.answerLimit ? this.answerLimit.tokens * this.answerLimit.choices : 0
+  /** The service's `retries` can repeat a request without another `prepare`. */
+  #openAnswer(): AnswerMeter {
+    if (this.#late.has(this.answer)) this.answer = new AnswerMeter(this.#expected)
+    return this.answer
   }
 
   onHead(status: number, headers: PluginHeaders): void {
-    this.status = status
-    this.isStream = /^\s*text\/event-stream/i.test(headers.get('content-type') ?? '')
-    this.#reader = new UsageReader(this.isStream)
+    this.#openAnswer().onHead(status, headers)
   }
 
   onData(chunk: Uint8Array): void {
-    this.#reader.write(chunk)
+    this.answer.onData(chunk)
   }
 
   onEnd(): void {
-    this.#isComplete = true
-    this.#reader.flush()
+    this.answer.onEnd()
   }
 
   onClose(): void {
-    this.#reader.flush()
+    if (!this.#late.has(this.answer)) this.answer.onClose()
   }
 }

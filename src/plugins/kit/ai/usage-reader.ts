@@ -1,5 +1,5 @@
-// Finds the usage in the bytes of a model's response. It has four shapes: those of OpenAI's chat, of OpenAI's
-// responses, of Anthropic and of Gemini. Each comes in one JSON text, or in server-sent events.
+// Finds the usage in the bytes of a model's response. It has the shapes of OpenAI's chat and responses, and
+// those of Anthropic, Gemini and Cohere. Each comes in one JSON text, or in server-sent events.
 import { isObject, type Json, type JsonObject, tryParseJson, tryParseObject } from '../../../base/json.ts'
 import { estimateAnswer } from './token-estimates.ts'
 import { dataOf, eventEnd } from './usage-event.ts'
@@ -11,7 +11,8 @@ const heldBytesMax = 256 * 1024
 const modelCharsMax = 200
 
 /** Generated text cannot match, since its quotes are escaped. */
-const usageMember = /"(?:usage|usageMetadata|timings)"\s*:\s*\{(?:[^{}]|\{[^{}]*\}){0,2000}\}/g
+const usageMember =
+  /"(?:usage|usageMetadata|timings)"\s*:\s*\{(?:[^{}]|\{(?:[^{}]|\{[^{}]*\}){0,2000}\}){0,2000}\}/g
 
 /** Anthropic lists cached tokens apart, and Gemini those of tools and of thinking. */
 const promptNames = [
@@ -24,6 +25,13 @@ const promptNames = [
 const answerNames = ['output_tokens', 'candidatesTokenCount', 'thoughtsTokenCount']
 const countNames = [...promptNames, ...answerNames, 'prompt_tokens', 'completion_tokens', 'total_tokens']
 
+/** These events begin and end a part of the content, in OpenAI's responses, for Anthropic and for Cohere. */
+const partStart = /(?:\.added|[_-]start)$/
+const partEnd = /(?:\.done|_stop|-end)$/
+
+/** The id becomes a segment of a path. */
+const responseId = /^[\w-]{1,2000}$/
+
 export class UsageReader {
   model: string | undefined
   /** The estimate of the text that has come since the last report of usage. */
@@ -33,6 +41,10 @@ export class UsageReader {
   /** True if the usage is that of one choice, which is all that llama.cpp reports. */
   coversOneChoice = false
   hasError = false
+  /** True if the newest events have ended the text of a stream, so that only its usage may be missing. */
+  isContentFinished = false
+  /** The id of one of OpenAI's responses, while it is queued or in progress. */
+  pendingId: string | undefined
   readonly #isStream: boolean
   /** The latest value of each count, since a stream can report them in different events. */
   readonly #counts: Record<string, number> = {}
@@ -74,32 +86,55 @@ export class UsageReader {
   }
 
   #read(piece: JsonObject): void {
+    const type = typeof piece.type === 'string' ? piece.type : ''
     // These events of OpenAI's responses repeat the text of earlier ones.
-    if (typeof piece.type === 'string' && piece.type.endsWith('.done')) return
-    const tokens = estimateAnswer(piece)
+    const tokens = type.endsWith('.done') ? 0 : estimateAnswer(piece)
+    if (tokens > 0 || partStart.test(type)) this.isContentFinished = false
+    if (partEnd.test(type) || hasFinishReason(piece)) this.isContentFinished = true
     this.unreportedTokens += tokens
     this.textTokens += tokens
     this.hasError ||= piece.error != null
-    for (const part of [piece, piece.response, piece.message].filter(isObject)) {
+    for (const part of [piece, piece.response, piece.message, piece.delta].filter(isObject)) {
       const model = part.model ?? part.modelVersion
       if (typeof model === 'string' && model) this.model = model.slice(0, modelCharsMax)
+      if (typeof part.id === 'string' && typeof part.status === 'string')
+        this.pendingId = /^(?:queued|in_progress)$/.test(part.status)
+          ? responseId.exec(part.id)?.[0]
+          : undefined
       this.#noteUsage(part.usage ?? part.usageMetadata)
     }
     if (isObject(piece.timings)) this.coversOneChoice = piece.timings.predicted_n === this.answerTokens
   }
 
-  #noteUsage(usage: Json | undefined): void {
-    if (!isObject(usage)) return
+  #noteUsage(reported: Json | undefined): void {
+    if (!isObject(reported)) return
+    const usage = isObject(reported.billed_units) ? reported.billed_units : reported
+    // Anthropic's totals leave out compactions, which only `iterations` lists beside the other steps.
+    // https://docs.claude.com/en/docs/build-with-claude/compaction
+    const steps = Array.isArray(usage.iterations) ? usage.iterations.filter(isObject) : []
     for (const name of countNames) {
-      const count = usage[name]
-      if (typeof count !== 'number' || !Number.isSafeInteger(count) || count < 0) continue
+      const counts = [usage[name], sumOf(steps.map((step) => step[name]))].filter(isCount)
+      if (counts.length === 0) continue
+      const count = Math.max(...counts)
       this.#counts[name] = count
       if (count > 0 && (name === 'completion_tokens' || answerNames.includes(name))) this.unreportedTokens = 0
     }
   }
 
   #sumOf(names: readonly string[]): number | undefined {
-    const counts = names.flatMap((name) => this.#counts[name] ?? [])
-    return counts.length > 0 ? counts.reduce((sum, count) => sum + count) : undefined
+    return sumOf(names.map((name) => this.#counts[name]))
   }
+}
+
+function hasFinishReason({ choices }: JsonObject): boolean {
+  return Array.isArray(choices) && choices.some((choice) => isObject(choice) && choice.finish_reason)
+}
+
+function sumOf(values: readonly (Json | undefined)[]): number | undefined {
+  const counts = values.filter(isCount)
+  return counts.length > 0 ? counts.reduce((sum, count) => sum + count) : undefined
+}
+
+function isCount(value: Json | undefined): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
 }

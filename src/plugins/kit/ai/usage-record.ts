@@ -2,8 +2,8 @@
 // (kong/llm/plugin/shared-filters/serialize-analytics.lua).
 import { isObject, type JsonObject } from '../../../base/json.ts'
 import type { LogRecord } from '../../api/request.ts'
+import type { Usage } from './answer-meter.ts'
 import type { Llm, Model } from './llm-fields.ts'
-import type { Usage } from './usage-meter.ts'
 
 export interface ModelUse {
   readonly pluginId: string

@@ -1,4 +1,5 @@
 // Limits the tokens that callers of a model use per calendar period.
+import { periods } from '../../../base/calendar.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import { record } from '../../../model/fields.ts'
 import { defineShippedPlugin, takesDraft } from '../../api/shipped.ts'
@@ -29,9 +30,18 @@ export const aiBudget = defineShippedPlugin({
   schema: {
     fields: {
       ...forHttp,
-      config: record(budgetFields, { check: (config: JsonObject) => orderFault(config, 'The') }),
+      config: record(budgetFields, {
+        check: (config: JsonObject) => orderFault(config, 'The'),
+        warn: warnOfLimit,
+      }),
     },
     entity_checks: periodLimitChecks,
   },
   open: (host) => lazyPhases(async () => new (await import('./budget.ts')).Budget(host)),
 })
+
+function warnOfLimit({ max_tokens: tokens, ...config }: JsonObject): string | undefined {
+  const period = periods.find((name) => config[name] != null && Number(tokens) >= Number(config[name]))
+  if (!period) return undefined
+  return `max_tokens of ${tokens} does not fit into the budget of ${config[period]} per ${period}, so every request without a lower limit is rejected: lower or remove max_tokens`
+}

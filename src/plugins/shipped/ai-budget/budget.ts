@@ -22,12 +22,16 @@ interface Decision {
   readonly reservation: Reservation
   readonly verdict: Verdict
   readonly meter: UsageMeter
+  /** True if the newest attempt has not reached its provider, and so costs nothing. */
+  isUnreached: boolean
 }
 
 export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   readonly #host: NodeHost
   readonly #counters: PolicyCounters
   readonly #decisions = new PerRequest<Decision>()
+  /** The reservations of ended requests whose usage is still being read. */
+  readonly #charges = new Map<Reservation, Promise<void>>()
   /** Resolve once the counters have the charge and the end of a reservation. */
   readonly #settlements = new Set<Promise<void>>()
 
@@ -46,7 +50,7 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     request.cleanups = [...(request.cleanups ?? []), () => this.#settle(reservation, 0)]
     const verdict = await reservation.verdict
     if (!verdict) throw new Refusal(500, 'An unexpected error occurred')
-    this.#decisions.set(request, { reservation, verdict, meter: meterOf(request) })
+    this.#decisions.set(request, { reservation, verdict, meter: meterOf(request), isUnreached: false })
     if (verdict.outcome !== 'granted') throw refusalOf(verdict, reservation, config)
   }
 
@@ -62,6 +66,7 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   }
 
   #settle(reservation: Reservation, tokens: number): void {
+    if (this.#charges.has(reservation)) return
     const settlement = reservation.settle(tokens)
     this.#settlements.add(settlement)
     void settlement.then(() => this.#settlements.delete(settlement))
@@ -70,12 +75,12 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   headers(response: PluginResponse, config: BudgetConfig, request: TypedRequest): void {
     const decision = this.#decisions.get(request)
     if (!decision) return
-    const { meter, reservation, verdict } = decision
+    const { meter, verdict } = decision
     meter.hideUsageEvent(response)
     if (!config.hide_client_headers) setBudgetHeaders(response.headers, verdict)
-    // A provider that was not reached costs nothing, but one that timed out may have read the prompt.
-    if (response.source === 'error' && meter.status === undefined && response.originalStatus !== 504)
-      this.#settle(reservation, 0)
+    // A provider that has timed out may have read the prompt.
+    decision.isUnreached =
+      response.source === 'error' && meter.answer.status === undefined && response.originalStatus !== 504
   }
 
   log(_record: LogRecord, _config: BudgetConfig, request?: TypedRequest, times?: RequestTimes): void {
@@ -83,15 +88,20 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     if (!request || times?.sentAt === undefined) return
     const decision = this.#decisions.get(request)
     if (!decision || decision.reservation.isSettled) return
-    const { totalTokens, isEstimated } = decision.meter.usage
-    this.#settle(decision.reservation, totalTokens)
     const { route, consumer } = request
-    const labels = [
-      route?.name ?? route?.id ?? '',
-      String(consumer?.username ?? consumer?.id ?? ''),
-      isEstimated ? 'estimate' : 'provider',
-    ]
-    this.#host.series?.add(budgetTokens, labels, totalTokens)
+    const labels = [route?.name ?? route?.id ?? '', String(consumer?.username ?? consumer?.id ?? '')]
+    this.#charges.set(decision.reservation, this.#charge(decision, labels))
+  }
+
+  /** The usage can come minutes after the request has ended, so this must not refer to the request. */
+  async #charge({ reservation, meter, isUnreached }: Decision, labels: readonly string[]): Promise<void> {
+    let tokens = 0
+    for (const { totalTokens, isEstimated } of await meter.finalUsages(isUnreached)) {
+      tokens += totalTokens
+      this.#host.series?.add(budgetTokens, [...labels, isEstimated ? 'estimate' : 'provider'], totalTokens)
+    }
+    this.#charges.delete(reservation)
+    this.#settle(reservation, tokens)
   }
 
   tokenUsage(
@@ -103,6 +113,7 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   }
 
   async stop(): Promise<void> {
+    await Promise.all(this.#charges.values())
     await Promise.all(this.#settlements)
     await this.#counters.stop()
   }

@@ -1,6 +1,7 @@
 // Estimates the tokens that a request can use, before it is sent.
 import type { TypedRequest } from '../../api/shipped.ts'
 import { answerLimitOf } from '../../kit/ai/answer-limit.ts'
+import { endpointOf, type ProviderAddress } from '../../kit/ai/endpoints.ts'
 import { requirePrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
 import { meterOf } from '../../kit/ai/usage-meter.ts'
 import type { BudgetConfig } from './budget-fields.ts'
@@ -12,8 +13,11 @@ export interface Demand {
   readonly most: number
 }
 
+/** The answer that is reserved for a request without a limit. The real one can be longer. */
+const usualAnswerTokens = 1024
+
 /**
- * Writes the limit of the answer into the prompt. Returns undefined for a request that costs nothing.
+ * Prepares the prompt for counting. Returns undefined for a request that costs nothing.
  * @throws {Refusal} with 400
  */
 export async function demandOf(request: TypedRequest, config: BudgetConfig): Promise<Demand | undefined> {
@@ -22,9 +26,27 @@ export async function demandOf(request: TypedRequest, config: BudgetConfig): Pro
   if ((await request.readBody()).length === 0 && !isWebSocket) return undefined
   const meter = meterOf(request)
   const prompt = await requirePrompt(request)
-  const limit = answerLimitOf(prompt, request.path, config.max_tokens)
-  meter.answerLimit = limit
-  writePrompt(request, meter.prepare(prompt, request.path))
-  const tokens = meter.promptEstimate + limit.tokens * limit.choices
-  return { least: tokens, most: tokens }
+  const endpoint = endpointOf(meter.providers?.address ?? addressOf(request), prompt)
+  if (endpoint?.bills === 'nothing') return undefined
+
+  const { tokens: asked, choices } = answerLimitOf(prompt, endpoint)
+  const { tokensMax = Infinity } = meter.providers ?? {}
+  const configured = tokensMax < Infinity ? tokensMax : config.max_tokens
+  const limitsAnswer = configured !== null && endpoint?.limitNames !== undefined
+  const tokens = asked ?? configured ?? usualAnswerTokens
+  meter.budget = { tokens, choices, limitsAnswer, fileTokens: config.file_tokens }
+  meter.mayAskForUsage &&= config.include_usage
+  request.lateReader = (cause) => meter.lateReader(cause)
+  const prepared = meter.prepare(prompt, endpoint)
+  // ai-proxy prepares each attempt for its own provider. Otherwise the prompt is encoded anew even if it is
+  // unchanged, so that a provider cannot read another value of a member that the client has sent twice.
+  if (!meter.providers && endpoint) writePrompt(request, prepared)
+
+  const { promptTokens } = meter.answer.usage
+  const most = promptTokens + tokens * choices
+  return { least: asked !== undefined || limitsAnswer ? most : promptTokens, most }
+}
+
+function addressOf({ service, path, query }: TypedRequest): ProviderAddress {
+  return { host: service?.host ?? '', path, apiVersion: new URLSearchParams(query).get('api-version') }
 }

@@ -5,10 +5,11 @@ import type { LogRecord } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
 import type { Destination } from '../../api/stand-in.ts'
+import { noUsage } from '../../kit/ai/answer-meter.ts'
 import { KeyFilter } from '../../kit/ai/key-filter.ts'
 import type { Model, Provider } from '../../kit/ai/llm-fields.ts'
 import { type ProviderRequest, providerCall } from '../../kit/ai/provider-call.ts'
-import { meterOf, noUsage, type UsageMeter } from '../../kit/ai/usage-meter.ts'
+import { meterOf, type UsageMeter } from '../../kit/ai/usage-meter.ts'
 import { addModelUse } from '../../kit/ai/usage-record.ts'
 import { recordStatus } from '../../kit/logging/record-member.ts'
 import { type ProxyConfig, providersOf } from './proxy-fields.ts'
@@ -25,6 +26,8 @@ export class ModelExchange {
   /** The model of the newest attempt. It stays undefined if a later plugin answers the request. */
   #model: Model | undefined
   #sentAt = 0
+  /** A request without a body can only retrieve a stored response, whose usage was counted before. */
+  #isRetrieval = false
   #loggedPrompt = ''
   readonly #loggedAnswer: Uint8Array[] = []
 
@@ -35,6 +38,8 @@ export class ModelExchange {
     this.#clock = clock
     this.#keys = new KeyFilter([...providersOf(config), ...providers])
     this.#meter = meterOf(request)
+    this.#meter.hasStatistics = config.logging.log_statistics
+    this.#meter.mayAskForUsage = config.include_usage
     request.observeResponse({
       onHead: (_status, headers) => this.#cleanHead(headers),
       onData() {},
@@ -45,13 +50,11 @@ export class ModelExchange {
   beginAttempt(provider: Provider, question: ProviderRequest): Destination {
     this.#model = provider.model
     this.#sentAt = this.#clock.monotonic()
+    this.#isRetrieval = Buffer.isBuffer(question.body) && question.body.length === 0
     if (Buffer.isBuffer(question.body)) return providerCall(provider, question)
     if (this.#config.logging.log_payloads)
       this.#loggedPrompt = Buffer.from(JSON.stringify(question.body)).toString('utf8', 0, payloadBytesMax)
-    return providerCall(provider, {
-      ...question,
-      body: this.#meter.prepare(question.body, this.#request.path),
-    })
+    return providerCall(provider, question, (prompt, endpoint) => this.#meter.prepare(prompt, endpoint))
   }
 
   onResponse(response: PluginResponse): void {
@@ -74,13 +77,13 @@ export class ModelExchange {
 
   addTo(record: LogRecord, pluginId: string): void {
     if (!this.#model) return
-    const { status, usage, model } = this.#meter
+    const { status, usage, model } = this.#meter.answer
     const isUnreached = status === undefined && Number(recordStatus(record)) >= 500
     addModelUse(record, 'proxy', this.#config.logging, {
       pluginId,
       model: this.#model,
       responseModel: model && this.#keys.cleanText(model),
-      usage: isUnreached ? noUsage : usage,
+      usage: isUnreached || this.#isRetrieval ? noUsage : usage,
       latencyMs: this.#clock.monotonic() - this.#sentAt,
       payload: {
         request: this.#loggedPrompt,

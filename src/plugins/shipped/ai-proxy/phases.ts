@@ -1,6 +1,6 @@
 // The work of ai-proxy, which is loaded by its first request:
 //
-//   access       checks the prompt, and gives it the limit and the path by which ai-budget reserves
+//   access       checks the prompt, and gives the meter the address and the limit by which ai-budget reserves
 //   prepare      takes the prompt as the later plugins have left it, and lists the providers to try
 //   the proxy    builds each attempt when its turn has come (model-exchange.ts), and sends it
 import type { Clock } from '../../../base/clock.ts'
@@ -8,10 +8,11 @@ import type { JsonObject } from '../../../base/json.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest, TypedTools } from '../../api/shipped.ts'
 import type { Providers } from '../../api/stand-in.ts'
-import { withAnswerLimit } from '../../kit/ai/answer-limit.ts'
+import { withLowerLimits } from '../../kit/ai/answer-limit.ts'
 import type { Provider } from '../../kit/ai/llm-fields.ts'
 import { readPrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
-import { providerUrl, tokensMaxOf } from '../../kit/ai/provider-call.ts'
+import { addressOf, providerUrl, tokensMaxOf } from '../../kit/ai/provider-call.ts'
+import { meterOf } from '../../kit/ai/usage-meter.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { clientPath, firstProviderHeaders, overriddenAuth, readQuestion } from './client-question.ts'
 import { ModelExchange } from './model-exchange.ts'
@@ -66,11 +67,15 @@ async function admit(request: TypedRequest, config: ProxyConfig): Promise<Candid
   else await checkOtherBody(request, routeType)
   const first = filledModel(config.model, request)
   const name = chooseModelName(first, prompt, routeType)
-  request.path = providerUrl(first, { routeType, path: clientPath(request) }).pathname
+  const url = providerUrl(first, { routeType, path: clientPath(request) })
+  request.path = url.pathname
+  const limits = providersOf(config).map(({ model }) => tokensMaxOf(model))
+  const tokensMax = routeType === 'preserve' ? Infinity : Math.max(...limits)
+  meterOf(request).providers = { address: addressOf(first, url, routeType), tokensMax }
   if (prompt && routeType !== 'preserve') {
     // Another method would list or delete the completions that the provider has stored for all clients.
     request.method = 'POST'
-    writePrompt(request, commonPrompt({ ...prompt, model: name }, config, request.path))
+    writePrompt(request, commonPrompt({ ...prompt, model: name }, config, tokensMax))
   }
   return providersOf(config).map((configured) => {
     const model = filledModel(configured.model, request)
@@ -82,10 +87,9 @@ async function admit(request: TypedRequest, config: ProxyConfig): Promise<Candid
   })
 }
 
-/** The limit is the highest of all providers, so an attempt only ever lowers it. */
-function commonPrompt(prompt: JsonObject, config: ProxyConfig, path: string): JsonObject {
-  const tokensMax = Math.max(...providersOf(config).map(({ model }) => tokensMaxOf(model)))
-  const limited = tokensMax < Infinity ? withAnswerLimit(prompt, path, tokensMax) : prompt
+/** Only an attempt adds a limit, since providers differ in its name. */
+function commonPrompt(prompt: JsonObject, config: ProxyConfig, tokensMax: number): JsonObject {
+  const limited = tokensMax < Infinity ? withLowerLimits(prompt, tokensMax) : prompt
   return config.response_streaming === 'always' ? { ...limited, stream: true } : limited
 }
 

@@ -3,6 +3,7 @@ import { described, list, optional, record, text } from '../../../model/fields.t
 import { writtenFormOf } from '../../../model/secrets/vault-values.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import {
+  includeUsage,
   llmFields,
   maxRequestBodySize,
   type Provider,
@@ -31,6 +32,7 @@ export const proxyFields = {
     text({ ...optional, default: 'openai', one_of: ['openai', 'bedrock', 'gemini'] }),
     'The format that clients speak. Only `openai` is accepted; for the others, use `route_type: preserve`.',
   ),
+  include_usage: includeUsage,
   max_request_body_size: maxRequestBodySize,
 }
 

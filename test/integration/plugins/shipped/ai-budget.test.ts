@@ -24,7 +24,7 @@ describe('ai-budget', () => {
   })
   afterEach(() => plugin.stop())
 
-  const post = (more: JsonObject = {}, path = '/') =>
+  const post = (more: JsonObject = {}, path = '/v1/chat/completions') =>
     plugin.send(path, ['Content-Type', 'application/json'], {
       method: 'POST',
       body: JSON.stringify({ ...chat, ...more }),
@@ -79,24 +79,19 @@ describe('ai-budget', () => {
     await expectUsed(30)
   })
 
-  for (const [stream, tokens] of [
-    [true, 21 + 5],
-    [false, 21],
-  ] as const)
-    it(`counts a client that leaves ${stream ? 'within a stream' : 'before the response'}`, async () => {
-      model.pause = new Promise(() => {})
-      const call = request({
-        host: '127.0.0.1',
-        port: plugin.gateway.port,
-        method: 'POST',
-        headers: { host: 'test' },
-      })
-      call.on('error', () => {}).end(JSON.stringify({ ...chat, stream }))
-      if (stream) await once((await once(call, 'response'))[0], 'data')
-      else await until(() => model.prompts.length > 0)
-      call.destroy()
-      await expectUsed(tokens)
+  it('estimates a stream that the client leaves', async () => {
+    model.pause = new Promise(() => {})
+    const call = request({
+      host: '127.0.0.1',
+      port: plugin.gateway.port,
+      method: 'POST',
+      headers: { host: 'test' },
     })
+    call.on('error', () => {}).end(JSON.stringify({ ...chat, stream: true }))
+    await once((await once(call, 'response'))[0], 'data')
+    call.destroy()
+    await expectUsed(21 + 5)
+  })
 
   it('charges nothing for an error, a provider that is away, or the answer of a plugin', async () => {
     plugin.upstream.answer = (_, response) => response.writeHead(500).end('{}')

@@ -162,6 +162,14 @@ describe('ai-proxy @slow', () => {
     expect((await at.post('\ufeff{"model":"dear"}')).status).equal(400)
   })
 
+  it('logs no usage for the retrieval of a stored response, or for a free call', async () => {
+    await configure({ route_type: 'preserve' })
+    await at.plugin.send('/v1/responses/resp_1')
+    await at.post({ input: 'Hello' }, [], '/v1/moderations')
+    await until(() => at.records.length === 2)
+    for (const record of at.records) expect(record).nested.property('ai.proxy.usage.total_tokens', 0)
+  })
+
   it('fills templates, but lets no client leave the configured path', async () => {
     await configure(
       at.first.fieldsFor('$(query_params.m)', { upstream_url: `${at.first.url}/v1/$(headers.op)` }),

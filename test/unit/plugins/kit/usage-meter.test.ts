@@ -3,9 +3,10 @@ import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { answerLimitOf, withAnswerLimit } from '../../../../src/plugins/kit/ai/answer-limit.ts'
+import { AnswerMeter } from '../../../../src/plugins/kit/ai/answer-meter.ts'
+import { endpointOf } from '../../../../src/plugins/kit/ai/endpoints.ts'
 import { estimatePrompt } from '../../../../src/plugins/kit/ai/token-estimates.ts'
 import { dropUsageEvent } from '../../../../src/plugins/kit/ai/usage-event.ts'
-import { UsageMeter } from '../../../../src/plugins/kit/ai/usage-meter.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import { chat, eventOf } from '../../../support/plugins/scripted-model.ts'
 
@@ -17,10 +18,18 @@ function chunksOf(body: string, size: number): Buffer[] {
 }
 
 /** @param response  a list stands for the events of a stream */
-function measure(response: JsonObject | JsonObject[], chunkBytes = 1, prompt: JsonObject = chat): UsageMeter {
-  const meter = new UsageMeter()
-  meter.answerLimit = { tokens: 50, choices: 2 }
-  meter.prepare(prompt, '/')
+function measure(
+  response: JsonObject | JsonObject[],
+  chunkBytes = 1,
+  prompt: JsonObject = chat,
+): AnswerMeter {
+  const runsInBackground = prompt.background === true
+  const meter = new AnswerMeter({
+    promptTokens: estimatePrompt(prompt),
+    answerTokens: 100,
+    choices: 2,
+    runsInBackground,
+  })
   const isStream = Array.isArray(response)
   meter.onHead(200, Headers.read(['Content-Type', isStream ? 'text/event-stream' : 'application/json']))
   const body = isStream ? response.map(eventOf).join('') : JSON.stringify(response, null, 1)
@@ -37,6 +46,10 @@ describe('the meter of tokens', () => {
   const response = { model, usage: { input_tokens: 30, output_tokens: 7, total_tokens: 37 } }
   const cached = { input_tokens: 5, cache_read_input_tokens: 20, cache_creation_input_tokens: 5 }
   const begun = [{ message: { model, usage: { ...cached, output_tokens: 1 } } }, { delta: { text: 'Hi' } }]
+  const lastStep = { input_tokens: 2, output_tokens: 3 }
+  const compaction = { ...cached, input_tokens: 3, output_tokens: 4, cache_creation: { short: 5 } }
+  const compacted = { ...lastStep, iterations: [compaction, lastStep] }
+  const billed = { billed_units: { input_tokens: 30, output_tokens: 7 }, tokens: { input_tokens: 99 } }
   const ofGemini = {
     modelVersion: model,
     usageMetadata: { promptTokenCount: 30, candidatesTokenCount: 4, thoughtsTokenCount: 3 },
@@ -48,6 +61,8 @@ describe('the meter of tokens', () => {
       { model, usage: { ...cached, output_tokens: 7 } },
       [...begun, { usage: { output_tokens: 7 } }],
     ],
+    'Anthropic with a compaction': [{ model, usage: compacted }, [...begun, { usage: compacted }]],
+    Cohere: [{ model, usage: billed }, [{ model }, { type: 'message-end', delta: { usage: billed } }]],
     Gemini: [ofGemini, [{ usageMetadata: { promptTokenCount: 30, candidatesTokenCount: 1 } }, ofGemini]],
   }
 
@@ -59,7 +74,8 @@ describe('the meter of tokens', () => {
 
   it('finds the usage at the end of a body or line that is too long to hold', () => {
     const long = { text: 'x'.repeat(2 ** 20), ...ofChat, echo: '"usage":{"prompt_tokens":1}' }
-    for (const one of [long, [long]]) expect(measure(one, 50_000).usage).deep.equal(exact)
+    for (const one of [long, [long], { ...long, usage: compacted }])
+      expect(measure(one, 50_000).usage).deep.equal(exact)
   })
 
   it('adds the pieces since the last report to a stream that breaks off', () => {
@@ -77,7 +93,7 @@ describe('the meter of tokens', () => {
   it('reads an event of several lines, after a byte order mark and with any line end', () => {
     const lines = JSON.stringify(ofChat, null, 1).replace(/^/gm, 'data:')
     for (const end of ['\n', '\r\n', '\r']) {
-      const meter = new UsageMeter()
+      const meter = new AnswerMeter({ promptTokens: 0 })
       meter.onHead(200, Headers.read(['Content-Type', 'text/event-stream']))
       for (const chunk of chunksOf(`\ufeff${lines}\n: ping\n\n`.replaceAll('\n', end), 1)) meter.onData(chunk)
       expect(meter.usage).deep.equal(exact)
@@ -137,12 +153,17 @@ describe('the meter of tokens', () => {
       ['/m:generateContent', { contents: [] }, { generationConfig: { maxOutputTokens: 9 } }],
       ['/infill', { input_prefix: 'a' }, { max_tokens: 9 }],
       ['/v1/completions', { prompt: null }, { max_tokens: 9 }],
+      ['/openai/deployments/d/chat/completions', chat, { max_completion_tokens: 9 }],
+      ['/openai/deployments/d/chat/completions', { ...chat, data_sources: [] }, { max_tokens: 9 }],
       ['/v1/embeddings', { input: 'a' }, {}],
+      ['/v1/threads/t/messages', { content: 'a' }, {}],
     ]
     for (const [path, prompt, added] of cases)
-      expect(withAnswerLimit(prompt, path, 9)).deep.equal({ ...prompt, ...added })
-    expect(answerLimitOf({ prompt: ['a', 'b'], n: 2, best_of: 3 }, '/', 9)).deep.equal({
-      tokens: 9,
+      expect(withAnswerLimit(prompt, endpointOf({ host: '', path, apiVersion: null }, prompt), 9)).deep.equal(
+        { ...prompt, ...added },
+      )
+    expect(answerLimitOf({ prompt: ['a', 'b'], n: 2, best_of: 3 }, undefined)).deep.equal({
+      tokens: undefined,
       choices: 6,
     })
   })

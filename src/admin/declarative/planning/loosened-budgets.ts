@@ -1,0 +1,49 @@
+// Finds the changes that let callers of a model use more tokens, although no limit in the file has grown.
+import { memberAt, type Row } from '../../../base/json.ts'
+import { BudgetLoosened } from '../errors.ts'
+import { placeOf } from '../yaml/source-locations.ts'
+import type { Change } from './plan.ts'
+
+export function describeLoosenedBudgets(changes: readonly Change[]): BudgetLoosened[] {
+  const budgets = changes.filter(
+    ({ kind, before, after }) => kind === 'plugins' && (after ?? before)?.name === 'ai-budget',
+  )
+  // A file renames a route by deleting it with its plugins, and creating others.
+  const deleted = budgets.flatMap(({ before, after }) => (before && !after ? [before] : []))
+  const deletedByCaller = Map.groupBy(deleted, callerOf)
+  return budgets.flatMap(({ before, after, entry, label }) => {
+    const former = after && (before ?? deletedByCaller.get(callerOf(after))?.[0])
+    if (!entry || !after || !former) return []
+    const place = { ...placeOf(entry.source), entity: label }
+    const warnings: BudgetLoosened[] = []
+    if (capOf(former) && !capOf(after))
+      warnings.push(
+        new BudgetLoosened(
+          `the file removes max_tokens, so answers are no longer limited to ${capOf(former)} tokens`,
+          { ...place, field: 'config.max_tokens' },
+          `to keep that limit, write max_tokens: ${capOf(former)}`,
+        ),
+      )
+    if (scopeOf(former) !== scopeOf(after))
+      warnings.push(
+        new BudgetLoosened(
+          'the budget moves to another route or service, where its counts start at zero',
+          place,
+          'to rename a route or service and keep the counts, give it its present id in the file',
+        ),
+      )
+    return warnings
+  })
+}
+
+function callerOf({ consumer, consumer_group }: Row): string {
+  return `${consumer ?? ''} ${consumer_group ?? ''}`
+}
+
+function scopeOf({ route, service }: Row): unknown {
+  return route ?? service ?? null
+}
+
+function capOf(row: Row): unknown {
+  return memberAt(row, ['config', 'max_tokens'])
+}

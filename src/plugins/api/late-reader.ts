@@ -1,0 +1,22 @@
+// A shipped plugin can have the gateway read a response that no client waits for any more. The gateway does
+// so for a limited time, and only while it has memory to spare (proxy/outbound/late-responses.ts).
+import type { ResponseObserver } from './request.ts'
+
+/**
+ * Called when the gateway is done with an attempt whose request it has sent in full, before the phase `log`.
+ * After `end`, the response is complete, and only `pendingId` can keep the reader open. Must not throw.
+ */
+export type LateReaderSource = (cause: 'timeout' | 'abort' | 'end') => LateReader | undefined
+
+/** Gets the parts of the response that the request's observers have not got. */
+export interface LateReader extends ResponseObserver {
+  /** The connection is closed as soon as this is false. */
+  readonly needsRest: boolean
+  /**
+   * Identifies a job that the upstream is still running. The gateway polls `GET <path>/<id>`, and passes on
+   * each response with status 200.
+   */
+  readonly pendingId: string | undefined
+  /** Called exactly once, however the reading has ended. */
+  onClose(): void
+}

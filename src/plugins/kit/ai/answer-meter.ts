@@ -1,0 +1,112 @@
+// Counts the tokens of one attempt at a provider, from its response or else by estimate.
+import type { LateReader } from '../../api/late-reader.ts'
+import type { PluginHeaders } from '../../api/request.ts'
+import { UsageReader } from './usage-reader.ts'
+
+export interface Usage {
+  readonly promptTokens: number
+  readonly completionTokens: number
+  readonly totalTokens: number
+  /** True if the provider has not reported all of it. */
+  readonly isEstimated: boolean
+}
+
+export const noUsage: Usage = { promptTokens: 0, completionTokens: 0, totalTokens: 0, isEstimated: false }
+
+/** What is known before the response. */
+export interface ExpectedUsage {
+  readonly promptTokens: number
+  /** The answer that ai-budget has reserved, for all choices together. */
+  readonly answerTokens?: number | undefined
+  readonly choices?: number | undefined
+  readonly isFree?: boolean
+  readonly isStream?: boolean
+  readonly runsInBackground?: boolean
+}
+
+export class AnswerMeter implements LateReader {
+  /** The provider's status; undefined until it responds. */
+  status: number | undefined
+  /** True if the response consists of server-sent events. */
+  isStream = false
+  readonly #expected: ExpectedUsage
+  readonly #closing = Promise.withResolvers<Usage>()
+  #reader = new UsageReader(false)
+  #isComplete = false
+
+  constructor(expected: ExpectedUsage) {
+    this.#expected = expected
+  }
+
+  /** Resolves at `onClose`. */
+  get finalUsage(): Promise<Usage> {
+    return this.#closing.promise
+  }
+
+  /** The model that the response names. */
+  get model(): string | undefined {
+    return this.#reader.model
+  }
+
+  /** The id of a background response that is not finished yet. */
+  get pendingId(): string | undefined {
+    return this.#expected.runsInBackground ? this.#reader.pendingId : undefined
+  }
+
+  /**
+   * True if the usage can still come without making the provider generate more. A provider stops a stream
+   * that is cancelled, but may finish and bill any other answer.
+   */
+  get needsRest(): boolean {
+    if (this.#isComplete || (this.status ?? 0) >= 300) return false
+    const streams = this.isStream || this.#expected.isStream
+    return !streams || (this.#reader.isContentFinished && this.usage.isEstimated)
+  }
+
+  /** An error of the provider has no usage. Before any response, the usage is the prompt's estimate. */
+  get usage(): Usage {
+    const { promptTokens: prompt, answerTokens: answer, unreportedTokens } = this.#reader
+    const { promptTokens: estimate, answerTokens: reserved = 0, choices = 1 } = this.#expected
+    if (this.#expected.isFree || ((this.status ?? 0) >= 300 && prompt === undefined)) return noUsage
+    const isPartial = this.#reader.coversOneChoice && choices > 1
+    const promptTokens = prompt && !isPartial ? prompt : Math.max(prompt ?? 0, estimate)
+    const completionTokens = isPartial
+      ? Math.max(answer ?? 0, this.#reader.textTokens || reserved)
+      : (answer ?? this.#unseenTokens) + unreportedTokens
+    const isEstimated = isPartial || !prompt || answer === undefined || unreportedTokens > 0
+    return { promptTokens, completionTokens, totalTokens: promptTokens + completionTokens, isEstimated }
+  }
+
+  /** An answer that the meter cannot see, such as a compressed one, costs its limit. */
+  get #unseenTokens(): number {
+    const { promptTokens, textTokens, hasError } = this.#reader
+    const { answerTokens: reserved = 0, runsInBackground } = this.#expected
+    if (this.status === undefined || hasError) return 0
+    if (runsInBackground) return Math.max(0, reserved - textTokens)
+    const isFinished = this.#isComplete || !this.isStream
+    return !isFinished || textTokens > 0 || promptTokens !== undefined ? 0 : reserved
+  }
+
+  onHead(status: number, headers: PluginHeaders): void {
+    const { pendingId } = this.#reader
+    this.status = status
+    this.isStream = /^\s*text\/event-stream/i.test(headers.get('content-type') ?? '')
+    this.#reader = new UsageReader(this.isStream)
+    // A poll that breaks off must not end the polling.
+    this.#reader.pendingId = pendingId
+  }
+
+  onData(chunk: Uint8Array): void {
+    this.#reader.write(chunk)
+  }
+
+  onEnd(): void {
+    this.#isComplete = true
+    this.#reader.flush()
+  }
+
+  onClose(): void {
+    this.#reader.flush()
+    this.#closing.resolve(this.usage)
+  }
+}

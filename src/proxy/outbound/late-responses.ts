@@ -1,0 +1,153 @@
+// Reads responses after their requests have ended, for plugins that need the result (api/late-reader.ts). No
+// client waits for this work, so it ends at a shutdown, and when memory or file descriptors run short.
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Memory } from '../../base/threads/memory-budget.ts'
+import type { LateReader } from '../../plugins/api/late-reader.ts'
+import type { Headers } from '../http/headers.ts'
+import type { Exchange, Outbound, OutboundRequest } from './outbound.ts'
+import type { ConnectionUser, UpstreamConnection } from './upstream-connection.ts'
+
+/** The SDKs of OpenAI and Anthropic wait this long for an answer by default. */
+const readMsMax = 10 * 60_000
+
+/** For each worker. A provider that hangs must leave most of its pool's connections to new requests. */
+const openMax = 1000
+
+/** The pause between two polls doubles from the first value to the second. */
+const pollMs = { first: 500, most: 30_000 }
+
+interface LateResponsesDeps {
+  readonly outbound: Pick<Outbound, 'send'>
+  readonly clock: Clock
+  readonly memory: Memory
+}
+
+export class LateResponses {
+  readonly #deps: LateResponsesDeps
+  readonly #open = new Set<LateResponse>()
+
+  constructor(deps: LateResponsesDeps) {
+    this.#deps = deps
+  }
+
+  /** @param connection  carries the rest of the response; undefined if the response is complete */
+  adopt(request: OutboundRequest, reader: LateReader, connection?: UpstreamConnection): void {
+    const late = new LateResponse(this.#deps, request, reader, this.#open)
+    late.start(connection)
+    if (this.#open.size > openMax || this.#deps.memory.isTight) late.close()
+  }
+
+  closeAll(): void {
+    for (const late of this.#open) late.close()
+  }
+}
+
+class LateResponse {
+  readonly #deps: LateResponsesDeps
+  readonly #reader: LateReader
+  readonly #open: Set<LateResponse>
+  /** Only these parts are kept, so that the request and its body can be collected. */
+  readonly #request: Pick<OutboundRequest, 'upstream' | 'target' | 'headers' | 'tlsHost'>
+  readonly #deadline: Timer
+  readonly #stopWatchingMemory: () => void
+  #connection: UpstreamConnection | undefined
+  #poll: Exchange | undefined
+  #pollTimer: Timer | undefined
+  #pauseMs = pollMs.first
+
+  constructor(
+    deps: LateResponsesDeps,
+    request: OutboundRequest,
+    reader: LateReader,
+    open: Set<LateResponse>,
+  ) {
+    const { upstream, target, headers, tlsHost } = request
+    this.#deps = deps
+    this.#reader = reader
+    this.#open = open.add(this)
+    this.#request = { upstream, target, headers, tlsHost }
+    this.#deadline = deps.clock.after(readMsMax, () => this.close())
+    this.#stopWatchingMemory = deps.memory.onTight(() => this.close())
+  }
+
+  start(connection: UpstreamConnection | undefined): void {
+    this.#connection = connection
+    connection?.handOver(this.#connectionUser())
+    if (!connection || !this.#reader.needsRest) this.#pollOrClose()
+  }
+
+  #connectionUser(): ConnectionUser {
+    const reader = this.#reader
+    const ignore = () => {}
+    const stop = () => this.#pollOrClose()
+    return {
+      onHead: (status, _reason, headers) => reader.onHead(status, headers),
+      onData(bytes, from, to) {
+        reader.onData(bytes.subarray(from, to))
+        if (!reader.needsRest) stop()
+      },
+      onEnd(trailers) {
+        reader.onEnd(trailers)
+        stop()
+      },
+      onUpgrade: stop,
+      onMalformed: stop,
+      onClose: stop,
+      onInformational: ignore,
+      onConnect: ignore,
+      onDrain: ignore,
+      onWriteError: ignore,
+      checkTimeouts: ignore,
+    }
+  }
+
+  #pollOrClose(): void {
+    this.#connection?.destroy()
+    this.#connection = undefined
+    const id = this.#reader.pendingId
+    if (id === undefined) this.close()
+    else this.#pollTimer = this.#deps.clock.after(this.#pauseMs, () => this.#sendPoll(id))
+    this.#pauseMs = Math.min(2 * this.#pauseMs, pollMs.most)
+  }
+
+  #sendPoll(id: string): void {
+    const reader = this.#reader
+    let status = 0
+    this.#poll = this.#deps.outbound.send(this.#pollRequest(id), {
+      onHead(received: number, _reason: string | undefined, headers: Headers) {
+        status = received
+        if (status === 200) reader.onHead(status, headers)
+      },
+      onData(chunk) {
+        if (status === 200) reader.onData(chunk)
+        return true
+      },
+      onEnd: (trailers) => {
+        if (status === 200) reader.onEnd(trailers)
+        if (status === 200 || status === 429 || status >= 500) this.#pollOrClose()
+        else this.close()
+      },
+      onFailure: () => this.#pollOrClose(),
+      onUpgrade: () => undefined,
+      onInformational() {},
+      onRetry() {},
+    })
+  }
+
+  #pollRequest(id: string): OutboundRequest {
+    const headers = this.#request.headers.copy()
+    for (const name of ['content-length', 'content-type', 'idempotency-key']) headers.remove(name)
+    const target = this.#request.target.replace(/\/?(?=\?|$)/, `/${encodeURIComponent(id)}`)
+    return { ...this.#request, method: 'GET', target, headers, body: null, trailers: () => [], upgrade: null }
+  }
+
+  close(): void {
+    if (!this.#open.delete(this)) return
+    this.#deadline.cancel()
+    this.#pollTimer?.cancel()
+    this.#stopWatchingMemory()
+    this.#connection?.destroy()
+    this.#poll?.abort()
+    this.#reader.onClose()
+  }
+}
