@@ -149,7 +149,6 @@ function withOwnReferences(entity: string, document: JsonObject): JsonObject {
 
 /** Kong has these fields only with its router for expressions, or in its paid version. */
 function withAddedFields(entity: string, document: JsonObject): JsonObject {
-  const { fallbacks, include_usage } = proxyFields
   const added: Record<string, JsonObject[]> = {
     // Kong's `priority` has a default, which decK would fill in.
     routes: [
@@ -173,6 +172,7 @@ function withAddedFields(entity: string, document: JsonObject): JsonObject {
 
 /** The free Kong lacks these settings, which are Kong Enterprise's or Troop's own. */
 function withOwnFields(plugin: string, document: JsonObject): JsonObject {
+  const { fallbacks, include_usage } = proxyFields
   const one_of = ['parent_drop_probability_fallback', 'parent_probability_fallback']
   const added: Record<string, JsonObject[]> = {
     opentelemetry: [{ sampling_strategy: { type: 'string', one_of } }],
