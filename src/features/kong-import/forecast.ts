@@ -2,7 +2,7 @@
 // since they depend on the node's variables, on the certificates of services, or on the code that a request
 // reaches.
 import type { Clock } from '../../base/clock.ts'
-import { memberAt, type Row } from '../../base/json.ts'
+import type { Row } from '../../base/json.ts'
 import { describeEnd } from '../../base/net/certificate.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -13,6 +13,7 @@ import { checkLuaPlugin } from '../../plugins/lua/lua.ts'
 import { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import type { Config } from '../../settings/config.ts'
 import { type RowCheck, rowChecks } from '../problems/row-checks.ts'
+import { type DifferenceOptions, findDifferences } from './entity-differences.ts'
 
 export interface ForecastOptions {
   readonly plugins: readonly ShippedPlugin[]
@@ -21,22 +22,26 @@ export interface ForecastOptions {
   readonly clock: Clock
 }
 
-/** All services share one warning, so that they do not push the others out of a start's output. */
-const servicesNamed = 20
+/** Entities share a line, so that they do not push other warnings out of the output at startup. */
+const namesPerLine = 20
 
-const protocolsWithTls: readonly unknown[] = ['https', 'grpcs', 'tls']
+/** For each difference. The rest is counted, since the plugins of consumers can be millions. */
+const namesMax = 1000
 
 export class Forecast {
   readonly #options: ForecastOptions
   readonly #checks: ReadonlyMap<string, RowCheck>
   readonly #vaults: Vaults
   readonly #pluginsInUse = new Set<unknown>()
-  readonly #verifiedServices: string[] = []
+  readonly #node: DifferenceOptions
+  readonly #differences = new Map<string, { kind: string; text: string; names: string[]; count: number }>()
 
   constructor(options: ForecastOptions, files?: VaultFiles) {
     this.#options = options
     this.#checks = new Map(rowChecks(options.plugins).map((check) => [check.entity, check]))
     this.#vaults = new Vaults(() => ({ envPrefix: options.config.vault_env_prefix, files }))
+    const customPlugins = new Set(options.plugins.filter(({ isLua }) => isLua).map(({ name }) => name))
+    this.#node = { verifiesTls: options.config['proxy.upstream_verify'], customPlugins }
   }
 
   /** Takes note of a stored row, and returns its warnings. Vaults must come before other rows. */
@@ -44,7 +49,7 @@ export class Forecast {
     if (row.enabled === false) return []
     if (entity.name === 'vaults') this.#vaults.insert(row)
     if (entity.name === 'plugins') this.#pluginsInUse.add(row.name)
-    if (entity.name === 'services') this.#addService(row)
+    for (const text of findDifferences(entity.name, row, this.#node)) this.#addDifference(entity, row, text)
     const problems = this.#findProblems(entity, row)
     const placeholders = findPlaceholderSecrets(entity, row)
       .map(({ path }) => path.join('.'))
@@ -52,14 +57,22 @@ export class Forecast {
     return [
       ...problems.map(({ field, reason }) => (field === null ? reason : `${field}: ${reason}`)),
       ...placeholders.map((field) => `${field}: this looks like a placeholder, but is itself the secret`),
-      ...(entity.name === 'plugins' ? warnOfLambda(row) : []),
     ]
   }
 
   /** Returns the warnings that concern several rows. Call it after the last row. */
   async summarize(): Promise<string[]> {
     const plugins = routePlugins(this.#options.plugins).filter(({ name }) => this.#pluginsInUse.has(name))
-    return [...this.#warnOfVerification(), ...(await Promise.all(plugins.map(warnOfLua))).flat()]
+    return (await Promise.all(plugins.map(warnOfLua))).flat()
+  }
+
+  /** Returns the entities that will behave differently than in Kong. Call it after the last row. */
+  *listDifferences(): Iterable<string> {
+    for (const { kind, text, names, count } of this.#differences.values()) {
+      for (let from = 0; from < names.length; from += namesPerLine)
+        yield `${kind} (${names.slice(from, from + namesPerLine).join(', ')}): ${text}`
+      if (count > names.length) yield `${kind} (${count - names.length} more): ${text}`
+    }
   }
 
   /** Runs the checks of `troop status`. They get no stream routes, since the model has warned of these. */
@@ -73,28 +86,12 @@ export class Forecast {
     })
   }
 
-  #addService({ id, name, protocol, tls_verify }: Row): void {
-    const names = this.#verifiedServices
-    if (tls_verify !== null || !protocolsWithTls.includes(protocol) || names.length > servicesNamed) return
-    names.push(names.length < servicesNamed ? String(name ?? id) : 'and more')
+  #addDifference(entity: Entity, { id, name, instance_name }: Row, text: string): void {
+    const [kind, label] = entity.name === 'plugins' ? [`${name} plugins`, instance_name] : [entity.name, name]
+    const difference = this.#differences.get(kind + text) ?? { kind, text, names: [], count: 0 }
+    this.#differences.set(kind + text, difference)
+    if (difference.count++ < namesMax) difference.names.push(String(label ?? id))
   }
-
-  #warnOfVerification(): string[] {
-    if (this.#verifiedServices.length === 0 || !this.#options.config['proxy.upstream_verify']) return []
-    return [
-      `services (${this.#verifiedServices.join(', ')}): tls_verify is not set, so Troop verifies their certificates and Kong by default did not; for a private authority, set ca_certificates or proxy.upstream_certificate_authority`,
-    ]
-  }
-}
-
-/** A host of its own, such as an emulator's, often has a self-signed certificate. */
-function warnOfLambda({ name, config }: Row): string[] {
-  if (name !== 'aws-lambda' || memberAt(config, ['disable_https'])) return []
-  const host = memberAt(config, ['host'])
-  if (typeof host !== 'string' || host.endsWith('.amazonaws.com')) return []
-  return [
-    'config.host: Troop verifies its certificate and Kong did not; for a private authority, set proxy.upstream_certificate_authority',
-  ]
 }
 
 async function warnOfLua({ name, luaFolder }: ShippedPlugin): Promise<string[]> {

@@ -73,6 +73,7 @@ export class KongReader {
     }
     for (const warning of await forecast.summarize()) this.#report('warn', warning)
     for (const warning of this.#imported.findWarnings(model)) this.#report('warn', warning)
+    for (const warning of forecast.listDifferences()) this.#report('warn', warning)
     return { counts, errors: this.#errors, warnings: this.#warnings }
   }
 

@@ -201,10 +201,11 @@ describe("the import of Kong's tables @slow", () => {
       insert into services (id, host, protocol, tls_verify) values (gen_random_uuid(), 'pool', 'https', true);
       update jwt_secrets set secret = '\${HIDDEN}';
       update hmacauth_credentials set secret = '{vault://own/absent}'`)
-    expect(await readKong({ ...transfer, plugins })).to.include({ errors: 0, warnings: usual.length + 5 })
+    expect(await readKong({ ...transfer, plugins })).to.include({ errors: 0, warnings: usual.length + 6 })
     expect(findings.splice(0).join('\n'))
       .to.match(/\(own\).*handler.lua:1: Troop lacks the module resty.openidc/)
       .and.include('services (shop): tls_verify is not set')
+      .and.match(/own plugins .*runs without nginx/)
       .and.match(/jwt_secrets .*secret: it is a placeholder/)
       .and.include('(session): config.secret: this looks like a placeholder')
       .and.match(/OWN_ABSENT.*will be refused/)

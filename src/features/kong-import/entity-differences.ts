@@ -1,0 +1,113 @@
+// Finds the differences from Kong that a stored row reveals. Those of plugins are in plugin-differences.ts.
+import { type Json, type JsonObject, memberAt, type Row, stringsIn } from '../../base/json.ts'
+import { tokensOf } from '../../model/regex/regex-tokens.ts'
+import { listsOnlyStreams } from '../../model/stream-plugins.ts'
+import { type Differences, findPluginDifferences, hasText, ofCode } from './plugin-differences.ts'
+
+export interface DifferenceOptions {
+  /** The setting `proxy.upstream_verify`. */
+  readonly verifiesTls: boolean
+  /** The names of the plugins in Lua and in plugin servers. */
+  readonly customPlugins: ReadonlySet<unknown>
+}
+
+const authority = 'proxy.upstream_certificate_authority'
+
+/** The hosts of providers, whose certificates come from public authorities. */
+const hosted =
+  /^(?:https:\/\/)?[^/]*\.(?:(?:amazonaws|anthropic|azure|googleapis|openai)\.com|mistral\.ai)(?:[:/]|$)/i
+
+const byEntity: Readonly<Record<string, (row: Row, options: DifferenceOptions) => Differences>> = {
+  services: ({ protocol, tls_verify }, { verifiesTls }) => [
+    verifiesTls &&
+      tls_verify === null &&
+      hasText(protocol, /^(?:https|grpcs|tls)$/) &&
+      `tls_verify is not set, so Troop verifies their certificates and Kong by default did not; for a private authority, set ca_certificates or ${authority}`,
+    hasText(protocol, /^grpc/) && 'write_timeout has no effect on gRPC, and errors have other gRPC statuses',
+  ],
+  routes: ofRoute,
+  upstreams: ofUpstream,
+  targets: ({ weight }) => [
+    weight === 0 && 'with weight 0, a target gets no requests even if all others fail',
+  ],
+  plugins: ofPlugin,
+}
+
+export function findDifferences(entity: string, row: Row, options: DifferenceOptions): string[] {
+  const found = byEntity[entity]?.(row, options) ?? []
+  return found.filter((text) => typeof text === 'string').filter(Boolean)
+}
+
+function ofRoute(route: Row): Differences {
+  const { hosts, paths, methods, headers, snis, protocols, expression, regex_priority, strip_path } = route
+  const regexes = stringsIn(paths).filter((path) => path.startsWith('~'))
+  const conditions = [hosts, paths, methods, headers, snis].filter((one) => stringsIn(one).length > 0)
+  const isStream = hasText(protocols, /^(?:tcp|tls)/)
+  return [
+    regexes.length > 0 &&
+      regex_priority !== 0 &&
+      regex_priority !== 1 &&
+      'the higher regex_priority always wins',
+    conditions.length >= 4 &&
+      'with four or more conditions, exact hosts and regular expressions still rank first',
+    Array.isArray(hosts) && hosts.length === 0 && 'an empty list of hosts does not raise the rank',
+    regexes.some(hasAlternatives) && 'each alternative of a path matches only at its beginning',
+    hasText(expression, /net\.dst\.port/) && "net.dst.port is the listener's port, not the one in Host",
+    strip_path &&
+      hasText(expression, /http\.path\s*(?:=\^|~\s*(?:r#)?"[^^])/) &&
+      'strip_path removes only a match at the beginning',
+    !expression &&
+      String(protocols) === 'http' &&
+      "HTTPS requests match too, unlike with Kong's router_flavor expressions",
+    isStream && "a connection must fit the route's protocols and snis",
+    !isStream && hasText(snis, /./) && 'a request with another server name gets 421',
+  ]
+}
+
+/** True for `a|b`, but not for `(a|b)`. */
+function hasAlternatives(regex: string): boolean {
+  let depth = 0
+  return tokensOf(regex).some(({ text, inClass }) => {
+    if (!inClass) depth += Number(text === '(') - Number(text === ')')
+    return text === '|' && !inClass && depth === 0
+  })
+}
+
+function ofUpstream(upstream: Row): Differences {
+  const { algorithm, hash_on, hash_on_header, hash_fallback_header, healthchecks } = upstream
+  const isOn = (...paths: string[]) => paths.some((path) => memberAt(healthchecks, path.split('.')))
+  const isActive = isOn('active.healthy.interval', 'active.unhealthy.interval')
+  const isPassive = isOn(
+    ...['tcp_failures', 'http_failures', 'timeouts'].map((name) => `passive.unhealthy.${name}`),
+  )
+  return [
+    isPassive && 'passive health checks count one failure per request, and refused connections too',
+    isPassive && !isActive && 'trial requests bring an unhealthy target back',
+    isActive && 'active health checks send probes of every type, also where Kong sent none',
+    hasText(algorithm, /latency|least/) &&
+      'open requests are counted per node, and affect the choice of a target',
+    hash_on !== 'none' &&
+      'hashing can choose other targets, as for SRV records, empty values or hidden credentials',
+    hasText(hash_on_header ?? hash_fallback_header, /-/) &&
+      'a header name with - is hashed, which Kong never found',
+  ]
+}
+
+function ofPlugin(row: Row, { verifiesTls, customPlugins }: DifferenceOptions): Differences {
+  const { name, config, service } = row
+  const isOwn = (address: Json | undefined) => typeof address === 'string' && !hosted.test(address)
+  const url = memberAt(config, ['model', 'options', 'upstream_url'])
+  if (customPlugins.has(name)) return [ofCode]
+  return [
+    name === 'aws-lambda' &&
+      !memberAt(config, ['disable_https']) &&
+      isOwn(memberAt(config, ['host'])) &&
+      `config.host: Troop verifies its certificate and Kong did not; for a private authority, set ${authority}`,
+    verifiesTls &&
+      hasText(url, /^https:/i) &&
+      isOwn(url) &&
+      `Troop verifies the certificate of upstream_url and Kong by default did not; for a private authority, set ${authority}, or give the route's service the protocol https and ca_certificates`,
+    service != null && listsOnlyStreams(row) && "unless it logs, it runs on the service's HTTP requests too",
+    ...findPluginDifferences(String(name), config as JsonObject),
+  ]
+}

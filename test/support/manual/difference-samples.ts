@@ -1,0 +1,292 @@
+// Accounts for each entry of docs/reference/kong-differences.md, which is identified by a phrase. An entry
+// either has an entity that the import reports, or a reason why no stored entity reveals it.
+import type { JsonObject } from '../../../src/base/json.ts'
+import { kongConfigs } from '../node/kong-rows.ts'
+
+type Sample = readonly [entity: string, fields: JsonObject]
+
+function plugin(name: string, config: JsonObject = {}, fields: JsonObject = {}): Sample {
+  return ['plugins', { name, config: { ...kongConfigs['3.9'][name], ...config }, ...fields }]
+}
+
+const id = '5f0c1b7e-3a52-4c1d-9e6b-7d2a8c4f1e90'
+const route = (fields: JsonObject): Sample => ['routes', fields]
+const service = (protocol: string, fields = {}): Sample => [
+  'services',
+  { host: 'a.test', protocol, ...fields },
+]
+const upstream = (fields: JsonObject): Sample => ['upstreams', { name: 'pool', ...fields }]
+const target = (weight: number): Sample => ['targets', { upstream_id: id, target: 'a.test:80', weight }]
+const edits = (config: JsonObject) => plugin('request-transformer', config)
+const model = (options: JsonObject, provider = 'openai') =>
+  plugin('ai-proxy', { model: { provider, options } })
+const passive = upstream({ healthchecks: { passive: { unhealthy: { tcp_failures: 1 } } } })
+const hashing = (hash_on_header: string) =>
+  upstream({ algorithm: 'consistent-hashing', hash_on: 'header', hash_on_header })
+const azure = { azure_instance: 'i', azure_deployment_id: 'd' }
+const issuer = { issuer: 'https://a.test', auth_methods: ['bearer'], audience_required: ['a'] }
+
+/** An entity, a part of its warning or error, and the phrases of the entries that this covers. */
+export const reported: readonly (readonly [Sample, finding: string, ...phrases: string[]])[] = [
+  [service('https'), 'tls_verify is not set', 'verifies the certificates of services'],
+  [
+    model({ upstream_url: 'https://llm.internal/v1' }),
+    'certificate of upstream_url',
+    'verifies the certificates of services',
+  ],
+  [service('grpc'), 'write_timeout', '`write_timeout` has no effect', 'gRPC clients get'],
+  [route({ protocols: ['udp'], destinations: [{ port: 9 }] }), 'udp', 'Routes for `udp`'],
+  [route({ paths: ['~/(?x)a'] }), 'paths', 'Regular expressions run in RE2'],
+  [
+    route({ protocols: ['tcp'], expression: 'net.dst.port == 9' }),
+    'expression',
+    'cannot have an `expression`',
+  ],
+  [route({ paths: ['~/a'], regex_priority: -1 }), 'higher regex_priority', '`regex_priority` is below 0'],
+  [
+    route({ paths: ['/'], hosts: ['a'], methods: ['GET'], headers: { a: ['b'] } }),
+    'four or more',
+    'four or more',
+  ],
+  [route({ paths: ['/'], hosts: [] }), 'empty list', '`hosts: []`'],
+  [route({ paths: ['~/(a)|/b'] }), 'each alternative', 'has alternatives'],
+  [route({ expression: 'net.dst.port == 9' }), "listener's port", '`net.dst.port`'],
+  [route({ expression: 'http.path =^ "/a"' }), 'strip_path', '`strip_path` removes nothing'],
+  [route({ paths: ['/'], protocols: ['http'] }), 'HTTPS requests match', '`protocols: [http]`'],
+  [route({ protocols: ['tcp'], destinations: [{ port: 9 }] }), 'must fit', 'address conditions'],
+  [route({ snis: ['a.test'] }), '421', '| 421 |'],
+  [passive, 'one failure per request', 'at most one failure', 'count a refused connection'],
+  [passive, 'trial requests', 'a trial request'],
+  [upstream({ healthchecks: { active: { healthy: { interval: 5 } } } }), 'probes', 'send probes'],
+  [upstream({ algorithm: 'latency' }), 'open requests', "a target's open requests"],
+  [hashing('X-User'), 'is hashed', '`hash_on_header`'],
+  [hashing('user'), 'other targets', 'With consistent hashing', "an upstream's `hash_on`"],
+  [target(0), 'weight 0', 'weight 0'],
+  [['jwt_secrets', { consumer_id: id, secret: '$SECRET_KEY' }], 'placeholder', 'unknown YAML tags'],
+  [plugin('file-log', { path: 'a.log' }), 'path', 'Values that cannot work'],
+  [plugin('ip-restriction', {}, { protocols: ['tcp'] }), 'HTTP requests too', 'list only stream protocols'],
+  [plugin('ip-restriction', {}, { protocols: ['tcp'], service_id: id }), 'HTTP requests too'],
+  [plugin('key-auth', { key_names: ['X-Team'] }), 'does not match _', 'A configured header name'],
+  [plugin('pre-function'), 'without nginx', '`ssl.https`', 'ai_namespaced_ctx'],
+  [plugin('key-auth', { hide_credentials: true, key_in_query: false }), 'only hidden', '**key-auth** with'],
+  [plugin('hmac-auth'), 'signed date', 'signed date is old', 'time zone offset'],
+  [plugin('basic-auth'), 'before Basic', '**basic-auth** refuses'],
+  [plugin('jwt'), 'padding', '**jwt** refuses'],
+  [plugin('oauth2'), 'more strictly', '**oauth2** refuses', '**oauth2** answers', '**oauth2** deletes'],
+  [plugin('oauth2', { anonymous: 'guest' }), 'global token', '**oauth2** with `anonymous`'],
+  [plugin('ldap-auth', { hide_credentials: true }), 'rejected password', '**ldap-auth** with'],
+  [plugin('session'), 'log in again', 'must log in again', '**session** ends', '**session** without'],
+  [plugin('openid-connect', issuer), 'auth_methods', '[openid-connect]'],
+  [plugin('mtls-auth', { ca_certificates: [id] }), 'X-Client-Cert', '[mtls-auth]'],
+  [
+    plugin('rate-limiting', { policy: 'cluster' }),
+    'bursts',
+    '**rate-limiting** is exact',
+    '**rate-limiting** has',
+  ],
+  [plugin('rate-limiting', { month: 9 }), 'calendar', '`RateLimit-Reset`'],
+  [plugin('response-ratelimiting'), 'negative usage', 'negative usage'],
+  [plugin('request-size-limiting'), '417', '**request-size-limiting** answers'],
+  [plugin('cors', { origins: ['https://*.a.test'] }), 'wildcards', '**cors** reads'],
+  [plugin('cors', { headers: ['*'] }), 'Authorization', 'In **cors**'],
+  [plugin('proxy-cache'), 'fewer responses', 'fewer hits', '**proxy-cache** drops', 'cache hits wait'],
+  [edits({ remove: { headers: ['Upgrade'] } }), 'no effect', 'rules for the headers'],
+  [edits({ add: { headers: ['X-Debug:'] } }), 'empty string', 'rule without a value'],
+  [edits({ add: { headers: ['x_a:1'] } }), 'as written', 'names in their rules'],
+  [
+    edits({ remove: { headers: ['a'] }, add: { headers: ['A:1'] } }),
+    'earlier ones',
+    'Each rule of a transformer',
+  ],
+  [edits({ add: { body: ['a:1'] } }), 'get no body', 'adds no body', 'reads whole may have'],
+  [edits({ add: { headers: ['Authorization:$(headers.a)'] } }), 'empty Authorization', 'adds no body'],
+  [edits({ replace: { uri: '/$(headers.a)' } }), 'replace.uri', '`replace.uri`'],
+  [
+    plugin('response-transformer', { append: { json: ['a:1'] } }),
+    'ETag',
+    'loses `Last-Modified`',
+    'If `append`',
+  ],
+  [
+    plugin('ai-prompt-guard'),
+    'RE2 on more fields',
+    'its patterns in RE2',
+    'could read differently',
+    'a list of texts',
+    'The `deny_patterns`',
+    'checked JSON anew',
+  ],
+  [plugin('ai-prompt-template'), 'max_request_body_size', '**ai-prompt-template** ignore'],
+  [plugin('ai-prompt-decorator'), 'a form', '**ai-prompt-decorator** answer 400'],
+  [plugin('ai-prompt-decorator', { llm_format: 'gemini' }), 'llm_format', 'adds its messages'],
+  [model({}, 'gemini'), 'untranslated', 'does not translate'],
+  [
+    plugin('ai-proxy'),
+    'only some headers',
+    'only some headers',
+    'ai-proxy drops',
+    'lacks the token counts',
+    'Three errors',
+    'without `choices`',
+    'does not compress',
+    '`X-Kong-LLM-Model`',
+    'with POST',
+  ],
+  [plugin('ai-proxy'), 'a form', 'ai-proxy ignores', 'ai-proxy accepts a body'],
+  [plugin('ai-proxy', { auth: null }), "client's key is withheld", 'own key'],
+  [model({ max_tokens: 9 }), 'max_tokens', '`model.options.max_tokens`'],
+  [model({ top_k: 9 }), 'top_k', '`model.options.top_k`'],
+  [model({ upstream_url: 'http://a.test/$(headers.a)' }), 'template', 'a template of ai-proxy'],
+  [model(azure, 'azure'), 'api-version', 'older `api-version`'],
+  [
+    plugin('ai-proxy', { logging: { log_statistics: true } }),
+    'stream_options',
+    'For a streamed answer',
+    'computes the cost',
+  ],
+  [plugin('ai-proxy', { logging: { log_payloads: true } }), '256 KiB', '`logging.log_payloads`'],
+  [
+    plugin('ai-request-transformer'),
+    'empty body',
+    'skip empty bodies',
+    '`transformation_extract_pattern`',
+    '`request_model`',
+  ],
+  [plugin('ai-request-transformer'), 'before the model', 'before the model is called'],
+  [plugin('ai-response-transformer'), 'own settings', 'its usual way', 'A Lua `body_filter`'],
+  [plugin('grpc-web'), 'base64', 'bytes in JSON'],
+  [plugin('grpc-gateway'), "path's values", '**grpc-gateway** takes'],
+  [plugin('standard-webhooks'), 'future', '**standard-webhooks** refuses'],
+  [plugin('acme'), 'ordered at once', '**acme** orders', '**acme** keeps'],
+  [
+    plugin('acme', { storage: 'kong', test_http_challenge_flow: true }),
+    'test_http_challenge_flow',
+    '**acme** needs',
+  ],
+  [
+    plugin('aws-lambda', { host: 'lambda.internal', disable_https: false }),
+    'config.host',
+    '**aws-lambda** verifies',
+  ],
+  [
+    plugin('aws-lambda'),
+    'differ in details',
+    'IMDSv2',
+    '**aws-lambda** keeps',
+    '**aws-lambda** passes',
+    '**aws-lambda** sends',
+    '**aws-lambda** takes',
+    '**aws-lambda** logs',
+  ],
+  [
+    plugin('azure-functions'),
+    'waits for all plugins',
+    '`skip_large_bodies`',
+    'response of a function comes',
+    'begin `Via`',
+    '**azure-functions** keeps',
+    'limits the whole call',
+    'headers that a service would get',
+  ],
+  [
+    plugin('azure-functions', { apikey: '{vault://env/absent-key}' }),
+    'no valid value',
+    'answer 503 while',
+    'go on unprotected',
+  ],
+  [
+    plugin('opentelemetry'),
+    'sampled',
+    '**opentelemetry** sends spans',
+    '**opentelemetry** makes',
+    'a batch of spans',
+    "receiver's certificate",
+  ],
+  [plugin('opentelemetry', { logs_endpoint: 'http://a.test/' }), 'no effect', 'exports no logs'],
+  [plugin('zipkin'), 'span lasts', "**zipkin**'s span"],
+  [plugin('prometheus'), '10,000', '10,000 series'],
+  [
+    plugin('statsd', { metrics: [{ name: 'request_count', stat_type: 'counter', sample_rate: 0.5 }] }),
+    'drops metrics',
+    'share of metrics',
+  ],
+  [plugin('statsd'), 'several lines', '**statsd** puts', '`shdict_usage`'],
+  [plugin('datadog'), 'dots', '**datadog** keeps'],
+  [plugin('http-log', { http_endpoint: 'http://a.test/?a' }), 'query', '**http-log** includes'],
+  [plugin('http-log'), '16 MB', '`queue` of unsent'],
+  [plugin('syslog'), 'logger', '**syslog** needs'],
+  [plugin('tcp-log'), 'connection headers', 'Log records lack'],
+  [
+    plugin('tcp-log', { custom_fields_by_lua: { a: 'return 1' } }),
+    'only this plugin',
+    'changes of `custom_fields_by_lua`',
+  ],
+]
+
+/** Entities that come close to a difference, but have none. */
+export const unaffected: readonly Sample[] = [
+  service('http'),
+  service('https', { tls_verify: true }),
+  route({ paths: ['~/(a|b)[|]\\|', '/c|d'], hosts: ['a'], methods: ['GET'] }),
+  route({ paths: ['/'], regex_priority: 9 }),
+  route({ expression: 'http.path ^= "/a"' }),
+  upstream({}),
+  target(1),
+  plugin('key-auth', { hide_credentials: true }),
+  plugin('jwt', {}, { enabled: false }),
+  plugin('cors', { origins: ['*'] }),
+  plugin('rate-limiting', { policy: 'local' }),
+  edits({ add: { headers: ['X-A:a_b:'] }, remove: { headers: ['X-B'] } }),
+]
+
+/** The phrases of the other entries, by the reason why they have no sample. */
+export const unsampled: Readonly<Record<string, readonly string[]>> = {
+  'it needs several rows, and kong-import.test.ts has its warning': [
+    'refuses all connections',
+    'only workspace',
+  ],
+  'it concerns nodes or their settings': [
+    'In hybrid mode',
+    'No data plane can be added',
+    '`proxy_protocol`',
+    'A data plane that has stopped',
+  ],
+  'it concerns clients of the Admin API': [
+    'The Admin API needs',
+    '`POST /config` answers',
+    '`configuration_hash`',
+    'A write to the Admin API',
+    'PUT under another parent',
+    'argon2id',
+    'Targets are listed',
+    '32 levels',
+    '`/rbac/users`',
+    'Some errors of the Admin API',
+  ],
+  'it applies to every route or service': [
+    "Clients' `X-Consumer-*`",
+    'With `request_buffering`',
+    'With `response_buffering`',
+    '`Server` and `Via`',
+    '512 KiB of the body',
+    'a fifth of',
+  ],
+  'it depends on DNS': ["The SRV records of a service's", 'expired DNS answer'],
+  'it depends on an unusual request or response': [
+    'capitals or a final dot',
+    'encoded line break',
+    'has a whole URL',
+    'would belong to another route',
+    'method is unknown',
+    'has no colon',
+    'bytes outside ASCII',
+    '| 417 |',
+    '| 502 |',
+    '| 505 |',
+    '| 508 |',
+    'several lines of `X-Forwarded-For`',
+    'A control character',
+    'opens a WebSocket',
+    'contains `{{name}}`',
+  ],
+}

@@ -1,0 +1,85 @@
+// The import's warnings cover the manual's list of differences from Kong.
+import { readFileSync } from 'node:fs'
+import { expect } from 'chai'
+import { systemClock } from '../../../src/base/clock.ts'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import { Forecast } from '../../../src/features/kong-import/forecast.ts'
+import { convertRow } from '../../../src/features/kong-import/row-conversion.ts'
+import { GatewayModel } from '../../../src/model/model.ts'
+import type { References } from '../../../src/model/references.ts'
+import type { Entity } from '../../../src/model/schema.ts'
+import { pluginTypes } from '../../../src/node/host/plugins.ts'
+import { reported, unaffected, unsampled } from '../../support/manual/difference-samples.ts'
+
+const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
+const references: References = {
+  idOf: async () => undefined,
+  protocolsOfRoute: async () => [],
+  protocolsOfService: async () => [],
+}
+const entityOf = (name: string) => model.entities.get(name) as Entity
+
+function newForecast(): Forecast {
+  const config = { 'proxy.upstream_verify': true, vault_env_prefix: '' }
+  return new Forecast({ plugins: [], config, clock: systemClock })
+}
+
+async function findingsOf(kind: string, fields: JsonObject): Promise<string[]> {
+  const result = await convertRow(model, entityOf(kind), fields, references, false)
+  if ('fault' in result) return [result.fault]
+  const forecast = newForecast()
+  return [...result.warnings, ...forecast.add(entityOf(kind), result.stored), ...forecast.listDifferences()]
+}
+
+/** Returns the items of the manual's lists, and the rows of its tables without their heads. */
+function readEntries(): string[] {
+  const page = readFileSync(new URL('../../../docs/reference/kong-differences.md', import.meta.url), 'utf8')
+  const lines = page
+    .replace(/\n +/g, ' ')
+    .replace(/^\|.*\n\|---.*$/gm, '')
+    .split('\n')
+  return lines.filter((line) => /^[-|] /.test(line))
+}
+
+describe('the differences from Kong', () => {
+  it('each have a warning in the import, or a reason to have none', () => {
+    const entries = readEntries()
+    const phrases = [...reported.flatMap(([, , ...some]) => some), ...Object.values(unsampled).flat()]
+    const forgotten = entries.filter((entry) => !phrases.some((phrase) => entry.includes(phrase)))
+    expect(forgotten, 'add these to test/support/manual/difference-samples.ts').deep.equal([])
+    const inexact = phrases.filter((phrase) => entries.filter((entry) => entry.includes(phrase)).length !== 1)
+    expect(inexact, 'each phrase must identify one entry').deep.equal([])
+  })
+
+  it('are reported for the entities that have them', async () => {
+    const missed: string[] = []
+    for (const [sample, finding] of reported) {
+      const findings = (await findingsOf(...sample)).join('\n')
+      if (!findings.includes(finding)) missed.push(`${finding} is not in: ${findings}`)
+    }
+    expect(missed).deep.equal([])
+  })
+
+  it('are not reported for other entities', async () => {
+    for (const sample of unaffected) {
+      // A global guard also gets a warning about stream routes.
+      const findings = (await findingsOf(...sample)).filter((text) => !text.startsWith('protocols:'))
+      expect(findings, JSON.stringify(sample)).deep.equal([])
+    }
+    const options = { upstream_url: 'https://api.mistral.ai/v1/chat/completions' }
+    const config = { route_type: 'llm/v1/chat', model: { provider: 'openai', options } }
+    expect((await findingsOf('plugins', { name: 'ai-proxy', config })).join())
+      .include('only some')
+      .not.include('certificate')
+  })
+
+  it('name a thousand entities each, and count the rest', () => {
+    const forecast = newForecast()
+    for (let i = 0; i < 5000; i++) forecast.add(entityOf('targets'), { id: `t${i}`, weight: 0 })
+    const lines = [...forecast.listDifferences()]
+    expect(new Set(lines.join().match(/t\d+/g)).size).equal(1000)
+    expect(lines).length(51)
+    expect(lines.at(-1)).include('targets (4000 more): with weight 0')
+  })
+})
