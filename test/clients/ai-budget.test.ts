@@ -40,7 +40,7 @@ describe('ai-budget on three nodes', () => {
     await nodeAt(0).askGateway('POST', `/routes/${name}/plugins`, { name: 'ai-budget', config })
     new ScriptedModel(group.upstream)
     return (i: number, n = 1) =>
-      nodeAt(i).call(`/${name}`, { method: 'POST', body: JSON.stringify({ ...chat, n }) })
+      nodeAt(i).call(`/${name}/v1/chat/completions`, { method: 'POST', body: JSON.stringify({ ...chat, n }) })
   }
 
   for (const policy of ['cluster', 'redis'])
@@ -85,7 +85,7 @@ describe('ai-budget on three nodes', () => {
         pause,
       })
       const post = (i: number, prompt: JsonObject) =>
-        nodeAt(i).call(`/${policy}`, { method: 'POST', body: JSON.stringify(prompt) })
+        nodeAt(i).call(`/${policy}/v1/chat/completions`, { method: 'POST', body: JSON.stringify(prompt) })
 
       const statuses: number[] = []
       const calls = Array.from({ length: 200 }, async (_, i) => statuses.push((await post(i, chat)).status))

@@ -118,7 +118,7 @@ describe('quotas on real nodes', () => {
         Promise.all(
           names.map(async (name) => {
             const init = { method: 'POST', body: JSON.stringify(chat) }
-            return (await at.call(`/${policy}-${name}/`, init)).status
+            return (await at.call(`/${policy}-${name}/v1/completions`, init)).status
           }),
         )
       const expectStored = (used: number) =>
