@@ -25,7 +25,8 @@ const plugins: Readonly<Record<string, (policy: string) => JsonObject>> = {
     limits: { video: { year: 6 } },
     block_on_first_violation: true,
   }),
-  'ai-budget': (policy) => ({ policy, year: 650, max_tokens: 100 }),
+  // The last request must fit beside the reservation of the one before, which ends after its charge.
+  'ai-budget': (policy) => ({ policy, year: 650, max_tokens: 40 }),
 }
 const names = Object.keys(plugins)
 

@@ -98,11 +98,15 @@ const endpoints: readonly KnownEndpoint[] = [
   // https://github.com/ggml-org/llama.cpp/blob/master/tools/server/README.md
   { path: /\/(?:completion|infill)$/, bills, limitNames: ['max_tokens', 'n_predict'] },
   // https://docs.claude.com/en/docs/build-with-claude/token-counting and https://ai.google.dev/api/tokens
-  { path: /(?:\/messages\/count_tokens|\/count-tokens:rawPredict|:countTokens)$/, bills: 'nothing' },
+  {
+    path: /(?:\/messages\/count_tokens|\/count-tokens:rawPredict|:countTokens)$/,
+    when: isPlain,
+    bills: 'nothing',
+  },
   // A cancelled response is charged to the request that created it.
   // https://platform.openai.com/docs/guides/moderation
   // https://platform.openai.com/docs/api-reference/responses
-  { path: /\/(?:moderations|responses\/(?:input_tokens|[^/]+\/cancel))$/, bills: 'nothing' },
+  { path: /\/(?:moderations|responses\/(?:input_tokens|[^/]+\/cancel))$/, when: isPlain, bills: 'nothing' },
   // https://platform.openai.com/docs/api-reference and https://docs.cohere.com/reference/rerank
   { path: /\/(?:embeddings|speech|generations|videos|rerank|threads)$/, bills: 'prompt' },
 ]
@@ -119,6 +123,11 @@ export function rejectsNewFields(address: ProviderAddress): boolean {
   return (
     host.endsWith('.mistral.ai') || (isAzure(address) && apiVersion !== null && apiVersion < '2024-09-01')
   )
+}
+
+/** A server that cuts its path at `#` or `;`, or routes by a prefix, could generate an answer for free. */
+function isPlain({ path }: ProviderAddress): boolean {
+  return /^[\w./:@-]+$/.test(path) && !/\/completions?\//.test(path)
 }
 
 function isAzure({ provider, host, path }: ProviderAddress): boolean {

@@ -112,6 +112,13 @@ describe('a request to a model', () => {
     await at.expectUsed(0)
   })
 
+  it('is not free if its path only ends like a free one', async () => {
+    await at.addBudget()
+    for (const path of ['/v1/responses;/moderations', '/v1/chat/completions/moderations'])
+      await at.post(chat, path)
+    await at.expectUsed(2 * 37)
+  })
+
   it('reserves a fixed price for an image, and the configured one for a file', async () => {
     await at.addBudget({ file_tokens: 60_000 })
     const data = 'A'.repeat(450_000)
