@@ -98,7 +98,7 @@ const cases: Readonly<Record<string, Case>> = {
   'ai-budget': {
     config: { year: 100, max_tokens: 50, policy: 'local' },
     passes: [200, /x-ai-budget-remaining-year: 45\n/, post('{"prompt":"a"}')],
-    refused: [429, /insufficient_quota/, post('{"prompt":"a","n":2}')],
+    refused: [429, /insufficient_quota/, post('{"prompt":"a","n":2,"max_tokens":50}')],
   },
   'ai-prompt-decorator': {
     config: { prompts: { append: [{ content: 'Be brief' }] } },
