@@ -20,6 +20,13 @@ export interface PluginTraits extends EditionDefaults {
   readonly plainFields?: readonly string[]
   /** True if the secrets of `config` let callers in. Default: they are for servers that Troop calls. */
   readonly admitsBySecret?: boolean
+  /**
+   * Returns the headers, query parameters and body fields in which a plugin that identifies callers looks for
+   * credentials, so that no AI provider gets them. Default: those of HTTP authentication, OAuth and sessions.
+   */
+  readonly credentialNames?: (config: JsonObject) => readonly string[]
+  /** True if the plugin runs code that the operator has written. */
+  readonly isCustomCode?: boolean
   /** True if earlier requests decide its answer, as with a limit or a cache. A shadow run skips it. */
   readonly dependsOnTraffic?: boolean
   /** Returns the number of requests that a limit lets one caller make within `seconds`. */

@@ -13,6 +13,7 @@ import { certificate, certificateKey } from '../support/network/certificate.ts'
 import { troopProgram } from '../support/node/bundle.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { Planes } from '../support/node/planes.ts'
+import { MockProvider } from '../support/plugins/mock-provider.ts'
 import { buildGoProgram } from '../support/programs/go-program.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
@@ -125,6 +126,28 @@ describe('plugin servers', () => {
         const refused = await control.askGateway('POST', '/plugins', { name: guard, config: { kye: 'x' } })
         expect(refused.status).to.equal(400)
         expect(await childrenOf(control.pid)).to.deep.equal([])
+      })
+
+      it('keeps the key that it checks from an AI provider', async () => {
+        await using releases = new AsyncDisposableStack()
+        const provider = releases.adopt(await new MockProvider().start(), (made) => made.stop())
+        const { model, auth } = provider.fieldsFor('one')
+        const headers = { ...key, authorization: 'Bearer open', 'x-api-key': 'open' }
+        const auths = [null, { allow_override: true }, { ...auth, allow_override: true }]
+        for (const [at, auth] of auths.entries()) {
+          const name = `model-${at}-${guard}`
+          await addRoute(name, guard)
+          const config = { route_type: 'preserve', model, auth }
+          await write('POST', `/routes/${name}/plugins`, { name: 'ai-proxy', config })
+          expect([await statusOf(name), await statusOf(name, headers)]).to.deep.equal([401, 200])
+        }
+        const received = provider.asked.map(({ headers }) => headers)
+        expect(received.map(({ authorization }) => authorization)).to.deep.equal([
+          undefined,
+          undefined,
+          auth.header_value,
+        ])
+        expect(JSON.stringify(received)).not.to.match(/open|x-pid/)
       })
 
       it('gives no outdated response after a change', async () => {

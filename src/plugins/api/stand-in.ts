@@ -3,15 +3,24 @@
 // Invariant: nothing is served in place of the service until every plugin's `access` has passed. So `access`
 // only sets `NotedRequest.standIn`. The gateway uses it where it would call the service, and removes it if
 // the request gets any other response.
+import type { JsonObject } from '../../base/json.ts'
+import type { Phases, Plugin } from './plugin.ts'
 import type { PluginAnswer, PluginHeaders } from './request.ts'
 
 export type StandIn = CacheHit | CloudFunction | Providers
+
+/** A plugin with the configuration that applies to a request. */
+export interface AccessStep {
+  readonly plugin: Plugin
+  readonly phases: Phases
+  readonly config: JsonObject
+}
 
 interface StandInBase {
   /** The name of the plugin that has set it. */
   readonly plugin: string
   /** Runs once the last plugin's `access` has passed, and may throw a `Refusal` as that phase does. */
-  prepare?(): Promise<void>
+  prepare?(steps: readonly AccessStep[]): Promise<void>
 }
 
 /** The request does not count as sent, so it costs no tokens and no observer sees the response again. */
@@ -42,11 +51,18 @@ export interface FunctionResponse {
 export interface Providers extends StandInBase {
   readonly kind: 'providers'
   /**
-   * The next one is built and tried if one gives no response, or answers 429 or 5xx. The gateway empties the
-   * list, and the plugin must have read the client's body.
+   * The next one is built and tried if one gives no response, answers 402, 429 or 5xx, or fails before the
+   * content of its stream. The gateway empties the list, and the plugin must have read the client's body.
    */
   readonly destinations: (() => Destination)[]
+  /** The size of the body that `destinations` keep in memory. */
+  bodyBytes: number
+  /** Returns undefined unless a response with status 200 can still fail before its content. */
+  readStart(headers: PluginHeaders): StreamStart | undefined
 }
+
+/** Takes the next chunk of a stream. Once content has begun, it returns all bytes so far. */
+export type StreamStart = (chunk: Uint8Array) => Buffer | 'waiting' | 'failed'
 
 /** A whole request for another server than the service. It gets nothing of the client's but the method. */
 export interface Destination {

@@ -166,6 +166,11 @@ export class BodyBudget {
     return true
   }
 
+  /** True if the other requests hold at most half of the budget. */
+  isHalfFree(balance: Balance): boolean {
+    return this.#heldBytes - balance.bytes <= this.#capacity.limit / 2
+  }
+
   /** @param bytes  negative to return them */
   add(balance: Balance, bytes: number): void {
     if (bytes === 0) return

@@ -38,7 +38,7 @@ export const usualRetryRules = retryRules(['error', 'timeout'])
 /** The rules of a request that has a fallback. No setting changes them. */
 export const fallbackRules: RetryRules = {
   ...usualRetryRules,
-  afterStatuses: new Set([429, ...Array.from({ length: 100 }, (_, i) => 500 + i)]),
+  afterStatuses: new Set([402, 429, ...Array.from({ length: 100 }, (_, i) => 500 + i)]),
   retriesMax: 0,
 }
 

@@ -91,7 +91,7 @@ export class AccessPhase {
     const { standIn } = this.#request
     if (!standIn?.prepare) return undefined
     this.#currentPlugin = standIn.plugin
-    return standIn.prepare().then(() => undefined)
+    return standIn.prepare(this.#steps).then(() => undefined)
   }
 
   /** Runs the remaining steps, and then the `afterAccess` of the present one. */
@@ -136,6 +136,7 @@ export class AccessPhase {
     const { phases, config } = step
     if (!phases.access) return undefined
     const { consumer: before, credential } = this.#request
+    if (step.recordsTurn) this.#recordTurn(step)
     const answer = phases.access(this.#request, config, this.#toolsFor(step))
     return andThen(answer, (answer) => {
       const { consumer } = this.#request
@@ -143,6 +144,11 @@ export class AccessPhase {
       // Unlike `anonymous`, a consumer that has shown a credential keeps its plugins, which may be guards.
       return consumer || !credential ? this.#followCaller() : undefined
     })
+  }
+
+  #recordTurn(step: PluginStep): void {
+    const { headers, query, consumer, credential, turns = [] } = this.#request
+    this.#request.turns = [...turns, { step, headers: headers.copy(), query, consumer, credential }]
   }
 
   #toolsFor({ plugin, row, vaults }: PluginStep): NodeTools {

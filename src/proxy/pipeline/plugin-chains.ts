@@ -10,6 +10,7 @@ import type { Phases } from '../../plugins/api/plugin.ts'
 import { openInScope } from '../../plugins/api/plugin-scope.ts'
 import {
   type ConfigSource,
+  isCustomCode,
   type NodeHost,
   type ShippedPhases,
   type ShippedPlugin,
@@ -41,6 +42,8 @@ export interface PluginStep extends OpenedPlugin {
   readonly vaults: VaultValues | undefined
   /** The plugin's own `order`, if this step has moved before the call of a model. */
   readonly movedFrom?: number
+  /** True if the step adds to `NotedRequest.turns`. */
+  readonly recordsTurn?: boolean
 }
 
 /** The fields that the rows of plugins have for routes and for APIs alike. */
@@ -150,7 +153,10 @@ export class PluginChains {
       } else if (step) steps.push(step)
     }
     if (steps.length === 0 && unusable === undefined) return emptyChain
-    return { steps: inOrder(steps), unusable, unusableRewrite }
+    const recordsTurns =
+      steps.some(({ plugin }) => plugin[traitsKey]?.standIn === 'providers') && steps.some(isCustomCode)
+    const marked = recordsTurns ? steps.map((step) => ({ ...step, recordsTurn: true })) : steps
+    return { steps: inOrder(marked), unusable, unusableRewrite }
   }
 
   /**

@@ -2,6 +2,7 @@
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { ManualClock } from '../base/manual-clock.ts'
+import type { TestGatewayOptions } from '../proxy/gateway.ts'
 import type { RawResponse } from '../proxy/raw-http.ts'
 import { until } from '../wait.ts'
 import { MockProvider } from './mock-provider.ts'
@@ -9,11 +10,15 @@ import { RoutePlugin } from './route-plugin.ts'
 
 export type ModelRoute = Awaited<ReturnType<typeof startModelRoute>>
 
-export async function startModelRoute(name: string) {
+export async function startModelRoute(name: string, options: TestGatewayOptions = {}) {
   const records: JsonObject[] = []
   const recorder = definePlugin({ name: 'recorder', phases: { log: (record) => void records.push(record) } })
   const clock = new ManualClock()
-  const plugin = await RoutePlugin.start(name, { plugins: [recorder], pluginClock: clock })
+  const plugin = await RoutePlugin.start(name, {
+    ...options,
+    plugins: [recorder, ...(options.plugins ?? [])],
+    pluginClock: clock,
+  })
   plugin.setup.configure('recorder', {})
   const [first, second] = [await new MockProvider().start(), await new MockProvider().start()]
   return {

@@ -5,6 +5,7 @@ import { describeError } from '../../../base/errors.ts'
 import { memberAt, tryParseObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { formatAddress, unbracketed } from '../../../base/net/address.ts'
+import { secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { abortSignalOf, type NodeHost, type TypedRequest, type TypedTools } from '../../api/shipped.ts'
 import type { Destination } from '../../api/stand-in.ts'
@@ -12,7 +13,7 @@ import { FailureLog } from '../failure-log.ts'
 import { ClientCache } from '../http/client-cache.ts'
 import type { HttpResult } from '../http/http-client.ts'
 import { AnswerMeter } from './answer-meter.ts'
-import { KeyFilter, withoutApiKey } from './key-filter.ts'
+import { apiKeyOf, KeyFilter } from './key-filter.ts'
 import { badPrompt } from './prompt-body.ts'
 import { providerCall } from './provider-call.ts'
 import { estimatePrompt } from './token-estimates.ts'
@@ -49,7 +50,8 @@ export class BodyRewriter {
     { plugin, once }: TypedTools,
   ): Promise<string> {
     if (!isUtf8(body)) throw badPrompt('the body cannot be transformed: it is no text in UTF-8')
-    const text = withoutApiKey(body.toString(), request)
+    const masks = keyMasksOf(request)
+    const text = masks.reduce((masked, [key, mask]) => masked.replaceAll(key, mask), body.toString())
     const key = hash('sha256', JSON.stringify([config, text]))
     const use = await once(key, () => this.#ask(text, config, abortSignalOf(request)))
     const { logging } = config.llm
@@ -57,7 +59,11 @@ export class BodyRewriter {
       (record) => addModelUse(record, plugin.name, logging, { ...use, pluginId: plugin.id }),
       ...(request.recordEdits ?? []),
     ]
-    return extract(contentOf(use.payload.response), config)
+    const content = contentOf(use.payload.response)
+    return extract(
+      masks.reduce((restored, [key, mask]) => restored.replaceAll(mask, () => key), content),
+      config,
+    )
   }
 
   stop(): void {
@@ -76,13 +82,14 @@ export class BodyRewriter {
     }
     const startedAt = clock.monotonic()
     const result = await this.#send(providerCall(llm, { routeType: 'llm/v1/chat', body }), config, signal)
-    const response = new KeyFilter([llm]).cleanText(result.body.toString())
+    const keys = new KeyFilter([llm])
+    const response = keys.cleanIfError(result.body.toString())
     const meter = new AnswerMeter({ promptTokens: estimatePrompt(body) })
     meter.onData(Buffer.from(response))
     meter.onEnd()
     return {
       model: llm.model,
-      responseModel: meter.model,
+      responseModel: meter.model && keys.cleanText(meter.model),
       usage: meter.usage,
       latencyMs: clock.monotonic() - startedAt,
       payload: { request: llm.logging.log_payloads ? text : '', response },
@@ -114,6 +121,17 @@ export class BodyRewriter {
     this.#failures.add(1, new Error(`${origin}: ${detail}`))
     return badPrompt(`failed to introspect request with AI service: ${reason}`)
   }
+}
+
+/**
+ * A body can hold the caller's key, which the model must not get. But the key can also be an ordinary word,
+ * so the model gets a mask for each spelling, and its answer gets the original back.
+ */
+function keyMasksOf(request: TypedRequest): [key: string, mask: string][] {
+  const key = apiKeyOf(request) ?? ''
+  return key.length < secretCharsMin
+    ? []
+    : spellingsOf([key]).map((text, index) => [text, `REDACTED_${index}`])
 }
 
 function proxyUrlOf({ protocol }: URL, config: TransformerConfig): string | undefined {

@@ -1,17 +1,36 @@
-// Takes the keys of providers out of their responses. Providers quote a key in their errors, and an error can
-// also be an event of a stream with status 200. The keys of callers are likewise kept from providers.
-import { replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
+// Takes the keys of providers out of their errors and headers. An error can also come with status 200, as a
+// body or as an event. The model's text stays: it never sees a key, and a stand-in key can be a word.
+import { memberAt, tryParseObject } from '../../../base/json.ts'
+import { longestFirst, replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
 import type { PluginHeaders } from '../../api/request.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import type { Provider } from './llm-fields.ts'
+import { dataOf, eventEnd } from './usage-event.ts'
+
+/** Errors are shorter. A longer event or body passes without waiting for its end. */
+const errorBytesMax = 16 * 1024
+
+/** Matches after a whole object in newline-delimited JSON. */
+const jsonLineEnd = /(?<=\S\}\r?\n)/
+
+/** Generated text cannot match, since its quotes are escaped. */
+const errorMark = /"error"\s*:\s*[{"]|"type"\s*:\s*"error"/
 
 export class KeyFilter {
   /** The longest comes first, since one key can be a part of another. */
-  readonly #spellings: readonly string[]
+  #spellings: readonly string[] = []
 
   constructor(providers: readonly Provider[]) {
-    // A short API key is a placeholder, such as `none`, and can occur as a word in the model's response.
-    this.#spellings = spellingsOf(providers.flatMap(keysOf).filter((key) => key.length >= secretCharsMin))
+    this.add(providers.flatMap(keysOf))
+  }
+
+  /** @param keys  may begin with a scheme, such as `Bearer` */
+  add(keys: readonly string[]): void {
+    // A short API key is a placeholder, such as `none`, and can occur as a word in an error.
+    const long = keys
+      .map((key) => key.trim().replace(/^\S+ +/, ''))
+      .filter((key) => key.length >= secretCharsMin)
+    this.#spellings = longestFirst([...this.#spellings, ...spellingsOf(long)])
   }
 
   cleanText(text: string): string {
@@ -25,7 +44,27 @@ export class KeyFilter {
     }
   }
 
-  /** Holds back only an end that could begin a key. An event ends with a line break, so it never waits. */
+  /** Cleans a body or an event of a successful response, if it reports an error. */
+  cleanIfError(text: string): string {
+    return isProviderError(text) ? this.cleanText(text) : text
+  }
+
+  /** Cleans the errors in a successful response. A complete event never waits. */
+  async *cleanAnswer(body: AsyncIterable<Buffer>, contentType: string): AsyncGenerator<Buffer> {
+    const isStream = /event-stream/i.test(contentType)
+    const end = isStream ? eventEnd : jsonLineEnd
+    let held = ''
+    for await (const chunk of body) {
+      const parts = (held + chunk.toString('latin1')).split(end)
+      const last = parts.at(-1) ?? ''
+      const mayBeError = isStream || (/json|^$/i.test(contentType) && /^\s*\{/.test(last))
+      held = mayBeError && !end.test(last) && last.length <= errorBytesMax ? (parts.pop() ?? '') : ''
+      if (parts.length > 0) yield Buffer.from(parts.map((part) => this.cleanIfError(part)).join(''), 'latin1')
+    }
+    yield Buffer.from(this.cleanIfError(held), 'latin1')
+  }
+
+  /** Cleans all of a failed response. It holds back only an end that could begin a key. */
   async *cleanBody(body: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     let held = ''
     for await (const chunk of body) {
@@ -45,10 +84,12 @@ export class KeyFilter {
   }
 }
 
-/** A body can hold the caller's key, and a service can quote it. */
-export function withoutApiKey(text: string, request: TypedRequest): string {
-  const key = apiKeyOf(request) ?? ''
-  return key.length < secretCharsMin ? text : replaceSecrets(text, spellingsOf([key]), 'REDACTED')
+/** Judges a body or a server-sent event. The arguments of a tool call can also have a member `error`. */
+export function isProviderError(text: string): boolean {
+  if (/^(?:event: ?error\b|error:)/m.test(text)) return true
+  if (!errorMark.test(text)) return false
+  const value = tryParseObject(dataOf(text) || text)
+  return !value || value.type === 'error' || Boolean(value.error ?? memberAt(value, ['response', 'error']))
 }
 
 /** The `key` of a jwt credential is no secret, but the name of its issuer. */
@@ -59,6 +100,5 @@ export function apiKeyOf({ credential, verifiedJwt }: TypedRequest): string | un
 function keysOf({ auth, model }: Provider): string[] {
   const query = [...(URL.parse(model.options?.upstream_url ?? '')?.searchParams ?? [])]
   const inUrl = query.filter(([name]) => name !== 'api-version').map(([, value]) => value)
-  const withoutScheme = auth?.header_value?.trim().replace(/^\S+ +/, '')
-  return [withoutScheme ?? '', auth?.param_value ?? '', ...inUrl]
+  return [auth?.header_value ?? '', auth?.param_value ?? '', ...inUrl]
 }

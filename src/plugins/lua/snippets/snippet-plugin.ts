@@ -38,6 +38,7 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
     priority,
     traits: {
       role: 'unknown',
+      isCustomCode: true,
       harmlessValues: {
         'config.ws_handshake': onlyUnset,
         'config.ws_client_frame': onlyUnset,

@@ -8,6 +8,7 @@ import { validateProvider, warnOfProvider, withCompatibleEndpoint } from '../../
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { lacksKey, type ProxyConfig, providersOf, proxyFields } from './proxy-fields.ts'
+import { addErrorMember } from './sdk-errors.ts'
 
 export const aiProxy = defineShippedPlugin({
   name: 'ai-proxy',
@@ -53,7 +54,17 @@ export const aiProxy = defineShippedPlugin({
     ],
     normalize: (config: Json) => normalizeConfig(config as ProxyConfig),
   },
-  open: (host) => lazyPhases(async () => (await import('./phases.ts')).openPhases(host)),
+  open(host) {
+    const phases = lazyPhases(async () => (await import('./phases.ts')).openPhases(host))
+    return {
+      ...phases,
+      // An earlier plugin can refuse a request before the phases are loaded.
+      headers(response, config, request) {
+        addErrorMember(response)
+        return phases.headers?.(response, config, request)
+      },
+    }
+  },
 })
 
 function validateConfig(config: ProxyConfig): string | undefined {

@@ -2,17 +2,20 @@
 // lists here name the headers and parameters that are harmless.
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { encodePath } from '../../../base/http/request-path.ts'
-import { type Json, type JsonObject, mapObject } from '../../../base/json.ts'
-import type { TypedRequest } from '../../api/shipped.ts'
+import { type Json, mapObject } from '../../../base/json.ts'
+import type { TypedRequest, WrittenPairs } from '../../api/shipped.ts'
 import { apiKeyOf } from '../../kit/ai/key-filter.ts'
-import type { Provider, RouteType } from '../../kit/ai/llm-fields.ts'
+import type { Provider } from '../../kit/ai/llm-fields.ts'
 import { badPrompt, readPrompt } from '../../kit/ai/prompt-body.ts'
 import type { ProviderRequest } from '../../kit/ai/provider-call.ts'
 import { hasHiddenParent } from '../../kit/client-url.ts'
-import { queryValues } from '../../kit/query.ts'
+import { type GatewayCredentials, headersOf, type Pair, queryOf } from './gateway-credentials.ts'
+import type { ProxyConfig } from './proxy-fields.ts'
 
 const passedHeaders =
   /^(?:accept|content-type|user-agent|idempotency-key|trace(?:parent|state)|(?:openai|anthropic)-beta)$/
+
+const accountHeaders = /^openai-(?:organization|project)$/
 
 /** These describe the connection or the body, and each attempt has its own. */
 const framing = connectionHeadersAnd('content-.*', 'expect', 'host', 'te', 'trailer')
@@ -20,6 +23,18 @@ const framing = connectionHeadersAnd('content-.*', 'expect', 'host', 'te', 'trai
 /** These choose a version or the form of a stream, or page through a list. */
 const passedParameters =
   /^(?:api-version|alt|beta|stream|include(?:\[\])?|limit|order|purpose|(?:after|before)(?:_id)?|page(?:Size|Token))$/
+
+/** Providers take their keys in these headers, and Gemini also in the parameter `key`. */
+const keyNames = /^(?:authorization|(?:x-(?:goog-)?)?api-key|key)$/
+
+/** The part of a request that only the first provider gets. */
+interface FirstCall {
+  readonly question: ProviderRequest
+  /** The configured object, unless the request brings its own key. */
+  readonly auth: Provider['auth']
+  /** The keys that do not come from `auth`. */
+  readonly keys: readonly string[]
+}
 
 /** @throws {Refusal} with 400 */
 export function clientPath({ matchedPath = '/' }: TypedRequest): string {
@@ -31,66 +46,119 @@ export function clientPath({ matchedPath = '/' }: TypedRequest): string {
 /** @throws {Refusal} with 400 */
 export async function readQuestion(
   request: TypedRequest,
-  { auth }: Provider,
-  routeType: RouteType,
+  { auth, route_type: routeType }: ProxyConfig,
+  credentials: GatewayCredentials,
 ): Promise<ProviderRequest> {
   const key = apiKeyOf(request)
   const prompt = await readPrompt(request)
   const isKey = (value: Json, name: string) =>
-    name === 'access_token' || name === auth?.param_name || (value === key && name !== 'model')
+    name === 'access_token' ||
+    name === auth?.param_name ||
+    ((value === key || credentials.isCredentialName(name)) && name !== 'model')
   const body = prompt
     ? mapObject(prompt, (value, name) => (isKey(value, name) ? undefined : value))
     : await request.readBody()
-  if (key && Buffer.isBuffer(body) && body.includes(`\r\n\r\n${key}\r\n`))
+  if (Buffer.isBuffer(body) && hasCredentialPart(body, key, credentials))
     throw badPrompt('the API key must not be a part of an upload: send it in a header')
   return {
     routeType,
     body,
     path: clientPath(request),
-    query: [...new URLSearchParams(request.query)].filter(([name]) => passedParameters.test(name)),
-    headers: Object.fromEntries(
-      Object.entries(request.headers.toObject()).filter(([name]) => passedHeaders.test(name)),
-    ),
+    query: queryOf(request).filter(([name]) => passedParameters.test(name)),
+    headers: Object.fromEntries(headersOf(request).filter(([name]) => passedHeaders.test(name))),
   }
 }
 
-/** Returns the headers that no fallback gets, since they can name an account or hold a key. */
-export function firstProviderHeaders(request: TypedRequest): Record<string, string> {
-  const { replace = [], add = [], append = [] } = request.headerEdits ?? {}
-  const written = Map.groupBy([...replace, ...add, ...append], ([name]) => name.toLowerCase())
-  const headers = Object.entries(request.headers.toObject()).flatMap(([name, present]) => {
-    if (/^openai-(?:organization|project)$/.test(name)) return [[name, present]]
-    if (passedHeaders.test(name) || framing.test(name)) return []
-    const value = [...new Set(written.get(name)?.map(([, text]) => text))].join(', ')
-    return value && !isForGateway(request, name, value) ? [[name, value]] : []
-  })
-  return Object.fromEntries(headers)
+function hasCredentialPart(
+  upload: Buffer,
+  key: string | undefined,
+  credentials: GatewayCredentials,
+): boolean {
+  const named = credentials.names.some((name) => upload.includes(`form-data; name="${name}"\r\n`))
+  return named || (key !== undefined && upload.includes(`\r\n\r\n${key}\r\n`))
 }
 
-/** Returns `auth` with the client's own key for the provider, or the same object if there is none to use. */
-export function overriddenAuth(
-  auth: Provider['auth'],
+/** Adds the headers and parameters that no fallback gets, since they can name an account or hold a key. */
+export async function forFirstProvider(
   request: TypedRequest,
-  prompt: JsonObject | undefined,
-): Provider['auth'] {
-  if (!auth?.allow_override) return auth
-  const { header_name, param_name, param_location } = auth
-  const usable = (name: string, value: Json | undefined) =>
-    typeof value === 'string' && !isForGateway(request, name, value) ? value : undefined
-  const header = header_name && usable(header_name, request.headers.get(header_name))
-  const parameter =
-    param_name &&
-    usable(
-      param_name,
-      param_location === 'query' ? queryValues(request.query, param_name)[0] : prompt?.[param_name],
-    )
-  if (!header && !parameter) return auth
-  return { ...auth, header_value: header || auth.header_value, param_value: parameter || auth.param_value }
+  { auth }: Provider,
+  question: ProviderRequest,
+  credentials: GatewayCredentials,
+): Promise<FirstCall> {
+  const isKey = (name: string) => takesKeyIn(name, auth)
+  // A client can send its gateway key under the wrong name, so an authenticated route needs `allow_override`.
+  const takesOwnKey = !credentials.hasCustomCode && (auth?.allow_override || !credentials.hasAuthentication)
+  const isOwnKey = (pair: Pair) => takesOwnKey && isKey(pair[0]) && credentials.isClientsOwn(pair)
+  const headers = [
+    ...headersOf(request).filter((pair) => accountHeaders.test(pair[0]) && !credentials.isCredential(pair)),
+    ...headersOf(request).filter(isOwnKey),
+    ...transformedHeaders(request, credentials),
+    ...credentials.setByCustomCode(headersOf, isKey).filter(([name]) => isKey(name)),
+  ]
+  const written = [
+    ...transformed(request.edits?.querystring, credentials),
+    ...credentials.setByCustomCode(queryOf, isKey),
+  ]
+  const query = queryOf(request).filter(
+    (pair) =>
+      !passedParameters.test(pair[0]) && (isOwnKey(pair) || written.map(String).includes(String(pair))),
+  )
+  const fields = takesOwnKey ? await keyFieldsOf(request, auth) : []
+  const keys = [...headers, ...query, ...fields.filter((pair) => !credentials.isCredential(pair))].filter(
+    ([name]) => isKey(name),
+  )
+  // A key that overrides `auth` goes where `providerCall` puts the configured one.
+  const staysInPlace = ([name]: Pair) => !hasKey(auth) || !isKey(name)
+  return {
+    question: {
+      ...question,
+      headers: { ...question.headers, ...Object.fromEntries(headers.filter(staysInPlace)) },
+      query: [...(question.query ?? []), ...query.filter(staysInPlace)],
+    },
+    auth: keys.some((pair) => hasKey(auth) || isOwnKey(pair)) ? withKeys(auth, new Map(keys)) : auth,
+    keys: keys.map(([, value]) => value),
+  }
 }
 
-/** Of other plugins than key-auth and jwt, it is only known that they may have read `Authorization`. */
-function isForGateway(request: TypedRequest, name: string, value: string): boolean {
-  const known = request.verifiedJwt ?? apiKeyOf(request)
-  if (known) return value.includes(known)
-  return Boolean(request.credential ?? request.callerToken) && /^(?:authorization|access_token)$/i.test(name)
+function hasKey(auth: Provider['auth']): boolean {
+  return Boolean(auth?.header_name || auth?.param_name)
+}
+
+/** True if a request may bring the provider's key under this name. */
+function takesKeyIn(name: string, auth: Provider['auth']): boolean {
+  if (!hasKey(auth)) return keyNames.test(name)
+  return auth?.allow_override === true && [auth.header_name?.toLowerCase(), auth.param_name].includes(name)
+}
+
+async function keyFieldsOf(request: TypedRequest, auth: Provider['auth']): Promise<Pair[]> {
+  if (auth?.param_location !== 'body' || !auth.param_name) return []
+  const value = (await readPrompt(request))?.[auth.param_name]
+  return typeof value === 'string' ? [[auth.param_name, value]] : []
+}
+
+function withKeys(auth: Provider['auth'], keys: ReadonlyMap<unknown, string>): Provider['auth'] {
+  const header_value = keys.get(auth?.header_name?.toLowerCase()) || auth?.header_value
+  return {
+    ...auth,
+    header_value,
+    param_value: keys.get(auth?.param_name) || auth?.param_value,
+  } as Provider['auth']
+}
+
+function transformedHeaders(request: TypedRequest, credentials: GatewayCredentials): Pair[] {
+  const written = Map.groupBy(transformed(request.edits?.headers, credentials), ([name]) =>
+    name.toLowerCase(),
+  )
+  return [...written]
+    .filter(([name]) => request.headers.has(name) && !passedHeaders.test(name) && !framing.test(name))
+    .map(([name, pairs]) => [name, [...new Set(pairs.map(([, value]) => value))].join(', ')])
+}
+
+/** Returns the values of request-transformer, except those into which a template has copied a credential. */
+function transformed(
+  edits: WrittenPairs | undefined,
+  credentials: GatewayCredentials,
+): (readonly [string, string])[] {
+  const { replace = [], add = [], append = [] } = edits ?? {}
+  return [...replace, ...add, ...append].filter(([, value]) => value && !credentials.isCopied(value))
 }

@@ -1,7 +1,7 @@
 // Follows one request from provider to provider, and then its response to the client and to the log.
 import type { Clock } from '../../../base/clock.ts'
 import { appendChunk } from '../../api/body-hold.ts'
-import type { LogRecord } from '../../api/request.ts'
+import type { BodyPipe, LogRecord } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
 import type { Destination } from '../../api/stand-in.ts'
@@ -31,12 +31,11 @@ export class ModelExchange {
   #loggedPrompt = ''
   readonly #loggedAnswer: Uint8Array[] = []
 
-  /** @param providers  as this request uses them, so with the client's own key if it has one */
-  constructor(request: TypedRequest, config: ProxyConfig, providers: readonly Provider[], clock: Clock) {
+  constructor(request: TypedRequest, config: ProxyConfig, clock: Clock) {
     this.#request = request
     this.#config = config
     this.#clock = clock
-    this.#keys = new KeyFilter([...providersOf(config), ...providers])
+    this.#keys = new KeyFilter(providersOf(config))
     this.#meter = meterOf(request)
     this.#meter.hasStatistics = config.logging.log_statistics
     this.#meter.mayAskForUsage = config.include_usage
@@ -45,6 +44,11 @@ export class ModelExchange {
       onData() {},
       onEnd() {},
     })
+  }
+
+  /** Redacts further keys besides the configured ones. */
+  addKeys(keys: readonly string[]): void {
+    this.#keys.add(keys)
   }
 
   beginAttempt(provider: Provider, question: ProviderRequest): Destination {
@@ -59,7 +63,10 @@ export class ModelExchange {
 
   onResponse(response: PluginResponse): void {
     if (response.source !== 'service') return
-    response.pipeBody((body) => this.#keys.cleanBody(body), { dropsTrailers: true })
+    const type = response.headers.get('content-type') ?? ''
+    const clean: BodyPipe = (body) =>
+      response.originalStatus < 300 ? this.#keys.cleanAnswer(body, type) : this.#keys.cleanBody(body)
+    response.pipeBody(clean, { dropsTrailers: true })
     this.#meter.hideUsageEvent(response)
     if (this.#config.logging.log_payloads) response.pipeBody((body) => this.#keepForLog(body))
     if (this.#config.model_name_header && this.#model?.name)

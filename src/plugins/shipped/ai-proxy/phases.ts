@@ -14,11 +14,13 @@ import { readPrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
 import { addressOf, providerUrl, tokensMaxOf } from '../../kit/ai/provider-call.ts'
 import { meterOf } from '../../kit/ai/usage-meter.ts'
 import { PerRequest } from '../../kit/per-request.ts'
-import { clientPath, firstProviderHeaders, overriddenAuth, readQuestion } from './client-question.ts'
+import { clientPath, forFirstProvider, readQuestion } from './client-question.ts'
+import { GatewayCredentials } from './gateway-credentials.ts'
 import { ModelExchange } from './model-exchange.ts'
 import { filledModel } from './model-templates.ts'
 import { checkOtherBody, checkPrompt, chooseModelName } from './prompt-checks.ts'
 import { type ProxyConfig, providersOf } from './proxy-fields.ts'
+import { readStreamStart } from './stream-start.ts'
 
 /** A provider that has failed is tried last for this long. Longer spares more clients its timeout. */
 const restMs = 10_000
@@ -35,21 +37,34 @@ export function openPhases({ clock }: NodeHost): Phases<ProxyConfig, TypedReques
   return {
     async access(request, config, { plugin }) {
       const candidates = await admit(request, config)
-      const exchange = new ModelExchange(request, config, candidates, clock)
+      const exchange = new ModelExchange(request, config, clock)
       exchanges.set(request, exchange)
       request.recordEdits = [(record) => exchange.addTo(record, plugin.id), ...(request.recordEdits ?? [])]
-      const destinations: Providers['destinations'] = []
-      const prepare = async () => {
-        const question = await readQuestion(request, config, config.route_type)
-        const forFirst = { ...question, headers: { ...question.headers, ...firstProviderHeaders(request) } }
-        const attempts = rests.order(candidates).map((candidate, index, all) => () => {
-          const failed = all[index - 1]
-          if (failed) rests.onFailure(failed)
-          return exchange.beginAttempt(candidate, candidate.configured === config ? forFirst : question)
-        })
-        destinations.push(...attempts)
+      const providers: Providers = {
+        kind: 'providers',
+        plugin: plugin.name,
+        destinations: [],
+        bodyBytes: 0,
+        readStart: readStreamStart,
+        async prepare(steps) {
+          const credentials = new GatewayCredentials(request, steps)
+          const question = await readQuestion(request, config, credentials)
+          const first = await forFirstProvider(request, config, question, credentials)
+          exchange.addKeys(first.keys)
+          const keyed = candidates.with(0, { ...(candidates[0] as Candidate), auth: first.auth })
+          const attempts = rests.order(keyed).map((candidate, index, all) => () => {
+            const failed = all[index - 1]
+            if (failed) rests.onFailure(failed)
+            return exchange.beginAttempt(
+              candidate,
+              candidate.configured === config ? first.question : question,
+            )
+          })
+          providers.destinations.push(...attempts)
+          providers.bodyBytes = (await request.readBody()).length
+        },
       }
-      request.standIn = { kind: 'providers', plugin: plugin.name, destinations, prepare }
+      request.standIn = providers
       return undefined
     },
     headers: (response, _config, request) => exchanges.get(request)?.onResponse(response),
@@ -82,7 +97,7 @@ async function admit(request: TypedRequest, config: ProxyConfig): Promise<Candid
     return {
       configured,
       model: { ...model, name: model.name ?? name },
-      auth: overriddenAuth(configured.auth, request, prompt),
+      auth: configured.auth,
     }
   })
 }

@@ -42,7 +42,11 @@ export const forwardAuth = defineShippedPlugin({
     usualFields: ['uri', 'request_headers', 'upstream_headers'],
   },
   priority: 1020,
-  traits: { role: 'identifies', plainFields: ['request_headers', 'upstream_headers', 'client_headers'] },
+  traits: {
+    role: 'identifies',
+    credentialNames: ({ request_headers }) => request_headers as string[],
+    plainFields: ['request_headers', 'upstream_headers', 'client_headers'],
+  },
   schema: {
     fields: {
       ...forHttp,

@@ -38,6 +38,8 @@ export const jwt = defineShippedPlugin({
   priority: 1450,
   traits: {
     role: 'identifies',
+    credentialNames: ({ header_names, uri_param_names }) =>
+      [header_names ?? [], uri_param_names ?? [], 'cookie'].flat() as string[],
     plainFields: ['anonymous', 'realm', 'uri_param_names', 'cookie_names', 'header_names', 'key_claim_name'],
   },
   foresees: true,

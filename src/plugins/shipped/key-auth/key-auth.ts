@@ -33,6 +33,7 @@ export const keyAuth = defineShippedPlugin({
   priority: 1250,
   traits: {
     role: 'identifies',
+    credentialNames: ({ key_names }) => key_names as string[],
     plainFields: ['anonymous', 'realm', 'key_names'],
     harmlessValues: {
       // The scope `cp` stands for the gateway's own consumers.

@@ -18,6 +18,7 @@ export const mtlsAuth = defineShippedPlugin({
   priority: 1600,
   traits: {
     role: ({ skip_consumer_lookup }) => (skip_consumer_lookup === true ? 'identifies' : 'finds-consumers'),
+    credentialNames: () => [],
     plainFields: ['ca_certificates', 'default_consumer', 'anonymous'],
     harmlessValues: { 'config.ssl_verify': onlyUnset },
   },

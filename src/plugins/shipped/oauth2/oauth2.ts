@@ -47,6 +47,7 @@ export const oauth2 = defineShippedPlugin({
   priority: 1400,
   traits: {
     role: 'identifies',
+    credentialNames: ({ auth_header_name }) => [String(auth_header_name ?? 'authorization'), 'access_token'],
     plainFields: ['anonymous', 'realm', 'scopes', 'auth_header_name'],
     admitsBySecret: true,
     harmlessValues: { 'config.persistent_refresh_token': equals(false) },

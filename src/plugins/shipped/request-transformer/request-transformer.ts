@@ -89,13 +89,14 @@ export const requestTransformer = defineShippedPlugin({
   },
   open: (host) => ({
     access(request, config) {
-      const { uri, headers, querystring, body, secrets } = changesOf(config)(request, host)
+      const changes = changesOf(config)(request, host)
+      const { uri, headers, querystring, body, secrets } = changes
       if (secrets.length > 0) noteSecrets(request, secrets)
       if (uri !== undefined) replacePath(request, uri)
       if (config.http_method !== null) request.method = config.http_method
       return andThen(config.http_method === null ? undefined : copyFormToQuery(request), () => {
         editHeaders(request, headers)
-        request.headerEdits = headers
+        request.edits = changes
         // A template can be empty for callers without credentials, and services refuse an empty field.
         if (request.headers.get('authorization') === '') request.headers.remove('authorization')
         return andThen(editBody(request, body), () => {

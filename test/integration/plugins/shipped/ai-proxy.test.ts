@@ -10,6 +10,7 @@ import { until } from '../../../support/wait.ts'
 
 const chat = { messages: [{ role: 'user', content: 'Hello' }] }
 const event = (data: Json) => `data: ${JSON.stringify(data)}\n\n`
+const eventStream = { 'Content-Type': 'text/event-stream' }
 const piece = event({ choices: [{ delta: { content: 'Bon' } }] })
 
 describe('ai-proxy @slow', () => {
@@ -26,7 +27,7 @@ describe('ai-proxy @slow', () => {
     configure({ fallbacks: [at.second.fieldsFor('two')], ...config })
 
   /** Returns both ends of a stream, once its first piece has reached the client. */
-  async function openStream() {
+  async function openStream(start = piece) {
     const provider = new Promise<ServerResponse>((resolve) => {
       at.first.reply = resolve
     })
@@ -39,11 +40,11 @@ describe('ai-proxy @slow', () => {
     })
     client.end(JSON.stringify({ ...chat, stream: true }))
     const sender = await provider
-    sender.writeHead(200, { 'Content-Type': 'text/event-stream' }).write(piece)
+    sender.writeHead(200, eventStream).write(start)
     const [response] = await once(client, 'response')
     const received: string[] = []
     response.on('data', (chunk: Buffer) => received.push(String(chunk))).on('error', () => {})
-    await until(() => received.join('') === piece)
+    await until(() => received.join('') === start)
     return { sender, response, received }
   }
 
@@ -181,8 +182,52 @@ describe('ai-proxy @slow', () => {
       expect((await at.post(chat, ['op', op], '/?m=a')).status).equal(400)
   })
 
+  it("leaves a stand-in key in the model's text, and redacts it in an error of the same stream", async () => {
+    const { model } = at.first.fieldsFor('one', { upstream_url: `${at.first.url}/?env=production` })
+    await configure({ model, auth: { header_name: 'Authorization', header_value: 'Bearer anything' } })
+    const content = 'Is there anything else in production? {"error": "anything"}'
+    at.first.reply = says(content)
+    expect(JSON.parse((await at.post(chat)).body)).nested.property('choices[0].message.content', content)
+    const text = event({ choices: [{ delta: { content } }] })
+    const failure = (key: string) => event({ error: { message: `bad key ${key}` } })
+    at.first.reply = (response) => response.writeHead(200, eventStream).end(text + failure('anything') + text)
+    expect((await at.post({ ...chat, stream: true })).body).equal(text + failure('REDACTED') + text)
+  })
+
+  it("adds error.message to the gateway's own errors, on its route alone", async () => {
+    const { setup, gateway, upstream } = at.plugin
+    const errorOf = async (...request: Parameters<typeof at.post>) => {
+      const { status, body } = await at.post(...request)
+      const { message, error } = JSON.parse(body)
+      return [status, message, error?.message]
+    }
+    const both = (status: number, message: string) => [status, message, message]
+    const headers = ['apikey', 'client-key', 'Accept', 'application/json']
+    setup.addKey(setup.addConsumer('team'), 'client-key')
+    await setup.add('key-auth')
+    expect(await errorOf(chat)).deep.equal([401, 'No API key found in request', undefined])
+    await configure(at.first.fieldsFor('away', { upstream_url: upstream.url }))
+    await upstream.stop()
+    expect(await errorOf(chat)).deep.equal(both(401, 'No API key found in request'))
+    expect(await errorOf(chat, headers)).deep.equal(
+      both(502, 'An invalid response was received from the upstream server'),
+    )
+    const tooLarge = await ask(gateway.port, '/', {
+      method: 'POST',
+      headers: ['Host', 'test', ...headers, 'Content-Length', '9000000'],
+    })
+    expect([tooLarge.status, JSON.parse(tooLarge.body).error.message]).deep.equal([
+      413,
+      'The request body is larger than can be buffered for a plugin',
+    ])
+    await configure()
+    at.first.reply = (response) =>
+      response.writeHead(404, { 'Content-Type': 'application/json' }).end('{"message":"own"}')
+    expect(await errorOf(chat, headers)).deep.equal([404, 'own', undefined])
+  })
+
   describe('with fallbacks', () => {
-    for (const status of [429, 500, 529])
+    for (const status of [402, 429, 500, 529])
       it(`builds the request anew after status ${status}`, async () => {
         await withFallback(at.first.fieldsFor('one', { temperature: 2, max_tokens: 5 }))
         at.first.reply = failsWith(status)
@@ -220,6 +265,76 @@ describe('ai-proxy @slow', () => {
       at.first.reply = failsWith(500)
       at.second.reply = failsWith(429)
       expect([(await at.post(chat)).status, at.second.requests]).deep.equal([429, 1])
+    })
+
+    const opening = `: ping\n\n${event({ choices: [{ delta: { role: 'assistant', content: '' } }] })}`
+    const overloaded = event({ type: 'error', error: { type: 'overloaded_error' } })
+    const failedStarts: Record<string, (sender: ServerResponse) => unknown> = {
+      'an error as its first event': (sender) => sender.write(`event: error\n${overloaded}`),
+      'an error after its role': (sender) => sender.write(opening + event({ error: { code: 502 } })),
+      'an error after message_start': (sender) => sender.write(event({ type: 'message_start' }) + overloaded),
+      'a failed response': (sender) =>
+        sender.end(
+          event({ type: 'response.created', response: { error: null } }) +
+            event({ type: 'response.failed', response: { error: { code: 'a' } } }),
+        ),
+      'a broken connection': (sender) => sender.write(opening, () => sender.destroy()),
+      'no content': (sender) => sender.end(opening),
+      silence: (sender) => sender.write(opening),
+    }
+    for (const [name, fail] of Object.entries(failedStarts))
+      it(`serves a stream that begins with ${name} from the fallback, and lets the provider rest`, async () => {
+        const { gateway } = at.plugin
+        const { config = null } = await withFallback()
+        const timeout = name === 'silence' && { read_timeout: 300 }
+        const service = gateway.add('services', { host: '127.0.0.1', port: at.first.port, ...timeout })
+          .id as string
+        const route = gateway.add('routes', { hosts: ['test'], paths: ['/s'], service }).id as string
+        for (const name of ['ai-proxy', 'recorder'])
+          gateway.add('plugins', { name, enabled: true, config, route })
+        at.first.reply = (response) => fail(response.writeHead(200, eventStream))
+        at.second.reply = (response) => response.writeHead(200, eventStream).end(piece)
+        for (const _ of [1, 2])
+          expect(await at.post({ ...chat, stream: true }, [], '/s')).include({ status: 200, body: piece })
+        expect(at.records.map((record) => record.upstream_status)).deep.equal([
+          `${timeout ? 504 : 502}, 200`,
+          '200',
+        ])
+      })
+
+    it('passes the opening of a stream with its first content, and each later event at once', async () => {
+      await withFallback()
+      const { sender, received } = await openStream(opening + piece)
+      sender.write(overloaded)
+      await until(() => received.join('') === opening + piece + overloaded)
+      expect(at.second.requests).equal(0)
+    })
+
+    it('holds back no opening if no further provider is left', async () => {
+      await configure()
+      expect((await openStream(opening)).response.statusCode).equal(200)
+    })
+
+    it('gives up the fallbacks of long prompts before it refuses a request for lack of memory', async () => {
+      await at.stop()
+      at = await startModelRoute('ai-proxy', { budgetBytes: 2 ** 21 })
+      // A custom plugin keeps the body, since it could read it in its `log` phase.
+      at.plugin.gateway.catalog.remove('gateway_plugins', ({ name }) => name === 'recorder')
+      await withFallback({ logging: {} })
+      const waiting: ServerResponse[] = []
+      at.first.reply = (response) => waiting.push(response)
+      const body = JSON.stringify({ messages: [{ role: 'user', content: 'a'.repeat(200_000) }] })
+      const responses = []
+      for (let sent = 1; sent <= 20; sent++) {
+        responses.push(at.plugin.send('/', [], { method: 'POST', body }))
+        await until(() => waiting.length === sent)
+      }
+      for (const response of waiting) response.writeHead(529).end()
+      const statuses = (await Promise.all(responses)).map(({ status }) => status)
+      expect(statuses).deep.equal([...Array(6).fill(200), ...Array(14).fill(529)])
+      at.first.reply = failsWith(500)
+      at.clock.advance(10_000)
+      expect((await at.plugin.send('/', [], { method: 'POST', body })).status).equal(200)
     })
 
     it('does not repeat a stream that has begun', async () => {
@@ -302,7 +417,7 @@ describe('ai-proxy @slow', () => {
         const responses = []
         for (const status of [200, 401, 500]) {
           at.first.reply = (response, request) => {
-            const quote = JSON.stringify(request)
+            const quote = JSON.stringify({ error: request })
             response.writeEarlyHints({ link: '</a>; rel=preload', 'x-quote': quote })
             response.writeHead(status, 'sk-secret/one', {
               'X-Quote': quote,
@@ -355,11 +470,12 @@ describe('ai-proxy @slow', () => {
     it('in the responses of proxy-cache', async () => {
       await configure({ route_type: 'preserve' })
       await at.plugin.setup.add('proxy-cache', { strategy: 'memory' })
-      at.first.reply = says('sk-secret/one')
+      at.first.reply = (response, request) =>
+        failsWith(404)(response.setHeader('Content-Type', 'application/json'), request)
       await at.plugin.send('/models')
       const { headers, body } = await at.plugin.send('/models')
       expect(headers['x-cache-status']).equal('Hit')
-      expect(body).include('"REDACTED"')
+      expect(body).include('"Bearer REDACTED"')
     })
 
     for (const route_type of ['llm/v1/chat', 'preserve'])

@@ -35,11 +35,10 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       expect([(await at.post('')).status, at.first.requests]).deep.equal([200, 1])
     })
 
-    it('takes the first match of the pattern, without the key', async () => {
+    it('takes the first match of the pattern, also if it has a word that equals the key', async () => {
       await configure({ transformation_extract_pattern: '\\{(.|\n)*\\}' })
       at.first.reply = says('Sure: {\n"é": "sk-secret/one"} Enjoy!')
-      expect((await at.post('Hello')).body).equal('{\n"é": "REDACTED"}')
-      expect(JSON.stringify(at.records)).not.include('sk-secret')
+      expect((await at.post('Hello')).body).equal('{\n"é": "sk-secret/one"}')
     })
 
     it('fails the request if the model fails, and shows neither the body nor the key', async () => {
@@ -74,6 +73,19 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       await configure()
       await at.post({ apikey: 'client-key' }, ['Content-Type', 'application/json'])
       expect(at.first.asked[0]?.text).include('REDACTED').not.include('client-key')
+    })
+
+    it("leaves a word in the body that equals the caller's key", async () => {
+      const { setup } = at.plugin
+      setup.addKey(setup.addConsumer('team'), 'marketing')
+      await setup.add('key-auth')
+      await configure()
+      at.first.reply = (response, request) =>
+        says(JSON.parse(request.text).messages[1].content)(response, request)
+      expect((await at.post({ team: 'marketing' }, ['apikey', 'marketing'])).body).equal(
+        '{"team":"marketing"}',
+      )
+      expect(at.first.asked[0]?.text).not.include('marketing')
     })
 
     it('calls the model through its proxy', async () => {

@@ -158,4 +158,21 @@ describe('the providers of models', () => {
       expect(await text(filter.cleanBody(Readable.from(chunks)))).equal('é sk-REDACTED, sk-s')
     }
   })
+
+  it('are redacted in the errors of a successful response alone, however it is split', async () => {
+    const filter = new KeyFilter([await complete(llm('openai'))])
+    const answer = '{"content":[{"text":"é sk-sk-secret","input":{"error":"sk-sk-secret"}}]}'
+    const bodies: Record<string, (key: string) => string> = {
+      'application/json': (key) => `{"message":"${key}","error":{"param":{}},"more":"${key}"}`,
+      'application/x-ndjson': (key) => `${answer}\n{"error":"${key}"}\n${answer}\n`,
+      'text/event-stream': (key) => `data: ${answer}\n\nevent: error\ndata: ${key}\n\ndata: ${answer}\n\n`,
+    }
+    for (const [type, bodyWith] of Object.entries(bodies)) {
+      const bytes = Buffer.from(bodyWith('sk-sk-secret'))
+      for (let size = 1; size <= bytes.length; size++) {
+        const chunks = Array.from(bytes, (_, i) => bytes.subarray(i * size, (i + 1) * size))
+        expect(await text(filter.cleanAnswer(Readable.from(chunks), type))).equal(bodyWith('REDACTED'))
+      }
+    }
+  })
 })

@@ -1,0 +1,126 @@
+// Tells the credentials that a request has for the gateway from the values that are meant for a provider.
+//
+// A shipped authentication plugin declares the names that it reads. Custom code can read any part of a
+// request, so beside it, everything that the client has sent may be a credential.
+import type { JsonObject } from '../../../base/json.ts'
+import { secretCharsMin } from '../../../base/secret-text.ts'
+import { declaredRole } from '../../../model/plugin-traits.ts'
+import { isCustomCode, type ShippedPlugin, type TypedRequest, traitsKey } from '../../api/shipped.ts'
+import type { AccessStep } from '../../api/stand-in.ts'
+import { apiKeyOf } from '../../kit/ai/key-filter.ts'
+
+export type Pair = [name: string, value: string]
+
+/** Returns the headers or the query parameters of a request. */
+type ReadPairs = (request: Pick<TypedRequest, 'headers' | 'query'>) => Pair[]
+
+export const headersOf: ReadPairs = ({ headers }) => Object.entries(headers.toObject())
+export const queryOf: ReadPairs = ({ query }) => [...new URLSearchParams(query)]
+
+export class GatewayCredentials {
+  readonly hasCustomCode: boolean
+  readonly hasAuthentication: boolean
+  /** The names under which the request may have credentials that are not known by their value. */
+  readonly names: readonly string[]
+  readonly #request: TypedRequest
+  /** The client's headers and query parameters. */
+  readonly #sent: readonly Pair[]
+  /** The values that an authentication plugin could have used. */
+  readonly #shown: readonly string[]
+  readonly #verified: string | undefined
+  readonly #transformer: JsonObject | undefined
+
+  constructor(request: TypedRequest, steps: readonly AccessStep[]) {
+    const { headers, target } = request.incoming
+    const names = steps.map(credentialNames).filter((names) => names !== undefined)
+    this.hasCustomCode = steps.some(isCustomCode)
+    this.hasAuthentication = names.length > 0
+    this.#request = request
+    this.#sent = [...Object.entries(headers.toObject()), ...new URLSearchParams(target.replace(/^[^?]*/, ''))]
+    this.#verified = request.verifiedJwt ?? apiKeyOf(request)
+    this.#transformer = steps.find(({ plugin }) => plugin.name === 'request-transformer')?.config
+    // If the only plugin has accepted one value, it has ignored its other names.
+    this.names = this.#verified && names.length === 1 ? [] : names.flat()
+    const shown = this.#sent.filter(([name]) => this.isCredentialName(name)).flatMap(tokensOf)
+    this.#shown = [...shown, request.callerToken ?? '']
+  }
+
+  isCredentialName(name: string): boolean {
+    return isAmong(name, this.names)
+  }
+
+  /** True if an authentication plugin could have used the pair, whether it is valid or not. */
+  isCredential([name, value]: Pair): boolean {
+    return this.isCredentialName(name) || this.#quotesCredential(value)
+  }
+
+  /** True if the client has sent the value, and it is not a credential. */
+  isClientsOwn(pair: Pair): boolean {
+    return this.#sent.some(([, value]) => value === pair[1]) && !this.isCredential(pair)
+  }
+
+  /** Judges a value of request-transformer. A client must not remove a constant by sending it as its key. */
+  isCopied(value: string): boolean {
+    if (!this.#quotesCredential(value)) return false
+    return value === this.#verified || !JSON.stringify(this.#transformer).includes(value)
+  }
+
+  #quotesCredential(value: string): boolean {
+    return quotes(value, this.#shown) || Boolean(this.#verified && value.includes(this.#verified))
+  }
+
+  /**
+   * Returns the pairs that custom code has set in `access`, and that the request still has. It leaves out
+   * copies of the client's values, and anything that a later authentication plugin could have used.
+   * @param isKey  only a key is compared with short values, since an option such as `1` matches by chance
+   */
+  setByCustomCode(read: ReadPairs, isKey: (name: string) => boolean): Pair[] {
+    const { turns = [] } = this.#request
+    let written: Pair[] = []
+    for (const [index, turn] of turns.entries()) {
+      const next = turns[index + 1] ?? this.#request
+      const [before, after] = [new Set(read(turn).map(String)), new Set(read(next).map(String))]
+      written = written.filter((pair) => after.has(String(pair)))
+      const hasIdentified = next.credential !== turn.credential || next.consumer !== turn.consumer
+      if (!isCustomCode(turn.step))
+        written = written.filter(([name]) => !isAmong(name, credentialNames(turn.step) ?? []))
+      else if (hasIdentified || turn.step.plugin.authenticates) written = []
+      else written.push(...read(next).filter((pair) => !before.has(String(pair))))
+    }
+    const sent = this.#sent.flatMap(tokensOf)
+    const long = sent.filter((token) => token.length >= secretCharsMin)
+    return written.filter(
+      ([name, value]) => !quotes(value, isKey(name) ? sent : long) && !this.#quotesCredential(value),
+    )
+  }
+}
+
+/** Returns undefined unless the step is a shipped authentication plugin. */
+function credentialNames({ plugin, config }: AccessStep): readonly string[] | undefined {
+  const { [traitsKey]: traits }: ShippedPlugin = plugin
+  const role = declaredRole(traits, config)
+  if (role !== 'identifies' && role !== 'finds-consumers') return undefined
+  return (
+    traits?.credentialNames?.(config) ?? ['authorization', 'proxy-authorization', 'access_token', 'cookie']
+  )
+}
+
+/** key-auth takes `api_key` for `API-Key`. */
+function isAmong(name: string, names: readonly string[]): boolean {
+  const plain = (text: string) => text.toLowerCase().replaceAll('_', '-')
+  return names.map(plain).includes(plain(name))
+}
+
+/** Returns a value without its scheme, such as `Bearer`, or else the values of its cookies. */
+function tokensOf([name, value]: Pair): string[] {
+  if (name === 'cookie') return value.split(';').map((cookie) => cookie.replace(/^[^=]*=/, '').trim())
+  return value.split(', ').map((part) => part.replace(/^\S+\s+/, ''))
+}
+
+/** A short token also occurs by chance inside a key, so it counts only as the whole value. */
+function quotes(value: string, tokens: readonly string[]): boolean {
+  const own = tokensOf(['', value])
+  return tokens.some((token) =>
+    token.length >= secretCharsMin ? value.includes(token) : own.includes(token),
+  )
+}
