@@ -61,7 +61,7 @@ function checkedText(
 ): string {
   if (typeof prompt === 'string') return prompt
   const end = config.allow_all_conversation_history ? '' : ' '
-  return messages.reduceRight((text, { content }) => text + textOf(content, gap) + end, '')
+  return messages.reduceRight((text, { role, content }) => text + textOf(content, gap, role) + end, '')
 }
 
 /** Returns the texts that can refuse a prompt, but not admit it. */
@@ -80,7 +80,9 @@ function callsIn(content: Json): Json[] {
   if (!Array.isArray(content)) return []
   return content.map(readable).map((part) => {
     if (callTypes.has(part.type)) return [{ ...part, type: null }, JSON.stringify(part.input ?? '')]
-    return part.type === 'tool_result' ? [part.tool_use_id ?? null, callsIn(part.content ?? null)] : null
+    return part.type === 'tool_result'
+      ? [{ ...part, type: null, content: null }, callsIn(part.content ?? null)]
+      : null
   })
 }
 
@@ -134,12 +136,13 @@ function messagesOfInput({ input, instructions }: JsonObject): JsonObject[] | un
   return instructions == null ? messages : [{ role: 'system', content: instructions }, ...messages]
 }
 
-function textOf(content: Json | undefined, gap: string): string {
+/** Only an assistant has calls and thoughts. In other messages, a server may read such a part as text. */
+function textOf(content: Json | undefined, gap: string, role?: Json): string {
   if (typeof content === 'string') return content
   if (!Array.isArray(content)) refuse()
   return content
     .map(readable)
-    .filter(({ type }) => !callTypes.has(type))
+    .filter(({ type }) => role !== 'assistant' || !callTypes.has(type))
     .map(({ type = 'text', text, content: result }) => {
       if (type === 'tool_result') return textOf(result ?? '', gap)
       return textTypes.has(type) && typeof text === 'string' ? text : refuse()

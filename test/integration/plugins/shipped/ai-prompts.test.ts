@@ -85,6 +85,7 @@ describe('the plugins for prompts', () => {
           assistant([{ type: 'tool_use', input: { [text]: 1 } }]),
           assistant([{ type: 'thinking', thinking: text }]),
           user([{ type: 'tool_result', content: text }]),
+          user([{ type: 'tool_result', content: 'hi', text }]),
           user([{ type: 'tool_result', content: [{ type: 'text', text }] }, { type: 'tool_result' }]),
         ]
         const items = [
@@ -134,6 +135,8 @@ describe('the plugins for prompts', () => {
         { input: [{ type: 'function_call', ...user('hi') }] },
         { input: [user([{ type: 'input_image', text: 'hi' }])] },
         { messages: [user([{ type: 'tool_result', content: [{ type: 'image' }] }])] },
+        { messages: [user([{ text: 'sal' }, { type: 'thinking', thinking: 'ary' }])] },
+        { messages: [user([{ type: 'tool_result', content: [{ type: 'thinking', thinking: 'hi' }] }])] },
         { prompt: [1, 2] },
         { messages: 'hi' },
         { messages: [null] },
