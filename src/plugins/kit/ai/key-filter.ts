@@ -1,5 +1,6 @@
 // Takes the keys of providers out of their errors and headers. An error can also come with status 200, as a
-// body or as an event. The model's text stays: it never sees a key, and a stand-in key can be a word.
+// body or as an event, and in any form. The model's text stays: it never sees a key, and a stand-in key can
+// be a word. An unknown form can be either, so there only a key that is a plain word stays.
 import { memberAt, tryParseObject } from '../../../base/json.ts'
 import { longestFirst, replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
 import type { PluginHeaders } from '../../api/request.ts'
@@ -15,6 +16,10 @@ const jsonLineEnd = /(?<=\S\}\r?\n)/
 
 /** Generated text cannot match, since its quotes are escaped. */
 const errorMark = /"error"\s*:\s*[{"]|"type"\s*:\s*"error"/
+
+/** The formats of providers have the model's text under one of these names. */
+const textMark =
+  /"(?:choices|candidates|content|output|outputs|delta|text|part|item|response|completion|generation|generated_text|thinking|arguments|refusal|transcript)"\s*:\s*[[{"]/
 
 export class KeyFilter {
   /** The longest comes first, since one key can be a part of another. */
@@ -44,9 +49,9 @@ export class KeyFilter {
     }
   }
 
-  /** Cleans a body or an event of a successful response, if it reports an error. */
+  /** Cleans a whole body with status 200. */
   cleanIfError(text: string): string {
-    return isProviderError(text) ? this.cleanText(text) : text
+    return replaceSecrets(text, this.#spellingsFor(text), 'REDACTED')
   }
 
   /** Cleans the errors in a successful response. A complete event never waits. */
@@ -54,14 +59,34 @@ export class KeyFilter {
     const isStream = /event-stream/i.test(contentType)
     const end = isStream ? eventEnd : jsonLineEnd
     let held = ''
+    // The start of a long body or event decides for its rest.
+    let ofStart: readonly string[] | undefined
+    const clean = (part: string) => {
+      const spellings = this.#spellingsFor(part, ofStart)
+      // Some providers send blank lines until their answer is ready.
+      if (end.test(part)) ofStart = undefined
+      else if (/[^\s[]/.test(part)) ofStart = spellings
+      return replaceSecrets(part, spellings, 'REDACTED')
+    }
     for await (const chunk of body) {
       const parts = (held + chunk.toString('latin1')).split(end)
       const last = parts.at(-1) ?? ''
-      const mayBeError = isStream || (/json|^$/i.test(contentType) && /^\s*\{/.test(last))
-      held = mayBeError && !end.test(last) && last.length <= errorBytesMax ? (parts.pop() ?? '') : ''
-      if (parts.length > 0) yield Buffer.from(parts.map((part) => this.cleanIfError(part)).join(''), 'latin1')
+      const isFramed = isStream || (/json|^$/i.test(contentType) && /^\s*\{/.test(last))
+      const waits = isFramed && !ofStart && !end.test(last) && last.length <= errorBytesMax
+      const text = (waits ? parts.slice(0, -1) : parts).map(clean).join('')
+      // Neither a key nor the empty line after a long event may be split.
+      const whole = isStream && ofStart ? text.replace(/[\r\n]{1,3}$/, '') : text
+      const sent = findPartialKey(whole, ofStart ?? [])
+      held = waits ? last : text.slice(sent)
+      if (sent > 0) yield Buffer.from(text.slice(0, sent), 'latin1')
     }
-    yield Buffer.from(this.cleanIfError(held), 'latin1')
+    yield Buffer.from(clean(held), 'latin1')
+  }
+
+  /** @param ofStart  the result for the earlier part of the same body or event */
+  #spellingsFor(text: string, ofStart?: readonly string[]): readonly string[] {
+    if (isProviderError(text)) return this.#spellings
+    return ofStart ?? (textMark.test(text) ? [] : this.#spellings.filter((key) => /[^a-z]/i.test(key)))
   }
 
   /** Cleans all of a failed response. It holds back only an end that could begin a key. */
@@ -69,19 +94,19 @@ export class KeyFilter {
     let held = ''
     for await (const chunk of body) {
       const text = this.cleanText(held + chunk.toString('latin1'))
-      const end = this.#findPartialKey(text)
+      const end = findPartialKey(text, this.#spellings)
       held = text.slice(end)
       yield Buffer.from(text.slice(0, end), 'latin1')
     }
     yield Buffer.from(held, 'latin1')
   }
+}
 
-  /** Returns the length of `text` if it does not end with the start of a key. */
-  #findPartialKey(text: string): number {
-    let at = Math.max(0, text.length - (this.#spellings[0]?.length ?? 0))
-    while (at < text.length && !this.#spellings.some((key) => key.startsWith(text.slice(at)))) at++
-    return at
-  }
+/** Returns the length of `text` if it does not end with the start of a key. */
+function findPartialKey(text: string, spellings: readonly string[]): number {
+  let at = Math.max(0, text.length - (spellings[0]?.length ?? 0))
+  while (at < text.length && !spellings.some((key) => key.startsWith(text.slice(at)))) at++
+  return at
 }
 
 /** Judges a body or a server-sent event. The arguments of a tool call can also have a member `error`. */

@@ -159,6 +159,33 @@ describe('the providers of models', () => {
     }
   })
 
+  it('are redacted in a successful response of an unknown form, unless they are a word', async () => {
+    const filter = new KeyFilter([await complete(llm('openai'))])
+    filter.add(['anything'])
+    const long = 'a'.repeat(17_000)
+    const cases: [string, (key: string) => string][] = [
+      ['application/json', (key) => `{"detail":"anything but ${key}"}`],
+      ['application/json', (key) => `{"choices":null,"base_resp":{"status_msg":"${key}"}}`],
+      ['application/json', (key) => `[{"error":{"message":"${key}"}}]`],
+      ['application/json', (key) => `{"error":{"message":"${long}","content":"${key}"}}`],
+      ['application/json', () => `{"content":"${long} sk-sk-secret"}`],
+      ['application/json', () => '\n\n{"content":"sk-sk-secret"}'],
+      ['text/html', (key) => `<p>anything but ${key}`],
+      ['text/event-stream', (key) => `data: {"object":"error","message":"${key}"}\n\n`],
+      [
+        'text/event-stream',
+        (key) => `event: error\ndata: ${long} ${key}\n\ndata: {"text":"sk-sk-secret"}\n\n`,
+      ],
+    ]
+    for (const [type, bodyWith] of cases) {
+      const bytes = Buffer.from(bodyWith('sk-sk-secret'))
+      for (let cut = Math.max(0, bytes.length - 80); cut < bytes.length; cut++) {
+        const chunks = [bytes.subarray(0, cut), bytes.subarray(cut)]
+        expect(await text(filter.cleanAnswer(Readable.from(chunks), type))).equal(bodyWith('REDACTED'))
+      }
+    }
+  })
+
   it('are redacted in the errors of a successful response alone, however it is split', async () => {
     const filter = new KeyFilter([await complete(llm('openai'))])
     const answer = '{"content":[{"text":"é sk-sk-secret","input":{"error":"sk-sk-secret"}}]}'
