@@ -29,9 +29,9 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   'ai-proxy': ({ auth, model, logging }) => [
     ofPrompts,
     'only some headers and query parameters pass, and errors and response headers differ',
-    !memberAt(auth, ['header_name']) &&
-      !memberAt(auth, ['param_name']) &&
-      "without auth, the client's key is withheld if an authentication plugin or custom code could have used it",
+    (memberAt(auth, ['allow_override']) ||
+      !(memberAt(auth, ['header_name']) || memberAt(auth, ['param_name']))) &&
+      "the client's key is withheld if an authentication plugin or custom code could have used it",
     memberAt(model, ['options', 'max_tokens']) && "max_tokens no longer raises a request's lower limit",
     memberAt(model, ['options', 'top_k']) &&
       memberAt(model, ['provider']) !== 'llama2' &&
@@ -49,6 +49,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   'ai-response-transformer': () => [
     ofModels,
     "the service is called with its own settings, not the plugin's",
+    'the model does not see the fields that response-transformer removes or replaces',
   ],
   'aws-lambda': () => [
     ofFunctions,

@@ -19,8 +19,11 @@ export interface AccessStep {
 interface StandInBase {
   /** The name of the plugin that has set it. */
   readonly plugin: string
-  /** Runs once the last plugin's `access` has passed, and may throw a `Refusal` as that phase does. */
-  prepare?(steps: readonly AccessStep[]): Promise<void>
+  /**
+   * Runs once the last plugin's `access` has passed, and may throw a `Refusal` as that phase does.
+   * @param rewrites  the steps of the phase `rewrite`, whose configurations can differ from those of `steps`
+   */
+  prepare?(steps: readonly AccessStep[], rewrites: readonly AccessStep[]): Promise<void>
 }
 
 /** The request does not count as sent, so it costs no tokens and no observer sees the response again. */

@@ -42,6 +42,7 @@ function pluginOf(server: PluginServer, served: ServedPlugin): ShippedPlugin {
     [serverKey]: server,
     needsAllReferences: phases.some((phase) => phase !== 'log'),
     rewritesFirst: () => phases.includes('rewrite'),
+    hasAccess: () => phases.includes('access'),
     readsBodyLate: () => phases.includes('response'),
     perConsumer: true,
     config: {},

@@ -91,7 +91,8 @@ export class AccessPhase {
     const { standIn } = this.#request
     if (!standIn?.prepare) return undefined
     this.#currentPlugin = standIn.plugin
-    return standIn.prepare(this.#steps).then(() => undefined)
+    const { earlyRewrites = [], rewrites = [] } = this.#match
+    return standIn.prepare(this.#steps, [...earlyRewrites, ...rewrites]).then(() => undefined)
   }
 
   /** Runs the remaining steps, and then the `afterAccess` of the present one. */

@@ -58,12 +58,6 @@ export class MutableResponse implements NodeResponse {
     this.#addTransform({ change })
   }
 
-  changeBodyFirst(change: BodyChange): void {
-    const earlier = this.#transforms?.filter((transform) => 'change' in transform) ?? []
-    this.#transforms = this.#transforms?.filter((transform) => 'pipe' in transform)
-    for (const transform of [{ change }, ...earlier]) this.#addTransform(transform)
-  }
-
   pipeBody(pipe: BodyPipe, { holdsHead = false, dropsTrailers = false } = {}): void {
     this.#dropsTrailers ||= dropsTrailers
     this.#isHeadHeld ||= holdsHead

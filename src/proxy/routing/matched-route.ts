@@ -83,6 +83,10 @@ export class MatchedRoute implements Match {
     return this.#plan.rewrites
   }
 
+  get earlyRewrites(): readonly PluginStep[] {
+    return this.#plan.earlyRewrites
+  }
+
   upstreamOf({ service: own, serviceChanges, targetPort, standIn }: ProxyRequest): Upstream | undefined {
     const service = own ?? (standIn && blankService)
     const { upstream, certificate, authorities } = this.#plan

@@ -38,6 +38,7 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
     luaFolder: folder,
     needsAllConfigs: description.phases.includes('configure'),
     rewritesFirst: () => description.phases.includes('rewrite'),
+    hasAccess: () => description.phases.includes('access'),
     readsBodyLate: () => runsLate,
     readsSentBody: () => readsSentBody,
     perConsumer: true,

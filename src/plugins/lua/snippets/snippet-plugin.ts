@@ -49,6 +49,7 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
     checkStored: ({ certificate }) =>
       Array.isArray(certificate) && certificate.length > 0 ? noCertificate : undefined,
     rewritesFirst: ({ rewrite }) => Array.isArray(rewrite) && rewrite.length > 0,
+    hasAccess: ({ access }) => Array.isArray(access) && access.length > 0,
     readsBodyLate: ({ header_filter, body_filter, log }) =>
       [header_filter, body_filter, log].some((code) => Array.isArray(code) && code.length > 0),
     readsSentBody: memoize(({ header_filter, body_filter, log }: JsonObject) =>

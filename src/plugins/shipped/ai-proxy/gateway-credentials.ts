@@ -2,20 +2,29 @@
 //
 // A shipped authentication plugin declares the names that it reads. Custom code can read any part of a
 // request, so beside it, everything that the client has sent may be a credential.
-import type { JsonObject } from '../../../base/json.ts'
+import { type Json, type JsonObject, stringsIn } from '../../../base/json.ts'
 import { secretCharsMin } from '../../../base/secret-text.ts'
 import { declaredRole } from '../../../model/plugin-traits.ts'
-import { isCustomCode, type ShippedPlugin, type TypedRequest, traitsKey } from '../../api/shipped.ts'
+import {
+  type AccessTurn,
+  isCustomCode,
+  type ShippedPlugin,
+  type TypedRequest,
+  traitsKey,
+} from '../../api/shipped.ts'
 import type { AccessStep } from '../../api/stand-in.ts'
 import { apiKeyOf } from '../../kit/ai/key-filter.ts'
 
 export type Pair = [name: string, value: string]
 
 /** Returns the headers or the query parameters of a request. */
-type ReadPairs = (request: Pick<TypedRequest, 'headers' | 'query'>) => Pair[]
+type ReadPairs = (request: Pick<AccessTurn, 'headers' | 'query'>) => Pair[]
 
 export const headersOf: ReadPairs = ({ headers }) => Object.entries(headers.toObject())
 export const queryOf: ReadPairs = ({ query }) => [...new URLSearchParams(query)]
+
+/** These plugins set no header that could hold a key. */
+const plainAuthentication = /^(?:(?:basic|hmac|key|ldap|mtls)-auth|jwt|oauth2|session)$/
 
 export class GatewayCredentials {
   readonly hasCustomCode: boolean
@@ -25,18 +34,26 @@ export class GatewayCredentials {
   readonly #request: TypedRequest
   /** The client's headers and query parameters. */
   readonly #sent: readonly Pair[]
+  /** The part of `#sent` that no authorization server has seen. */
+  readonly #unforwarded: readonly Pair[]
+  readonly #turns: readonly AccessTurn[]
   /** The values that an authentication plugin could have used. */
   readonly #shown: readonly string[]
   readonly #verified: string | undefined
   readonly #transformer: JsonObject | undefined
 
-  constructor(request: TypedRequest, steps: readonly AccessStep[]) {
-    const { headers, target } = request.incoming
+  constructor(request: TypedRequest, steps: readonly AccessStep[], rewrites: readonly AccessStep[]) {
+    const sent = sentBy(request)
     const names = steps.map(credentialNames).filter((names) => names !== undefined)
-    this.hasCustomCode = steps.some(isCustomCode)
+    this.hasCustomCode = [...rewrites, ...steps].some(isCustomCode)
     this.hasAuthentication = names.length > 0
     this.#request = request
-    this.#sent = [...Object.entries(headers.toObject()), ...new URLSearchParams(target.replace(/^[^?]*/, ''))]
+    this.#sent = [...headersOf(sent), ...queryOf(sent)]
+    // forward-auth sends the whole query in `X-Forwarded-Uri`.
+    this.#unforwarded = steps.some(({ plugin }) => plugin.name === 'forward-auth')
+      ? headersOf(sent)
+      : this.#sent
+    this.#turns = [...earlyTurns(request, steps, rewrites), ...(request.turns ?? [])]
     this.#verified = request.verifiedJwt ?? apiKeyOf(request)
     this.#transformer = steps.find(({ plugin }) => plugin.name === 'request-transformer')?.config
     // If the only plugin has accepted one value, it has ignored its other names.
@@ -54,9 +71,15 @@ export class GatewayCredentials {
     return this.isCredentialName(name) || this.#quotesCredential(value)
   }
 
-  /** True if the client has sent the value, and it is not a credential. */
+  /** True if the client has sent the value, and neither a plugin nor the route could have checked it. */
   isClientsOwn(pair: Pair): boolean {
-    return this.#sent.some(([, value]) => value === pair[1]) && !this.isCredential(pair)
+    const { headers = null, expression = null } = this.#request.route ?? {}
+    const conditions = stringsIn([headers, expression] as Json)
+      .join()
+      .replaceAll('\\', '')
+      .toLowerCase()
+    if (tokensOf(pair).some((token) => conditions.includes(token.toLowerCase()))) return false
+    return this.#unforwarded.some(([, value]) => value === pair[1]) && !this.isCredential(pair)
   }
 
   /** Judges a value of request-transformer. A client must not remove a constant by sending it as its key. */
@@ -70,12 +93,12 @@ export class GatewayCredentials {
   }
 
   /**
-   * Returns the pairs that custom code has set in `access`, and that the request still has. It leaves out
+   * Returns the pairs that custom code has set, and that the request still has. It leaves out
    * copies of the client's values, and anything that a later authentication plugin could have used.
    * @param isKey  only a key is compared with short values, since an option such as `1` matches by chance
    */
   setByCustomCode(read: ReadPairs, isKey: (name: string) => boolean): Pair[] {
-    const { turns = [] } = this.#request
+    const turns = this.#turns
     let written: Pair[] = []
     for (const [index, turn] of turns.entries()) {
       const next = turns[index + 1] ?? this.#request
@@ -93,6 +116,36 @@ export class GatewayCredentials {
       ([name, value]) => !quotes(value, isKey(name) ? sent : long) && !this.#quotesCredential(value),
     )
   }
+}
+
+function sentBy({ incoming }: TypedRequest): Pick<AccessTurn, 'headers' | 'query'> {
+  return { headers: incoming.headers, query: incoming.target.replace(/^[^?]*/, '') }
+}
+
+/**
+ * Nothing is recorded in `rewrite`, or before the consumer of an ai-proxy is known, since other routes would
+ * pay for it. Changes until then count as those of custom code, unless authentication could have made them.
+ */
+function earlyTurns(
+  request: TypedRequest,
+  steps: readonly AccessStep[],
+  rewrites: readonly AccessStep[],
+): AccessTurn[] {
+  const [first] = request.turns ?? []
+  const unrecorded = steps.slice(0, first && steps.indexOf(first.step)).filter(({ phases }) => phases.access)
+  const early = [...rewrites, ...unrecorded].filter((step) => isCustomCode(step) || credentialNames(step))
+  const custom = early.find(isCustomCode)
+  const mayWriteKey = (step: AccessStep) => !isCustomCode(step) && !plainAuthentication.test(step.plugin.name)
+  if (!custom || early.some(mayWriteKey)) return []
+  const { headers, query, consumer, credential } = first ?? request
+  // Only the last of these steps can have identified the caller.
+  const caller = isCustomCode(early.at(-1) ?? custom)
+    ? { consumer: null, credential: null }
+    : { consumer, credential }
+  return [
+    { step: custom, ...sentBy(request), ...caller },
+    ...early.map((step) => ({ step, headers, query, consumer, credential })),
+  ]
 }
 
 /** Returns undefined unless the step is a shipped authentication plugin. */

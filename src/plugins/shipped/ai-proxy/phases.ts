@@ -45,9 +45,9 @@ export function openPhases({ clock }: NodeHost): Phases<ProxyConfig, TypedReques
         plugin: plugin.name,
         destinations: [],
         bodyBytes: 0,
-        readStart: readStreamStart,
-        async prepare(steps) {
-          const credentials = new GatewayCredentials(request, steps)
+        readStart: (headers) => readStreamStart(headers, clock),
+        async prepare(steps, rewrites) {
+          const credentials = new GatewayCredentials(request, steps, rewrites)
           const question = await readQuestion(request, config, credentials)
           const first = await forFirstProvider(request, config, question, credentials)
           exchange.addKeys(first.keys)

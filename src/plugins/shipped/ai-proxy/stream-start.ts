@@ -1,4 +1,5 @@
 // Collects the events that open a provider's stream, and finds the first one that has content or an error.
+import type { Clock } from '../../../base/clock.ts'
 import { isEmptyList, isObject, type Json, type JsonObject, tryParseObject } from '../../../base/json.ts'
 import { smallBodyBytes } from '../../api/body-hold.ts'
 import type { PluginHeaders } from '../../api/request.ts'
@@ -12,28 +13,40 @@ import { dataOf } from '../../kit/ai/usage-event.ts'
  */
 const openingTypes = /^(?:ping|message_start|response\.(?:created|queued|in_progress))$/
 
+/** After this long, a keep-alive ends the wait, since clients and load balancers close idle connections. */
+const waitMsMax = 15_000
+
+/** Such an error passes like status 400. Otherwise one client could make a provider rest for all. */
+const clientError = /"(?:invalid_request_error|context_length_exceeded)"|"code"\s*:\s*"?4(?:00|13|22)\b/
+
 /** Returns undefined unless the response is an uncompressed event stream. */
-export function readStreamStart(headers: PluginHeaders): StreamStart | undefined {
+export function readStreamStart(headers: PluginHeaders, clock: Clock): StreamStart | undefined {
   const isStream = /^\s*text\/event-stream/i.test(headers.get('content-type') ?? '')
   if (!isStream || (headers.get('content-encoding') ?? 'identity') !== 'identity') return undefined
+  const waitEndsAt = clock.monotonic() + waitMsMax
   let held = ''
   let judged = 0
   return (chunk) => {
     held += Buffer.from(chunk).toString('latin1')
     const lines = held.slice(judged).match(/[^\r\n]*[\r\n]/gy) ?? []
-    judged += lines.join('').length
-    const first = lines.find((line) => !isOpening(line))
-    if (first && isProviderError(first)) return 'failed'
+    for (const line of lines) {
+      judged += line.length
+      if (isOpening(line)) continue
+      const isError = isProviderError(line) || /^event: ?error\b/m.test(held.slice(0, judged))
+      return isError && !clientError.test(line) ? 'failed' : Buffer.from(held, 'latin1')
+    }
     // No budget counts these bytes, so a longer start passes as if it had content.
-    return first || held.length > smallBodyBytes ? Buffer.from(held, 'latin1') : 'waiting'
+    const mayWait = held.length <= smallBodyBytes && clock.monotonic() < waitEndsAt
+    return mayWait ? 'waiting' : Buffer.from(held, 'latin1')
   }
 }
 
 /** An unknown line counts as content, so that it never waits. */
 function isOpening(line: string): boolean {
-  if (isProviderError(line)) return false
   if (/^(?:(?:event|id|retry)?:|\s*$)/.test(line)) return true
-  const { type, choices }: JsonObject = tryParseObject(dataOf(line)) ?? {}
+  if (isProviderError(line)) return false
+  const { type, choices, content_block }: JsonObject = tryParseObject(dataOf(line)) ?? {}
+  if (isObject(content_block)) return (content_block.text ?? content_block.thinking) === ''
   return openingTypes.test(String(type)) || (Array.isArray(choices) && choices.every(hasOnlyRole))
 }
 

@@ -4,7 +4,7 @@ import { isObject, type Json, tryParseExact } from '../../../base/json.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
-import type { NodeHost, NodeResponse, TypedRequest, TypedTools } from '../../api/shipped.ts'
+import type { NodeHost, TypedRequest, TypedTools } from '../../api/shipped.ts'
 import { BodyRewriter } from '../../kit/ai/body-rewriter.ts'
 import type { TransformerConfig } from '../../kit/ai/transformer-schema.ts'
 import { isFieldName } from '../../kit/header-field.ts'
@@ -24,13 +24,12 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
       // In small ranges, a client could fetch the text that the model is meant to remove.
       request.headers.remove('range')
       accessTools.set(request, tools)
+      request.answerChanges = []
     },
     headers(response, config, request) {
       const tools = accessTools.get(request)
       if (!tools || response.source !== 'service') return
-      // As in Kong, plugins such as response-transformer edit the model's answer.
-      const nodeResponse = response as NodeResponse
-      nodeResponse.changeBodyFirst(async (body) => {
+      response.changeBody(async (body) => {
         if (body.length === 0) return body
         try {
           const text = await rewriter.rewrite(body, request, config, tools)
@@ -43,6 +42,7 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
           return apply({ ...error.answer, headers }, response)
         }
       })
+      for (const change of request.answerChanges ?? []) response.changeBody(change)
     },
     stop: () => rewriter.stop(),
   }

@@ -2,6 +2,7 @@
 import type { JsonObject } from '../../../base/json.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { PluginHeaders } from '../../api/request.ts'
+import type { NotedRequest } from '../../api/shipped.ts'
 import { type Edits, edit, editableHeaders, isEmpty } from '../../kit/editing/edits.ts'
 import { JsonMembers, type Scalar } from '../../kit/editing/json-members.ts'
 import { isJsonType } from '../../kit/editing/json-type.ts'
@@ -23,22 +24,38 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
       if (incoming.method === 'GET' || incoming.method === 'HEAD') askForAnyVersion(headers)
       return undefined
     },
-    headers(response, config) {
+    headers(response, config, request) {
       const edits = editsFor(config)
       if (edits.addsServer && response.headers.get('server')?.startsWith('troop/'))
         response.headers.remove('server')
       edit(editableHeaders(response.headers, 'response'), edits.headers)
       if (isEmpty(edits.json) || !response.headers.all('content-type').some(isJsonType)) return
-      response.changeBody((body) => {
+      const changeBy = (json: Edits<Scalar>) => (body: Buffer) => {
         if (body.length === 0 && edits.keepsEmptyBody) return body
         const members = JsonMembers.parse(body)
         // A body that does not match its type passes unchanged.
         if (!members) return body
-        edit(members, edits.json)
+        edit(members, json)
         return members.bytes() ?? body
-      })
+      }
+      const { answerChanges }: NotedRequest = request
+      if (!answerChanges || response.source !== 'service') return response.changeBody(changeBy(edits.json))
+      // As in Kong, the edits apply to a model's answer. But the model must not see what they hide, since it
+      // could repeat that in any form.
+      response.changeBody(
+        changeBy({ ...edits.json, rename: [], add: [], append: [], replace: hiddenBy(edits.json) }),
+      )
+      answerChanges.push(changeBy(edits.json))
     },
   }
+}
+
+/** `replace` runs after `rename`, so it can hide a member under its new name. */
+function hiddenBy({ rename, replace }: Edits<Scalar>): Edits<Scalar>['replace'] {
+  const renamed = rename.flatMap(([from, to]) =>
+    replace.filter(([name]) => name === to).map(([, value]) => [from, value] as const),
+  )
+  return [...replace, ...renamed]
 }
 
 /** Encodings that the gateway can decompress (`changeBody` in plugins/api/response.ts). */

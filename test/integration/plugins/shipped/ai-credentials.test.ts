@@ -9,7 +9,7 @@ import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { declaredRole } from '../../../../src/model/plugin-traits.ts'
 import { loadPlugins } from '../../../../src/node/host/plugins.ts'
-import { definePlugin, type Plugin, Refusal } from '../../../../src/plugins/api/plugin.ts'
+import { definePlugin, Refusal } from '../../../../src/plugins/api/plugin.ts'
 import { traitsKey } from '../../../../src/plugins/api/shipped.ts'
 import { gatewayPlugins } from '../../../../src/plugins/shipped/plugins.ts'
 import { basic, cheapHash } from '../../../support/model/passwords.ts'
@@ -72,10 +72,13 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     requireProgram(this, 'openssl')
     dir = await mkdtemp(join(tmpdir(), 'troop-ai-credentials-'))
     const folder = await writeLuaPlugin(dir, 'lua-guard', `function Plugin:access() ${luaCheck} end`)
-    const luaGuard = (await loadPlugins([folder], undefined)).at(-1) as Plugin
+    const logger = await writeLuaPlugin(dir, 'lua-logger', 'function Plugin:log() end')
+    const inLua = (await loadPlugins([folder, logger], undefined)).filter(({ name }) =>
+      name.startsWith('lua-'),
+    )
     surroundings = await new GuardSamples().start()
     at = await startModelRoute('ai-proxy', {
-      plugins: [typescriptGuard, typescriptToken, luaGuard],
+      plugins: [typescriptGuard, typescriptToken, ...inLua],
       lua: luaOptions(),
       tls: { clientAuthoritiesFor: () => [] },
     })
@@ -111,7 +114,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     rows = []
     for (const [name, config] of Object.entries(plugins))
       rows.push(
-        name.endsWith('-guard') || name.endsWith('-token')
+        /^(?:lua|typescript)-/.test(name)
           ? gateway.add('plugins', { name, config })
           : await setup.add(name, config),
       )
@@ -280,6 +283,92 @@ describe('the credentials of a request to ai-proxy @slow', () => {
       'request-transformer': { replace: { headers: ['Authorization:Bearer sk-short-lived'] }, add },
     })
     expect(await extrasFor(null, signedIn, '/?other=b')).deep.equal({ ...token, tenant: 'a' })
+  })
+
+  it('include that key beside code that runs only after the request is sent', async () => {
+    await use({
+      'post-function': { header_filter: ['kong.response.set_header("A", "1")'] },
+      'lua-logger': {},
+    })
+    for (const auth of openAuths) expect(await extrasFor(auth, { headers: own })).deep.equal(own)
+  })
+
+  it('stay in the gateway if the route matches on them', async () => {
+    await use({})
+    const { gateway } = at.plugin
+    const { config = null } = await at.plugin.configure({
+      route_type: 'llm/v1/chat',
+      model: at.first.fieldsFor('one').model,
+    })
+    const headers = { authorization: ['Bearer Gateway-Key'] }
+    const route = gateway.add('routes', { hosts: ['test'], paths: ['/secret'], headers })
+    rows.push(gateway.add('plugins', { name: 'ai-proxy', config, route: route.id as string }))
+    await send({ headers: { authorization: 'Bearer gateway-key', 'x-api-key': 'sk-own' } }, '/secret')
+    expect(extrasOf(at.first.asked.pop())).deep.equal({ 'x-api-key': 'sk-own' })
+  })
+
+  it('stay in the gateway if forward-auth has got them in the query', async () => {
+    const {
+      configs: [config = {}],
+      callers: [caller = {}],
+    } = samples['forward-auth'] as GuardSample
+    await use({ 'forward-auth': config })
+    await expectNoExtras(caller, '/?key=gateway-key')
+  })
+
+  /** Only a global configuration runs in `rewrite`. */
+  async function useRewrite(code: string, plugins: Record<string, JsonObject>): Promise<void> {
+    await use(plugins)
+    rows.push(at.plugin.gateway.add('plugins', { name: 'pre-function', config: { rewrite: [code] } }))
+  }
+
+  it('include a key that custom code sets in rewrite, unless it is for the gateway', async () => {
+    await useRewrite(setsToken, { 'key-auth': {} })
+    for (const auth of openAuths)
+      expect(await extrasFor(auth, { headers: { apikey: 'ann' } })).deep.equal({
+        authorization: 'Bearer sk-short-lived',
+      })
+    await useRewrite(setsHeader('"Basic " .. ngx.encode_base64("ann:ann")'), { 'basic-auth': {} })
+    await expectNoExtras({})
+    const {
+      configs: [config],
+      callers: [caller = {}],
+    } = samples.oidc as GuardSample
+    await useRewrite('return', {
+      oidc: { ...config, access_token_header_name: 'X-Api-Key' },
+      'pre-function': { log: ['return'] },
+    })
+    await expectNoExtras(caller)
+  })
+
+  it("stay in the gateway if a global rewrite checks them, beside the route's own configuration", async () => {
+    await useRewrite(luaCheck, { 'pre-function': { log: ['return'] } })
+    expect((await send({})).statusCode).equal(401)
+    await expectNoExtras({ headers: { authorization: 'Bearer gateway-key' } })
+  })
+
+  it("include a key that custom code sets before a consumer's own ai-proxy applies", async () => {
+    const { setup, gateway } = at.plugin
+    const bob = setup.addConsumer('bob')
+    setup.addKey(bob, 'bob')
+    setup.addCredential('basicauth_credentials', bob, { username: 'bob', password: cheapHash('bob') })
+    const general = await at.plugin.configure({
+      route_type: 'llm/v1/chat',
+      model: at.first.fieldsFor('one').model,
+    })
+    setup.remove('plugins', general)
+    gateway.add('plugins', { name: 'ai-proxy', config: general.config ?? null, consumer: bob.id as string })
+    const extrasWith = async (code: string, guard: string) => {
+      await use({ 'pre-function': { access: [code] }, [guard]: {} })
+      await send({ headers: { apikey: 'bob' } })
+      return extrasOf(at.first.asked.pop())
+    }
+    expect(await extrasWith(setsToken, 'key-auth')).deep.equal({ authorization: 'Bearer sk-short-lived' })
+    expect(await extrasWith(setsHeader('"Basic " .. ngx.encode_base64("bob:bob")'), 'basic-auth')).deep.equal(
+      {},
+    )
+    const identifies = `kong.client.authenticate({ id = "${bob.id}" }, { id = "bob" }) ${setsToken}`
+    expect(await extrasWith(identifies, 'cors')).deep.equal({})
   })
 
   it("keep a transformer's constant that a client sends as its key", async () => {

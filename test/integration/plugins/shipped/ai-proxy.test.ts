@@ -273,6 +273,9 @@ describe('ai-proxy @slow', () => {
       'an error as its first event': (sender) => sender.write(`event: error\n${overloaded}`),
       'an error after its role': (sender) => sender.write(opening + event({ error: { code: 502 } })),
       'an error after message_start': (sender) => sender.write(event({ type: 'message_start' }) + overloaded),
+      'an error after an empty block': (sender) =>
+        sender.write(event({ type: 'content_block_start', content_block: { text: '' } }) + overloaded),
+      'an error in plain text': (sender) => sender.write('event: error\ndata: Overloaded\n\n'),
       'a failed response': (sender) =>
         sender.end(
           event({ type: 'response.created', response: { error: null } }) +
@@ -307,6 +310,16 @@ describe('ai-proxy @slow', () => {
       const { sender, received } = await openStream(opening + piece)
       sender.write(overloaded)
       await until(() => received.join('') === opening + piece + overloaded)
+      expect(at.second.requests).equal(0)
+    })
+
+    it("passes on a stream that begins with the client's own error, and lets no provider rest", async () => {
+      await withFallback()
+      for (const error of [{ type: 'invalid_request_error' }, { code: 400 }]) {
+        const body = `event: error\n${event({ error })}`
+        at.first.reply = (response) => response.writeHead(200, eventStream).end(body)
+        expect(await at.post({ ...chat, stream: true })).include({ body })
+      }
       expect(at.second.requests).equal(0)
     })
 

@@ -113,17 +113,22 @@ for (const name of ['ai-request-transformer', 'ai-response-transformer'])
       }
     })
 
-    it("lets response-transformer edit the model's answer, and not its input", async () => {
+    it("lets response-transformer edit the model's answer, and hide fields from the model", async () => {
       await configure()
       await at.plugin.setup.add('response-transformer', {
         remove: { json: ['usage'] },
+        rename: { json: ['pan:card'] },
+        replace: { json: ['card:x', 'pin:x'] },
+        append: { json: ['m:1'] },
         add: { json: ['n:1'] },
       })
       at.plugin.upstream.answer = (_request, response) =>
-        response.writeHead(200, { 'Content-Type': 'application/json' }).end('{"usage":0}')
+        response
+          .writeHead(200, { 'Content-Type': 'application/json' })
+          .end('{"usage":0,"pan":"4111","pin":"1"}')
       at.first.reply = says('{"usage":1}')
-      expect((await at.post('Hello')).body).equal('{"n":"1"}')
-      expect(at.first.asked[0]?.body).nested.property('messages[1].content', '{"usage":0}')
+      expect((await at.post('Hello')).body).equal('{"n":"1","m":["1"]}')
+      expect(at.first.asked[0]?.body).nested.property('messages[1].content', '{"pan":"x","pin":"x"}')
     })
 
     it('transforms compressed and cached responses', async () => {
