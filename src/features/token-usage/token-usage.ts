@@ -45,10 +45,13 @@ export const tokenUsage = defineFeature(({ setup, agent, workers }): FeaturePart
       )
       return { usage: { nodes: Object.fromEntries(nodes) }, delivery: deliveryOf(answers) }
     }
+    // After an outage of the counters, a node's first read restores the count that it knows. So each node
+    // reads before a correction, in case of a past outage, and after it, in case of a later one.
+    const readEverywhere = () => asked.correction && question.ask(cluster, withoutCorrection(asked))
+    await readEverywhere()
     const periods = await askOne(asked)
     if (!periods) return undefined
-    // A node that still knew the former count would restore it after an outage of the counters.
-    const answers = asked.correction && (await question.ask(cluster, withoutCorrection(asked)))
+    const answers = await readEverywhere()
     return { usage: { periods }, delivery: answers && deliveryOf(answers) }
   }
 

@@ -1,8 +1,10 @@
 // Seeded teams use up their budgets on a node with two workers and on a data plane, beside a provider that
 // keeps its own bill. TEST_SEEDS and TEST_SEED choose the runs, and TEST_RELEASE another commit.
+import { randomUUID } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { expect } from 'chai'
 import { Redis } from 'ioredis'
+import type { JsonObject } from '../../../src/base/json.ts'
 import { seededRandom } from '../../simulation/chance.ts'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
@@ -17,6 +19,7 @@ import { BillingProvider } from './billing-provider.ts'
 import { drawCall, makeCall, readTimeoutMs, teams } from './team-client.ts'
 
 const budget = 6000
+const budgetId = randomUUID()
 const clientsPerTeam = 6
 const callsPerClient = 6
 
@@ -68,14 +71,23 @@ describe("token budgets beside the provider's bill", () => {
       await planes.group.start({ workers: 2 }, how),
       await planes.startDataPlane([controlPlane], { workers: 1 }, how),
     ]
-    const service = { name: 'model', url: planes.group.upstream.url, read_timeout: readTimeoutMs, retries: 0 }
-    await controlPlane.askGateway('POST', '/services', service)
+    const service = { url: planes.group.upstream.url, retries: 0 }
+    await put('/services/hasty', { ...service, read_timeout: readTimeoutMs })
+    await put('/services/patient', service)
   })
   after(() => resources.disposeAsync())
 
-  /** Returns the path of the new route. */
-  async function addBudget(name: string, policy: string): Promise<string> {
-    const route = { name, paths: [`/${name}/`] }
+  /** Waits for the control plane, which can still be recovering from the last seed's outage. */
+  const put = (path: string, body: JsonObject) =>
+    eventually(async () => expect(await controlPlane.askGateway('PUT', path, body)).include({ status: 200 }))
+
+  const usageOf = (name: string, team: string) => `/plugins/budget/usage/${name} ${team}`
+
+  /**
+   * Sets the global budget, and adds a route to each service. Only slow calls use the hasty one, since a
+   * stream that timed out on a slow machine would be estimated.
+   */
+  async function addBudget(name: string, policy: string): Promise<void> {
     const config = {
       year: budget,
       policy,
@@ -83,26 +95,21 @@ describe("token budgets beside the provider's bill", () => {
       header_name: 'Team',
       redis: { host: '127.0.0.1', port: redisLink.port, timeout: 2000 },
     }
-    await until(
-      async () =>
-        (await controlPlane.askGateway('PUT', `/services/model/routes/${name}`, route)).status === 200,
-    )
-    const { status, text } = await controlPlane.askGateway('POST', `/routes/${name}/plugins`, {
-      name: 'ai-budget',
-      instance_name: name,
-      config,
-    })
-    expect(status, text).equal(201)
-    const path = `/${name}/v1/chat/completions`
+    await put(`/plugins/${budgetId}`, { name: 'ai-budget', instance_name: 'budget', config })
+    for (const service of ['hasty', 'patient'])
+      await put(`/services/${service}/routes/${name}-${service}`, { paths: [`/${name}/${service}/`] })
     for (const node of nodes)
-      await eventually(async () => expect(await chargeOf(node, path, 'nobody')).equal(0))
-    return path
+      await eventually(async () => expect(await chargeOf(node, name, 'nobody')).equal(0))
   }
 
   /** A request that can never fit shows the count, up to the budget. */
-  async function chargeOf(node: NodeProcess, path: string, team: string): Promise<number> {
+  async function chargeOf(node: NodeProcess, name: string, team: string): Promise<number> {
     const body = JSON.stringify({ ...chat, max_tokens: 10 * budget })
-    const { headers } = await node.call(path, { method: 'POST', headers: { team }, body })
+    const { headers } = await node.call(`/${name}/patient/v1/chat/completions`, {
+      method: 'POST',
+      headers: { team: `${name} ${team}` },
+      body,
+    })
     return budget - Number(headers.get('x-ai-budget-remaining-year') ?? Number.NaN)
   }
 
@@ -142,6 +149,18 @@ describe("token budgets beside the provider's bill", () => {
     },
   }
 
+  it('keeps a correction that follows a restart of Postgres', async () => {
+    await addBudget('corrected', 'cluster')
+    const usage = (method: string, body?: JsonObject) =>
+      controlPlane.askGateway(method, usageOf('corrected', 'team'), body)
+    await usage('PATCH', { spent: 5000 })
+    await postgres.stop()
+    await postgres.start()
+    await until(async () => (await usage('GET')).status === 200)
+    await until(async () => !(await usage('PATCH', { spent: 10 })).headers.has('x-troop-lagging'))
+    for (const node of nodes) expect(await chargeOf(node, 'corrected', 'team')).equal(10)
+  })
+
   for (let seed = first; seed < first + count; seed++) {
     const [policy, fault] = setups[seed % setups.length] as (typeof setups)[number]
 
@@ -149,7 +168,8 @@ describe("token budgets beside the provider's bill", () => {
       const random = seededRandom(seed + 1)
       const provider = new BillingProvider()
       planes.group.upstream.answer = provider.answer
-      const path = await addBudget(`seed-${seed}`, policy)
+      const name = `seed-${seed}`
+      await addBudget(name, policy)
       const used = policy === 'local' ? nodes.slice(0, 1) : nodes
       const anyNode = () => used[Math.floor(random.fraction() * used.length)] as NodeProcess
       const plans = teams.flatMap((team) =>
@@ -157,36 +177,37 @@ describe("token budgets beside the provider's bill", () => {
           Array.from({ length: callsPerClient }, () => drawCall(random, team)),
         ),
       )
-      const [victim, faultAtMs] = [anyNode(), 100 + random.fraction() * 400]
-      const urls = new Map(used.map((node) => [node, `${node.proxy}${path}`]))
+      const [victim, faultAtMs] = [anyNode(), random.fraction() * 400]
+      const urls = new Map(used.map((node) => [node, `${node.proxy}/${name}`]))
 
       const wronglyRefused: string[] = []
       const clients = plans.map(async (calls) => {
         for (const call of calls) {
-          const outcome = await makeCall(call, () => urls.get(anyNode()) as string)
+          const outcome = await makeCall(call, name, () => urls.get(anyNode()) as string)
           const bill = provider.billOf(call.team)
           if (outcome === 'final refusal' && bill + call.needs <= budget)
             wronglyRefused.push(`${call.team} needed ${call.needs} tokens at a bill of ${bill}`)
         }
       })
-      const disturbed = setTimeout(faultAtMs).then(() => faults[fault](policy, victim))
+      const disturbed = until(() => teams.every((team) => provider.billOf(team) > 0))
+        .then(() => setTimeout(faultAtMs))
+        .then(() => faults[fault](policy, victim))
       const done = Promise.all([...clients, disturbed]).then(() => until(() => provider.open === 0))
 
       expect({ falls: await fallsDuring(done), wronglyRefused }).deep.equal({ falls: [], wronglyRefused: [] })
       for (const team of teams) {
         const bill = provider.billOf(team)
-        expect(bill, `the bill of ${team}`).above(0)
-        expect(await chargeOf(anyNode(), path, team), `the charge of ${team}`).at.most(bill)
+        expect(await chargeOf(anyNode(), name, team), `the charge of ${team}`).at.most(bill)
       }
       if (fault !== 'none') return
       expect(provider.billOf('bounded')).at.most(budget + provider.billOf('bounded', 'error'))
       for (const team of ['bounded', 'open'])
         await eventually(async () => {
-          const { body } = await controlPlane.askGateway('GET', `/plugins/seed-${seed}/usage/${team}`)
+          const { body } = await controlPlane.askGateway('GET', usageOf(name, team))
           const counts = Object.values<typeof body>(body.nodes ?? { all: body.periods }).map(
             ({ year }) => year,
           )
-          const sumOf = (name: string) => counts.reduce((sum, count) => sum + count[name], 0)
+          const sumOf = (item: string) => counts.reduce((sum, count) => sum + count[item], 0)
           expect([sumOf('spent'), sumOf('reserved')], team).deep.equal([provider.billOf(team), 0])
         })
     })

@@ -10,6 +10,7 @@ export const teams = ['bounded', 'open', 'rough'] as const
 
 export interface Call {
   readonly team: string
+  readonly service: 'hasty' | 'patient'
   readonly body: string
   /** The tokens that must be left for it, at most. */
   readonly needs: number
@@ -40,6 +41,7 @@ export function drawCall(random: Random, team: (typeof teams)[number]): Call {
   })
   return {
     team,
+    service: isSlow ? 'hasty' : 'patient',
     body,
     needs: promptTokensOf(body, script) + (limit ?? 1),
     leavesAt: { 'leaves at the end': 'finish_reason', cancelled: 'word' }[kind],
@@ -49,10 +51,15 @@ export function drawCall(random: Random, team: (typeof teams)[number]): Call {
 
 export type Outcome = 'answered' | 'final refusal' | 'gave up'
 
-/** @param nextUrl  chooses a node for each attempt, as a load balancer does */
-export async function makeCall(call: Call, nextUrl: () => string): Promise<Outcome> {
+/**
+ * @param run      keeps the team's count apart from those of other seeds
+ * @param nextUrl  chooses a node for each attempt, as a load balancer does
+ */
+export async function makeCall(call: Call, run: string, nextUrl: () => string): Promise<Outcome> {
   for (let attempts = 0; attempts < 3; attempts++) {
-    const outcome = await attempt(call, nextUrl()).catch(() => undefined)
+    const outcome = await attempt(call, run, `${nextUrl()}/${call.service}/v1/chat/completions`).catch(
+      () => undefined,
+    )
     if (outcome) return outcome
     await setTimeout(50)
   }
@@ -61,9 +68,10 @@ export async function makeCall(call: Call, nextUrl: () => string): Promise<Outco
 
 async function attempt(
   { team, body, leavesAt, patienceMs }: Call,
+  run: string,
   url: string,
 ): Promise<Outcome | undefined> {
-  const headers = { 'Content-Type': 'application/json', Team: team }
+  const headers = { 'Content-Type': 'application/json', Team: `${run} ${team}` }
   const response = await fetch(url, {
     method: 'POST',
     headers,
