@@ -3,10 +3,11 @@
 import type { ResponseObserver } from './request.ts'
 
 /**
- * Called when the gateway is done with an attempt whose request it has sent in full, before the phase `log`.
- * After `end`, the response is complete, and only `pendingId` can keep the reader open. Must not throw.
+ * Called when the gateway is done with an attempt, before the phase `log`. After `end`, the response is
+ * complete, and only `pendingId` can keep the reader open. After `unsent`, the upstream lacks a part of the
+ * request, so nothing can be read. Must not throw.
  */
-export type LateReaderSource = (cause: 'timeout' | 'abort' | 'end') => LateReader | undefined
+export type LateReaderSource = (cause: 'timeout' | 'abort' | 'end' | 'unsent') => LateReader | undefined
 
 /** Gets the parts of the response that the request's observers have not got. */
 export interface LateReader extends ResponseObserver {

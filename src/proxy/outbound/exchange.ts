@@ -208,16 +208,20 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   abort(): void {
     const isAwaited = this.#awaitsResponse
+    const isUnsent = this.#isUnsent
     if (!this.#settle()) return
+    if (isUnsent) this.#request.origin?.lateReader?.('unsent')
     if (!isAwaited || !this.#readLate('abort', this.#connection)) this.#connection?.destroy()
     this.#tunnel?.close()
   }
 
   /** True if the upstream has the whole request, and its response is incomplete. */
   get #awaitsResponse(): boolean {
-    return (
-      (this.#waiting === 'read' || this.#waiting === 'drain') && !this.#isHeadPending && this.#isBodyEnded
-    )
+    return (this.#waiting === 'read' || this.#waiting === 'drain') && !this.#isUnsent
+  }
+
+  get #isUnsent(): boolean {
+    return this.#isHeadPending || !this.#isBodyEnded
   }
 
   /** Returns true if a plugin takes over the response, and with it the connection. */

@@ -59,6 +59,8 @@ export class AnswerMeter implements LateReader {
    */
   get needsRest(): boolean {
     if (this.#isComplete || (this.status ?? 0) >= 300) return false
+    // A background response outlives its stream, and can be polled only by its id.
+    if (this.#expected.runsInBackground && !this.pendingId && this.#reader.textTokens === 0) return true
     const streams = this.isStream || this.#expected.isStream
     return !streams || (this.#reader.isContentFinished && this.usage.isEstimated)
   }
@@ -67,7 +69,9 @@ export class AnswerMeter implements LateReader {
   get usage(): Usage {
     const { promptTokens: prompt, answerTokens: answer, unreportedTokens } = this.#reader
     const { promptTokens: estimate, answerTokens: reserved = 0, choices = 1 } = this.#expected
-    if (this.#expected.isFree || ((this.status ?? 0) >= 300 && prompt === undefined)) return noUsage
+    // A server that routes by a prefix can generate an answer at a path that looks free.
+    const isFree = this.#expected.isFree && !answer && this.#reader.textTokens === 0
+    if (isFree || ((this.status ?? 0) >= 300 && prompt === undefined)) return noUsage
     const isPartial = this.#reader.coversOneChoice && choices > 1
     const promptTokens = prompt && !isPartial ? prompt : Math.max(prompt ?? 0, estimate)
     const completionTokens = isPartial

@@ -1,5 +1,6 @@
 // The endpoints of model providers that Troop knows. It adds fields to a request only at these, since many
 // servers reject unknown fields. Any other endpoint gets the body unchanged.
+import { decodeParameter } from '../../../base/http/query.ts'
 import type { JsonObject } from '../../../base/json.ts'
 
 /** Where a prompt goes. */
@@ -28,7 +29,7 @@ export interface Endpoint {
 }
 
 interface KnownEndpoint extends Endpoint {
-  /** Matches the end of the path, since servers differ in their prefixes. */
+  /** Matches the end of the path in lower case, since servers differ in their prefixes. */
   readonly path: RegExp
   readonly when?: (address: ProviderAddress, prompt: JsonObject) => boolean
 }
@@ -46,7 +47,9 @@ const endpoints: readonly KnownEndpoint[] = [
   {
     path: /\/completions$/,
     when: (address, { data_sources }) =>
-      rejectsNewFields(address) || data_sources != null || address.provider === 'mistral',
+      rejectsNewFields(address) ||
+      (data_sources != null && isAzure(address)) ||
+      address.provider === 'mistral',
     bills,
     limitNames: oldName,
   },
@@ -85,21 +88,21 @@ const endpoints: readonly KnownEndpoint[] = [
   { path: /\/responses$/, bills, limitNames: ['max_output_tokens'] },
   // https://docs.claude.com/en/api/messages and https://docs.claude.com/en/api/claude-on-vertex-ai
   {
-    path: /\/v1\/messages$|\/anthropic\/models\/[^/]+(?<!\/count-tokens):(?:streamR|r)awPredict$/,
+    path: /\/v1\/messages$|\/anthropic\/models\/[^/]+(?<!\/count-tokens):(?:stream)?rawpredict$/,
     bills,
     limitNames: oldName,
     acceptsZero: true,
   },
   // https://ai.google.dev/api/generate-content
-  { path: /:generateContent$/, ...gemini },
-  { path: /:streamGenerateContent$/, ...gemini, alwaysStreams: true },
+  { path: /:generatecontent$/, ...gemini },
+  { path: /:streamgeneratecontent$/, ...gemini, alwaysStreams: true },
   // https://docs.cohere.com/reference/chat
   { path: /\/v2\/chat$/, bills, limitNames: oldName },
   // https://github.com/ggml-org/llama.cpp/blob/master/tools/server/README.md
   { path: /\/(?:completion|infill)$/, bills, limitNames: ['max_tokens', 'n_predict'] },
   // https://docs.claude.com/en/docs/build-with-claude/token-counting and https://ai.google.dev/api/tokens
   {
-    path: /(?:\/messages\/count_tokens|\/count-tokens:rawPredict|:countTokens)$/,
+    path: /(?:\/messages\/count_tokens|\/count-tokens:rawpredict|:counttokens)$/,
     when: isPlain,
     bills: 'nothing',
   },
@@ -108,12 +111,16 @@ const endpoints: readonly KnownEndpoint[] = [
   // https://platform.openai.com/docs/api-reference/responses
   { path: /\/(?:moderations|responses\/(?:input_tokens|[^/]+\/cancel))$/, when: isPlain, bills: 'nothing' },
   // https://platform.openai.com/docs/api-reference and https://docs.cohere.com/reference/rerank
-  { path: /\/(?:embeddings|speech|generations|videos|rerank|threads)$/, bills: 'prompt' },
+  { path: /\/(?:embeddings|speech|generations|videos|rerank|threads)$/, when: isPlain, bills: 'prompt' },
 ]
 
 /** Returns undefined for an unknown endpoint. */
 export function endpointOf(address: ProviderAddress, prompt: JsonObject): Endpoint | undefined {
-  const ownPath = address.path.replace(/\/$/, '')
+  // Servers accept other spellings of a path, which must not evade a limit.
+  const ownPath = decodeParameter(address.path)
+    .toLowerCase()
+    .replace(/;[^/]*/g, '')
+    .replace(/\/(?=\/|$)/g, '')
   return endpoints.find(({ path, when }) => path.test(ownPath) && when?.(address, prompt) !== false)
 }
 
@@ -127,7 +134,7 @@ export function rejectsNewFields(address: ProviderAddress): boolean {
 
 /** A server that cuts its path at `#` or `;`, or routes by a prefix, could generate an answer for free. */
 function isPlain({ path }: ProviderAddress): boolean {
-  return /^[\w./:@-]+$/.test(path) && !/\/completions?\//.test(path)
+  return /^[\w./:@-]+$/.test(path) && !/\/completions?\//i.test(path)
 }
 
 function isAzure({ provider, host, path }: ProviderAddress): boolean {

@@ -82,6 +82,10 @@ export class UsageMeter implements ResponseObserver {
   /** An attempt that has timed out is charged even if nothing more is read, since a fallback can follow. */
   lateReader(cause: Parameters<LateReaderSource>[0]): LateReader | undefined {
     const answer = this.#openAnswer()
+    if (cause === 'unsent') {
+      if (answer.status === undefined) this.answer = new AnswerMeter({ promptTokens: 0 })
+      return undefined
+    }
     if (cause === 'end') answer.onEnd()
     if (cause !== 'timeout' && !answer.needsRest && answer.pendingId === undefined) return undefined
     this.#late.add(answer)

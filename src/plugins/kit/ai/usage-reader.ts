@@ -109,6 +109,8 @@ export class UsageReader {
   #noteUsage(reported: Json | undefined): void {
     if (!isObject(reported)) return
     const usage = isObject(reported.billed_units) ? reported.billed_units : reported
+    // Some servers, such as Ollama, send zeros until they know the usage.
+    if (!usage.iterations && !countNames.some((name) => usage[name])) return
     // Anthropic's totals leave out compactions, which only `iterations` lists beside the other steps.
     // https://docs.claude.com/en/docs/build-with-claude/compaction
     const steps = Array.isArray(usage.iterations) ? usage.iterations.filter(isObject) : []

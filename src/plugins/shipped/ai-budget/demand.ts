@@ -7,7 +7,7 @@ import { meterOf } from '../../kit/ai/usage-meter.ts'
 import type { BudgetConfig } from './budget-fields.ts'
 
 export interface Demand {
-  /** The tokens that must fit into the budget. At least 1. */
+  /** The tokens that must fit into the budget. */
   readonly least: number
   /** The tokens to reserve, as far as they fit. */
   readonly most: number
@@ -27,7 +27,9 @@ export async function demandOf(request: TypedRequest, config: BudgetConfig): Pro
   const meter = meterOf(request)
   const prompt = await requirePrompt(request)
   const endpoint = endpointOf(meter.providers?.address ?? addressOf(request), prompt)
-  if (endpoint?.bills === 'nothing') return undefined
+  const isFree = endpoint?.bills === 'nothing'
+  // The response to a cancellation repeats a usage that was charged before.
+  if (isFree && Object.keys(prompt).length === 0) return undefined
 
   const { tokens: asked, choices } = answerLimitOf(prompt, endpoint)
   const { tokensMax = Infinity } = meter.providers ?? {}
@@ -41,6 +43,7 @@ export async function demandOf(request: TypedRequest, config: BudgetConfig): Pro
   // ai-proxy prepares each attempt for its own provider. Otherwise the prompt is encoded anew even if it is
   // unchanged, so that a provider cannot read another value of a member that the client has sent twice.
   if (!meter.providers && endpoint) writePrompt(request, prepared)
+  if (isFree) return { least: 0, most: 0 }
 
   const { promptTokens } = meter.answer.usage
   const most = promptTokens + tokens * choices

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { type BudgetRoute, startBudgetRoute } from '../../../support/plugins/budget-route.ts'
 import { chat } from '../../../support/plugins/scripted-model.ts'
+import { eventually } from '../../../support/wait.ts'
 
 const stream = { ...chat, stream: true }
 const statistics = { logging: { log_statistics: true } }
@@ -107,6 +108,8 @@ describe('a request to a model', () => {
   it('is free if it only counts or moderates', async () => {
     await at.addBudget()
     const long = { input: 'word '.repeat(90_000) }
+    await at.post({}, '/v1/responses/resp_1/cancel')
+    at.first.reply = (response) => response.end('{"input_tokens":9,"usage":{"prompt_tokens":9}}')
     for (const path of ['/v1/messages/count_tokens', '/v1/moderations', '/v1/responses/input_tokens'])
       expect((await at.post(long, path)).status, path).equal(200)
     await at.expectUsed(0)
@@ -114,9 +117,24 @@ describe('a request to a model', () => {
 
   it('is not free if its path only ends like a free one', async () => {
     await at.addBudget()
-    for (const path of ['/v1/responses;/moderations', '/v1/chat/completions/moderations'])
-      await at.post(chat, path)
-    await at.expectUsed(2 * 37)
+    for (const prefix of ['/v1/responses;', '/v1/chat/completions', '/generate'])
+      await at.post(chat, `${prefix}/moderations`)
+    await at.expectUsed(3 * 37)
+  })
+
+  it('is refused at a free path once answers from there have exceeded the budget', async () => {
+    await at.addBudget({ year: 30 })
+    expect((await at.post(chat, '/generate/moderations')).status).equal(200)
+    await eventually(async () => expect((await at.post(chat, '/generate/moderations')).status).equal(429))
+  })
+
+  it('gets its limit and reports its usage under any spelling of the path', async () => {
+    await at.addBudget({ max_tokens: 100 })
+    const added = { max_tokens: 100, stream_options: { include_usage: true } }
+    for (const end of ['chat%2Fcompletions', 'Chat/Completions', 'chat/completions;a', 'chat/completions//'])
+      expect(await addedTo(stream, `/v1/${end}`), end).deep.equal(added)
+    expect(await addedTo({ ...stream, data_sources: [] })).deep.equal(added)
+    expect(await addedTo({ contents: [] }, '/m%3AgenerateContent')).keys('generationConfig')
   })
 
   it('reserves a fixed price for an image, and the configured one for a file', async () => {

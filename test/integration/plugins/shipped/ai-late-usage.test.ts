@@ -1,5 +1,7 @@
 // ai-budget charges what a provider bills, also if the client never gets the response.
 import { once } from 'node:events'
+import { request } from 'node:http'
+import { type AddressInfo, createServer } from 'node:net'
 import { expect } from 'chai'
 import type { Clock } from '../../../../src/base/clock.ts'
 import type { JsonObject } from '../../../../src/base/json.ts'
@@ -135,6 +137,20 @@ describe('the usage of an abandoned request', () => {
     await at.expectUsed(mockUsage.total_tokens)
   })
 
+  it('is nothing if the client leaves during the handshake with the provider', async () => {
+    await using silent = createServer().listen(0, '127.0.0.1')
+    await once(silent, 'listening')
+    await start({ protocol: 'https', port: (silent.address() as AddressInfo).port })
+    const to = { host: '127.0.0.1', port: at.gateway.port, path: '/v1/chat/completions' }
+    const client = request({ ...to, method: 'POST', headers: { host: 'test' } })
+    client.on('error', () => {}).end(JSON.stringify(chat))
+    const [socket] = await once(silent, 'connection')
+    client.destroy()
+    await once(socket.resume(), 'close')
+    await untilEnded()
+    await at.expectUsed(0)
+  })
+
   it('is the prompt if the provider has not responded after ten minutes', async () => {
     let expire = () => {}
     const after: Clock['after'] = (ms, act) => {
@@ -188,6 +204,14 @@ describe('the usage of an abandoned request', () => {
       await at.expectUsed(130)
       const polls = at.first.asked.slice(1).map(({ url, headers }) => [url, headers.authorization])
       expect(polls).deep.equal(Array(2).fill(['/v1/responses/resp_1?api-version=1', 'Bearer sk-secret/one']))
+    })
+
+    it('is polled if the client leaves its stream before the first event @slow', async () => {
+      await start()
+      const provider = await leave({ ...prompt, stream: true }, '/v1/responses')
+      at.first.reply = (response) => response.end(JSON.stringify({ ...queued, status: 'completed', usage }))
+      provider.writeHead(200, events).write(eventOf({ type: 'response.created', response: queued }))
+      await at.expectUsed(8025)
     })
 
     it('is the whole reservation if the provider refuses the poll @slow', async () => {

@@ -125,6 +125,15 @@ describe('the meter of tokens', () => {
     expect(measure({ text: 'word', usage }).usage).include({ totalTokens: 17, isEstimated: true })
   })
 
+  it('takes a usage of zeros for no report', () => {
+    const usage = { prompt_tokens: 0, completion_tokens: 0, total_tokens: 0 }
+    const piece = { choices: [{ delta: { content: 'Hi' } }], usage }
+    expect(measure([piece, ofChat, { usage }]).usage).deep.equal(exact)
+    expect(measure([piece, piece]).usage).include({ totalTokens: 16 + 2, isEstimated: true })
+    const queued = measure({ status: 'queued', usage }, 9, { input: 'a', background: true })
+    expect(queued.usage).include({ completionTokens: 100 })
+  })
+
   it('takes no tool for an image', () => {
     expect(estimatePrompt({ tools: [{ type: 'file', description: 'x'.repeat(9000) }] })).above(3000)
   })
