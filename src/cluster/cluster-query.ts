@@ -34,6 +34,8 @@ const nodeReport = z.object({
   propagationMs: z.record(z.string(), z.number()),
   version: z.string().exactOptional(),
   role: z.string().exactOptional(),
+  /** The data planes for which the node stands in, until they are registered. */
+  sponsored: z.array(z.string()).exactOptional(),
   zone: z.string().regex(zoneName).exactOptional(),
   uptimeMs: z.number().exactOptional(),
   load: nodeLoad.exactOptional(),

@@ -110,3 +110,10 @@ export class ReceiptLate extends TroopError {
     super('receipt-late', `the disk of this node has not recorded change ${position} in time`)
   }
 }
+
+/** The node has a change, but a data plane for which it stands in does not. */
+export class SponsoredLate extends TroopError {
+  constructor(position: number) {
+    super('sponsored-late', `a data plane that this node sponsors has not acknowledged change ${position}`)
+  }
+}

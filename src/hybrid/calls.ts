@@ -53,6 +53,11 @@ const floor = z.object({
   storedAt: z.number(),
   own: counts.exactOptional(),
 })
+const sponsorTerms = z.object({
+  circumstances: z.record(word, z.string().max(4096)),
+  mode: z.enum(['counted', 'always']),
+  held: z.object({ cluster: word, stamp, isEmpty: z.boolean() }).optional(),
+})
 const countRequest = z.object({
   table: word,
   api: z.guid(),
@@ -96,6 +101,9 @@ export const calls = {
   'node.restore': z.tuple([identity, position]),
   'node.leave': z.tuple([nodeName, position, z.enum(['leaving', 'left'])]),
   'node.force-leave': z.tuple([nodeName]),
+  'sponsor.offer': z.tuple([sponsorTerms]),
+  'sponsor.page': z.tuple([word, page.extend({ size: page.shape.size.max(1000) })]),
+  'sponsor.accept': z.tuple([sponsorTerms, identity, stamp]),
   'rows.read': z.tuple([word, where]),
   'rows.insert': z.tuple([word, values]),
   'rows.update': z.tuple([word, where, values, z.boolean()]),
@@ -109,7 +117,7 @@ export type Arguments<M extends Method> = z.output<(typeof calls)[M]>
 /** `guard` is the fingerprint of the datastore that the data plane has accepted (postgres/gate.ts). */
 export const request = z.object({ guard: z.string().max(64).optional(), args: z.array(z.unknown()) })
 
-/** Calls without a guard: `inspect` yields the fingerprint, and the others read no configuration. */
+/** Calls without a guard: `inspect` yields the fingerprint, and the others read no rows from Postgres. */
 export const unguarded: ReadonlySet<Method> = new Set([
   'inspect',
   'log.fetch',
@@ -117,6 +125,9 @@ export const unguarded: ReadonlySet<Method> = new Set([
   'notes.other-cluster',
   'count',
   'marks',
+  'sponsor.offer',
+  'sponsor.page',
+  'sponsor.accept',
 ])
 
 /** Calls that write to Postgres. A lost answer is `OutcomeUnknown`, and the call is never repeated. */

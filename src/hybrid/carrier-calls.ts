@@ -28,6 +28,7 @@ import { OfferedTables, type OfferedTablesDeps } from './offered-tables.ts'
 import { Parcel } from './parcel.ts'
 import { budgetOf, type Lane, lanesOf } from './pool-share.ts'
 import { SharedReads } from './shared-reads.ts'
+import type { Sponsoring } from './sponsoring.ts'
 
 export interface CarrierCallsDeps extends OfferedTablesDeps {
   readonly log: EventLog
@@ -51,6 +52,8 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   readonly countAll: CountAll
   /** Returns the verdicts by hand about targets, as JSON. */
   readonly marks: () => Promise<unknown>
+  /** Undefined without a local copy. */
+  readonly sponsor: Sponsoring | undefined
   /** Returns true if the last attempt to reach the datastore failed. */
   readonly isAway: () => boolean
   /** Returns why a datastore that answers cannot be used. */
@@ -82,6 +85,8 @@ const smallCallCharacters = 4096
 export const waitingCharactersMax = 8 << 20
 /** Postgres counts so many windows in about two seconds, after which the data planes have given up. */
 export const waitingCountersMax = 20_000
+
+const keepsNoCopy = 'it keeps no local copy'
 
 export class CarrierCalls {
   readonly #deps: CarrierCallsDeps
@@ -123,7 +128,7 @@ export class CarrierCalls {
 }
 
 function answersOf(deps: CarrierCallsDeps) {
-  const { log, eventPages, store, registry, cluster, notes, suspects } = deps
+  const { log, eventPages, store, registry, cluster, notes, suspects, sponsor } = deps
   const tables = new OfferedTables(deps)
   const shared = new SharedReads(deps.clock)
   const { read, scan, ...lanes } = lanesOf(deps.poolSize)
@@ -227,6 +232,9 @@ function answersOf(deps: CarrierCallsDeps) {
     'node.restore': (node, life) => write(() => registry.restore(node, life)),
     'node.leave': (name, life, status) => write(() => registry.leave(name, life, status)),
     'node.force-leave': (name) => write(() => registry.forceLeave(name)),
+    'sponsor.offer': (terms) => sponsor?.offer(terms) ?? keepsNoCopy,
+    'sponsor.page': (name, page) => sponsor?.page(tables.logged(name), page) ?? keepsNoCopy,
+    'sponsor.accept': (...args) => sponsor?.accept(...args) ?? keepsNoCopy,
     'rows.read': (name, where) =>
       read(() => deps.writer(() => {}).read(tables.readable(name, Object.keys(where)).name, where)),
     'rows.insert': (name, values) =>

@@ -1,4 +1,5 @@
 // The interfaces of the datastore on a data plane. Each method is a call to the carrier.
+import { describeError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Keyring } from '../base/keyring.ts'
 import { noteIfSealed } from '../base/sealed-row.ts'
@@ -19,6 +20,8 @@ import type { CountAll } from '../limits/counters/counter-queue.ts'
 import type { Table } from '../model/tables/define.ts'
 import type { Arguments } from './calls.ts'
 import type { RemoteCalls } from './remote-calls.ts'
+import type { RemoteSponsoring } from './sponsoring.ts'
+import type { Uplink } from './uplink.ts'
 
 type Calls = Pick<RemoteCalls, 'call'>
 
@@ -138,6 +141,21 @@ export function remoteWriter(calls: Calls, reach: (position: Position) => Promis
     },
     exchange: (from, where, to, values) => applied(calls.call('rows.exchange', [from, where, to, values])),
     remove: (entity, where) => applied(calls.call('rows.remove', [entity, where])),
+  }
+}
+
+export function remoteSponsor(calls: Calls, uplink: Pick<Uplink, 'relink'>): RemoteSponsoring {
+  return {
+    offer: (terms) =>
+      calls.call('sponsor.offer', [terms]).catch((error) => {
+        if (describeError(error).includes('there is no call')) return 'it runs a version before 0.8.0'
+        throw error
+      }),
+    page: ({ name }, page) => calls.call('sponsor.page', [name, page] as Arguments<'sponsor.page'>),
+    accept: (...args) => calls.call('sponsor.accept', args),
+    eventsAfter: async ({ position, digest }) =>
+      (await calls.call('log.fetch', [{ position, digest }])).events,
+    tryAnother: () => uplink.relink(),
   }
 }
 

@@ -8,6 +8,7 @@ import { fleetFaults } from './fleet-faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { datastoreHost } from './session.ts'
+import { sponsorFaults } from './sponsor-faults.ts'
 import type { World } from './world.ts'
 
 export interface FaultSpec {
@@ -359,6 +360,7 @@ export const faultSpecs = {
   ...restoreFaults,
   ...fleetFaults,
   ...crowdFaults,
+  ...sponsorFaults,
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
 export type FaultKind = keyof typeof faultSpecs

@@ -19,6 +19,7 @@ import {
   remoteEventPages,
   remoteLog,
   remoteRegistry,
+  remoteSponsor,
   remoteStore,
   remoteWriter,
 } from '../../src/hybrid/remote-datastore.ts'
@@ -79,6 +80,7 @@ export function carrierOf(
     gate: session.gate,
     inspect: () => session.inspect(),
     cluster: agent.cluster,
+    sponsor: agent.sponsor,
     entities,
     mayWrite: (table) => table === ticket,
     writer: (onWritten, runAlone) =>
@@ -152,6 +154,7 @@ export class SimulatedDataPlane {
       registry: remoteRegistry(this.calls, async () => name()),
       keyring,
       gate: this.calls.gate,
+      sponsor: remoteSponsor(this.calls, this.uplink),
     }
     this.datastore = watched(
       datastore,

@@ -7,6 +7,7 @@ import type { Position, Stamp } from '../../src/base/stamp.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'
 import type { SavedLife } from '../../src/cluster/delivery/receipts.ts'
 import { isDataPlane } from '../../src/cluster/membership/member.ts'
+import { sponsoredLife } from '../../src/cluster/membership/registry.ts'
 import type { RegistrationRef } from '../../src/datastore/postgres/database.ts'
 import type { WriteResult } from '../../src/datastore/rows/store.ts'
 import { watchCopy } from './copy-oracle.ts'
@@ -20,6 +21,7 @@ import type { Question } from './request.ts'
 import { RestartOracle } from './restart-oracle.ts'
 import { RestoreOracle } from './restore-oracle.ts'
 import { keysOfGatewayRow, needsPlugin } from './routes.ts'
+import { SponsorOracle } from './sponsor-oracle.ts'
 import { rowsOf, type Tables } from './tables.ts'
 import { hasTarget, upstreamIdOf } from './targets.ts'
 import { answerAt, isAtOrAfter, keysFor, valueAt } from './truth.ts'
@@ -48,6 +50,7 @@ export type Claim =
   | 'order'
   | 'counted'
   | 'remembered'
+  | 'sponsored'
   | 'closed'
   | 'spread'
   | 'health'
@@ -118,6 +121,7 @@ export class Oracle {
   violation: Violation | undefined
   readonly restarts: RestartOracle
   readonly restores: RestoreOracle
+  readonly sponsors: SponsorOracle
   readonly #counts: CountOracle
   readonly #remembered: RegistrationOracle
   readonly #world: World
@@ -139,6 +143,7 @@ export class Oracle {
     this.#world = world
     this.restarts = new RestartOracle(world)
     this.restores = new RestoreOracle(world)
+    this.sponsors = new SponsorOracle(world)
     this.#counts = new CountOracle(world)
     this.#remembered = new RegistrationOracle(world)
     world.datastore.watchers.add((state) => this.#committed(state))
@@ -221,7 +226,9 @@ export class Oracle {
   }
 
   /** It goes on with the life of an earlier process, which must have run on the same machine. */
-  #resumes(node: SimulatedNode, { name, life }: SavedLife): void {
+  #resumes(node: SimulatedNode, { name, life }: SavedLife): undefined {
+    // Its name is new, so no registration of its own has ended this life.
+    if (life === sponsoredLife) return void this.registered(node, name, life)
     const wasHere = [...this.#records].some(
       ([{ host }, { lives }]) =>
         host === node.host && lives.some((one) => one.name === name && one.life === life),
@@ -300,7 +307,8 @@ export class Oracle {
     const isResumed = !hasRead && node.agent.copyState.resumedMs !== undefined
     if (!hasRead && !isResumed && !node.dataPlane && lives.length === 1)
       this.fail('C6', `${node.label} serves APIs that it has not compared with the datastore`)
-    if (isResumed) this.restarts.checkResumed(node, name, life, state)
+    if (life === sponsoredLife) this.sponsors.checkStart(node, name, state)
+    else if (isResumed) this.restarts.checkResumed(node, name, life, state)
     // Such a node needs no lease, and so may lack any write that it has not acknowledged. A node that has
     // lost the datastore after its registration has the lease of its last run, which is checked above.
     // That lease passes to its next run, until the node has acknowledged a change.
@@ -450,6 +458,7 @@ export class Oracle {
       nodes.map(({ name }) => name),
       what,
     )
+    if (!this.#isLost(state)) this.sponsors.checkWrite(state, nodes, lagging, what)
     const leftOut = [...state.registered].find(
       ([name, life]) =>
         this.#isThere({ name, life }) && !nodes.some((due) => due.name === name && due.life === life),

@@ -11,6 +11,7 @@ import { fleetFaults } from './fleet-faults.ts'
 import type { CopySettings, NodeSettings } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { routeWeights } from './routes.ts'
+import { sponsorFaults } from './sponsor-faults.ts'
 import { targetWeights } from './targets.ts'
 import { type OperationKind, operationWeights } from './workload.ts'
 
@@ -71,13 +72,24 @@ const warmUpMs = 1000
 /** They come on top of a seed's other faults, and more would leave too few nodes that serve. */
 const fleetFaultsMax = 3
 const crowdFaultsMax = 2
+const sponsorFaultsMax = 2
 
 export function planOf(options: PlanOptions): Plan {
   if (options.plain) return plainPlanOf(options, false)
   // A large seed is costly, so it is not drawn: any hundred seeds in a row have exactly one.
   const isLarge = options.seed % 100 === 20
   const plan = withCrowds(withFleet(plainPlanOf(options, isLarge), isLarge, options))
-  return withTickets(options.faults ? plan : withCrowdFaults(plan))
+  return withTickets(options.faults ? plan : withSponsorFaults(withCrowdFaults(plan)))
+}
+
+function withSponsorFaults(plan: Plan): Plan {
+  const random = chanceFor(plan.seed, 'faults of sponsors')
+  const isDue = plan.dataPlanes && plan.settings.copy && random.fraction() < 0.7
+  const added = faultsOf(random, isDue ? faultKinds.filter(isOfSponsors) : [], plan.unrestMs, plan.operations)
+    .filter(({ id }) => id < sponsorFaultsMax)
+    .map((fault) => ({ ...fault, id: plan.faults.length + fault.id }))
+  const faults = [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs)
+  return { ...plan, faults }
 }
 
 /** Clients that give up write tickets, which nodes otherwise know only in hybrid mode. */
@@ -211,6 +223,7 @@ function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
       !isOfRestores(kind) &&
       !isOfFleets(kind) &&
       !isOfCrowds(kind) &&
+      !isOfSponsors(kind) &&
       kind !== refusedConnections,
   )
   const chosen = possible.filter(() => random.fraction() < part)
@@ -233,7 +246,8 @@ function someRestoreFaults(random: Random, isRefusing: boolean): FaultKind[] {
 
 /** Half of the seeds have copies, and all that are asked for a fault that needs one. */
 function copySettingsOf(random: Random, { faults = [], hybrid }: PlanOptions): CopySettings | undefined {
-  if (random.fraction() < 0.5 && !faults.some(needsCopy)) return undefined
+  if (random.fraction() < 0.5 && !faults.some((kind) => needsCopy(kind) || isOfSponsors(kind)))
+    return undefined
   const settings = {
     start: pick(random, ['counted', 'counted', 'counted', 'always'] as const),
     smallRowsMax: pick(random, [0, 0, 2, 1000]),
@@ -269,6 +283,10 @@ function isOfFleets(kind: FaultKind): boolean {
 
 function isOfCrowds(kind: FaultKind): boolean {
   return Object.hasOwn(crowdFaults, kind)
+}
+
+function isOfSponsors(kind: FaultKind): boolean {
+  return Object.hasOwn(sponsorFaults, kind)
 }
 
 function isAmbush(kind: FaultKind): boolean {

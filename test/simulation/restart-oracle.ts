@@ -54,13 +54,22 @@ export class RestartOracle {
     const { oracle, datastore } = this.#world
     const what = `${node.label} resumes its life ${life} at ${state.position}`
     if (node.settings.onStale === 'refuse') return oracle.fail('refuse', `${what}, although it must refuse`)
-    if (node.settings.copy?.start === 'always' || this.#areLeasesBroken || this.#wasOusted(name, life, node))
-      return
-    const missed = this.#complete.findLast((one) => !isAtOrAfter(state, one))
+    if (node.settings.copy?.start === 'always' || this.isExcused(name, life, node)) return
+    const missed = this.findMissed(state)
     if (missed) return oracle.fail('C9', `${what}; ${missed.position} was complete`)
     const row = datastore.nodes.get(name)
     if (row?.status === 'left') return oracle.fail('lease', `${what}, and has left`)
     if (!row || datastore.isExpired(row)) return oracle.fail('lease', `${what}, and its row has expired`)
+  }
+
+  /** Returns true if the node's lease does not prove that writers have counted it. */
+  isExcused(name: string, life: Position, node: SimulatedNode): boolean {
+    return this.#areLeasesBroken || this.#wasOusted(name, life, node)
+  }
+
+  /** Returns a write that was reported as complete, and that `state` lacks. */
+  findMissed(state: State): State | undefined {
+    return this.#complete.findLast((one) => !isAtOrAfter(state, one))
   }
 
   #isLost(state: State): boolean {

@@ -37,6 +37,14 @@ export class RestoreOracle {
     this.#startOf(node).registrations.add(outcome)
   }
 
+  /** A data plane gives up its own copy for that of a sponsor. */
+  onTransfer(node: SimulatedNode): void {
+    const { label } = node
+    if (this.#hasValidCopy(node))
+      this.#world.oracle.fail('start', `${label} has a valid copy, and fetches one`)
+    this.#starts.set(node, { ...this.#startOf(node), copy: undefined })
+  }
+
   /** The server has carried out a write of the node. */
   checkWrite({ label }: SimulatedNode): void {
     const { datastore, oracle } = this.#world

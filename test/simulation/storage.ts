@@ -12,7 +12,9 @@ import type {
 import { CopyKeyMissing } from '../../src/catalog/local-copy/errors.ts'
 import type { Receipt, ReceiptStorage } from '../../src/catalog/local-copy/receipt.ts'
 import { type CopyQuestion, type ReaderPort, toReply } from '../../src/catalog/reader-protocol.ts'
+import type { SponsorshipStorage } from '../../src/cluster/membership/sponsorships.ts'
 import type { Disk } from './disk.ts'
+import type { Directory } from './node.ts'
 import { SimulatedPort } from './port.ts'
 import type { Process } from './process.ts'
 
@@ -157,6 +159,18 @@ export function simulatedReceipts(disk: Disk, process: Process): ReceiptStorage 
     async write(receipt) {
       await disk.write(process, 'receipt', structuredClone(receipt))
       await disk.flush(process, 'receipt')
+    },
+  }
+}
+
+/** The file meets the troubles of the receipt. A write that has failed may have happened. */
+export function simulatedSponsorships(directory: Directory, process: Process): SponsorshipStorage {
+  return {
+    read: async () => directory.sponsored ?? [],
+    async write(all) {
+      await directory.disk?.access(process, 'receipt', 'write')
+      directory.sponsored = all
+      await directory.disk?.access(process, 'receipt', 'write')
     },
   }
 }

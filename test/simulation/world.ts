@@ -191,7 +191,9 @@ export class World {
       hostName: this.hostNameOf(host),
       keys: this.keyFiles.read(host),
       directory,
-      isDataPlane: directory.name ? isDataPlane(directory.name) : this.#isSeatOfDataPlane(index),
+      isDataPlane: directory.name
+        ? isDataPlane(directory.name)
+        : (directory.isDataPlane ?? this.#isSeatOfDataPlane(index)),
       carriers: this.carriers,
       server,
       settings: plan.settings,
@@ -477,6 +479,9 @@ export class World {
         this.oracle.registered(node(), String(rest.name), Number(rest.life), String(rest.why))
       }
       if (sentence === 'registered') this.oracle.started(node(), Number(rest.life))
+      if (sentence === 'this node sponsors a data plane')
+        this.oracle.sponsors.onSponsored(node(), String(rest.member))
+      if (sentence === "transferring the control plane's local copy") this.oracle.restores.onTransfer(node())
       if (sentence === 'catalog loads') this.oracle.forgets(node(), rest.reason)
       if (sentence === 'full reload finished') this.#fillCaches(node())
       if (level === 'error' && !this.#mayFail(sentence, node())) {

@@ -31,7 +31,8 @@ export interface ContentDeps {
   readonly logger: Logger
 }
 
-export interface CopyContentOptions extends ContentDeps {
+export interface CopyContentOptions extends Omit<ContentDeps, 'source'> {
+  readonly source: Pick<CopySource, 'entities' | 'read'>
   readonly storage: CopyRows
   /** No commit is sent before it resolves. */
   readonly prepared?: Promise<void>

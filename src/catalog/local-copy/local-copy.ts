@@ -29,6 +29,7 @@ import { CopyContent, type CopyContentOptions } from './copy-content.ts'
 import type { CopyReads, CopyStorage, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { FormerCopy } from './former-copy.ts'
+import { type CopyOrigin, Seeding } from './seeding.ts'
 import { Succession, type SuccessionOptions } from './succession.ts'
 
 export interface CopyOptions {
@@ -79,6 +80,11 @@ const stopLimitMs = 5000
 /** A read of the Admin API waits this long for the disk, as it would for Postgres. */
 const readLimitMs = 5000
 
+/** Setting a large copy aside takes a while on a file system without links. */
+const promotionLimitMs = 60_000
+
+const diskStalls = () => new CopyUnusable('the disk of the local copy does not answer')
+
 const smallRowsDefault = 1000
 
 /** Together, all nodes check 5,000 rows a second, which takes about 5 % of a processor of Postgres. */
@@ -104,6 +110,8 @@ export class LocalCopy implements CatalogCopy {
   /** Resolves once all closed copies have finished their commits. A new copy must not begin before. */
   #released: Promise<void> = Promise.resolve()
   #differences = 0
+  /** True if the copy on the disk has come from another node in this run. */
+  #isSeeded = false
   #isStopped = false
 
   constructor(options: LocalCopyOptions) {
@@ -186,6 +194,25 @@ export class LocalCopy implements CatalogCopy {
     })
   }
 
+  /**
+   * Replaces the copy on the disk by that of another node, before the first load. No log can tell whether the
+   * former copy has changes that the new one lacks, so it is set aside.
+   * @throws {CopyUnusable} or the error of the storage
+   */
+  async seed(origin: CopyOrigin): Promise<Pick<StoredCopy, 'id' | 'stamp'>> {
+    const { storage, clock, logger } = this.#options
+    const prepared = this.#released.then(() => storage.beginSuccessor())
+    const seeding = new Seeding(this.#depsFor(undefined), origin, prepared)
+    await seeding.fill().finally(() => this.#release(seeding.content.close()))
+    const { id, stamp } = seeding.content
+    const promoted = this.#released.then(() => storage.promote(!this.#isSeeded))
+    this.#released = Promise.allSettled([promoted]).then(() => undefined)
+    const folder = await withTimeout(clock, promotionLimitMs, promoted, diskStalls)
+    if (folder) logger.warn('local copy set aside', { folder })
+    this.#isSeeded = true
+    return { id, stamp }
+  }
+
   async scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy> {
     const state = await this.inspect(entities.map(({ name }) => name))
     if (!state) throw new CopyUnusable('there is no local copy')
@@ -260,8 +287,12 @@ export class LocalCopy implements CatalogCopy {
     return found
   }
 
-  async page(entity: Table, { after, size }: KeyPage): Promise<Stamped<readonly Row[]> | undefined> {
-    if (!this.isFirstFor(entity)) return undefined
+  async page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]> | undefined> {
+    return this.isFirstFor(entity) ? this.readPage(entity, page).catch(() => undefined) : undefined
+  }
+
+  /** @throws {CopyUnusable} unless the entity is complete */
+  readPage(entity: Table, { after, size }: KeyPage): Promise<Stamped<readonly Row[]>> {
     const { name } = entity
     return this.read(entity, async (storage) => {
       // The storage keeps the order of calls, so no commit comes between the page and its stamp.
@@ -270,7 +301,7 @@ export class LocalCopy implements CatalogCopy {
         storage.find(name, 0, []),
       ])
       return { value: rows.map(({ image }) => JSON.parse(image) as Row), stamp }
-    }).catch(() => undefined)
+    })
   }
 
   /**
@@ -280,8 +311,7 @@ export class LocalCopy implements CatalogCopy {
   async read<T>({ name }: Table, read: (storage: CopyReads) => Promise<T>): Promise<T> {
     const content = this.#holderOf(name) ?? this.#content
     if (!content) throw new CopyUnusable('there is no local copy')
-    const stalled = () => new CopyUnusable('the disk of the local copy does not answer')
-    return withTimeout(this.#options.clock, readLimitMs, content.read(name, read), stalled)
+    return withTimeout(this.#options.clock, readLimitMs, content.read(name, read), diskStalls)
   }
 
   /** Ends the fill, and waits for the commit of all that is applied. Open requests can still look up rows. */
@@ -334,7 +364,7 @@ export class LocalCopy implements CatalogCopy {
     return length > smallRowsMax ? Number.POSITIVE_INFINITY : length
   }
 
-  #depsFor(source: CopySource) {
+  #depsFor<Source>(source: Source) {
     const { pageRows = 1000, queueBytesMax = 256 * 2 ** 20 } = this.#options
     const { smallRowsMax = smallRowsDefault, nodes = () => 1 } = this.#options
     const checkPauseMs = () => checkPauseMsPerNode * nodes()

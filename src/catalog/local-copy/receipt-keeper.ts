@@ -92,7 +92,12 @@ export class ReceiptKeeper {
 
   /** True if the receipt lets this node start from its copy now. */
   get hasLease(): boolean {
-    return (this.#compose()?.leaseEndsAt ?? 0) > this.#deps.clock.now()
+    return this.leaseMs > 0
+  }
+
+  /** The time that is left of the lease; 0 without one. */
+  get leaseMs(): number {
+    return Math.max(0, (this.#compose()?.leaseEndsAt ?? 0) - this.#deps.clock.now())
   }
 
   /** Returns the receipt that the last run left, also after `begin`; undefined if the disk does not tell. */

@@ -111,11 +111,13 @@ export function findObstacle(receipt: Receipt, applicant: Applicant, now: number
   )
 }
 
-/** Returns true if the receipt's copy was written by the same version, with the same schemas. */
-export function hasSameFormat(receipt: Receipt, circumstances: Receipt['circumstances']): boolean {
-  return Object.entries(circumstances).every(
-    ([subject, value]) =>
-      receipt.circumstances[subject] === value || Object.values(locations).includes(subject),
+/** Returns the first of `own` by which a copy made under `other` has another version or schema. */
+export function findOtherFormat(
+  other: Receipt['circumstances'],
+  own: Receipt['circumstances'],
+): string | undefined {
+  return Object.keys(own).find(
+    (subject) => other[subject] !== own[subject] && !Object.values(locations).includes(subject),
   )
 }
 

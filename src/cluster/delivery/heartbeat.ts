@@ -15,12 +15,13 @@ import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position, Stamp } from '../../base/stamp.ts'
 import type { RegistrationTracker } from '../membership/registration-tracker.ts'
-import type {
-  ActiveRegistration,
-  HeartbeatResult,
-  OwnRegistry,
-  RegistrationState,
-  RenewalReason,
+import {
+  type ActiveRegistration,
+  type HeartbeatResult,
+  type OwnRegistry,
+  type RegistrationState,
+  type RenewalReason,
+  sponsoredLife,
 } from '../membership/registry.ts'
 
 export interface HeartbeatDeps {
@@ -70,6 +71,7 @@ export class Heartbeat {
     this.#deps = deps
     this.#registration = registration
     this.#heldAt = registration.life
+    if (registration.life === sponsoredLife) this.#dueRenewal = 'resumed'
   }
 
   get registration(): ActiveRegistration {

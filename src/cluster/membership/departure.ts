@@ -6,12 +6,14 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Stamp } from '../../base/stamp.ts'
 import type { Receipts } from '../delivery/receipts.ts'
 import type { Registry } from './registry.ts'
+import type { Sponsorships } from './sponsorships.ts'
 
 export type Departure = 'left' | 'paused'
 
 export interface DepartureDeps {
   /** Undefined without a local copy. */
   readonly receipts: Receipts | undefined
+  readonly sponsorships: Pick<Sponsorships, 'unregistered'>
   readonly log: { head(): Promise<Stamp> }
   readonly registry: Pick<Registry, 'requireWritable'>
   readonly isAway: () => boolean
@@ -27,7 +29,11 @@ const probeLimitMs = 2000
  * the leave may commit although its response is lost.
  */
 export async function prepareDeparture(deps: DepartureDeps): Promise<Departure> {
-  const { receipts, logger } = deps
+  const { receipts, sponsorships, logger } = deps
+  if (sponsorships.unregistered.length > 0) {
+    logger.warn('no leave is announced, since writes count this node for the data planes that it sponsors')
+    return 'paused'
+  }
   if (!receipts) return 'left'
   if (await wouldPause(deps)) logger.warn('no leave is announced, since the datastore does not answer')
   else if (await receipts.endLease()) return 'left'
@@ -46,7 +52,7 @@ export async function wouldPause({
   registry,
   isAway,
   clock,
-}: DepartureDeps): Promise<boolean> {
+}: Omit<DepartureDeps, 'sponsorships'>): Promise<boolean> {
   if (!receipts?.hasLease) return false
   if (isAway()) return true
   const probe = withTimeout(clock, probeLimitMs, log.head(), () => new Error('no answer'))

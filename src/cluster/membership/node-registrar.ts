@@ -10,12 +10,13 @@ import { DatastoreAway, DatastoreError } from '../../datastore/postgres/errors.t
 import { HelloRefused, LoopbackAdvertised, NameTaken } from '../errors.ts'
 import type { Transport } from '../transport/transport.ts'
 import { isDataPlane, isInMesh } from './member.ts'
-import type {
-  ActiveRegistration,
-  NodeIdentity,
-  OwnRegistry,
-  RegisteredNode,
-  RenewalReason,
+import {
+  type ActiveRegistration,
+  type NodeIdentity,
+  type OwnRegistry,
+  type RegisteredNode,
+  type RenewalReason,
+  sponsoredLife,
 } from './registry.ts'
 
 export interface NodeRegistrarDeps {
@@ -112,6 +113,8 @@ export class NodeRegistrar {
     const { name, address } = lost.identity
     // A row with another address may belong to a process that still serves, and must stay counted.
     const row = rows.find((one) => one.name === name && one.address === address)
+    // The node's sponsor has written the row.
+    if (row && lost.life === sponsoredLife) return 'resumed'
     // A restore or a failover brings back the row of an earlier run.
     if (row && row.life < lost.life) return 'other-history'
     // Another node has written back a lost row of this run.

@@ -18,6 +18,9 @@ export interface ActiveRegistration {
   readonly life: Position
 }
 
+/** The generation of a data plane that has started from its sponsor's copy. No row has it. */
+export const sponsoredLife: Position = 0
+
 export interface RegisteredNode extends NodeIdentity {
   readonly status: 'alive' | 'leaving' | 'left'
   /** The node was removed by force and may still run. */

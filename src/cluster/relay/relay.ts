@@ -21,7 +21,7 @@ export interface RelayDeps {
   readonly mesh: Pick<Membership, 'peer' | 'connectedNames' | 'statusOf'>
   /** Undefined unless this node is a control plane. */
   readonly links: CarriedLinks | undefined
-  /** Returns the rows of the data planes. */
+  /** Returns the rows of the data planes, and those that this node sponsors. */
   readonly registered: () => readonly Registration[]
   readonly onStatus: (member: Member) => void
   readonly clock: Clock

@@ -15,17 +15,22 @@ export async function waitForNodes(
   clock: Clock,
   limitMs: number,
 ): Promise<string[]> {
-  // A node that has registered since the change loads it before it serves. A node that has left by itself
-  // serves nothing.
-  const confirmed = sql<{ name: string }>`select name from nodes
-    where applied >= ${position} or life > ${position} or (status = 'left' and forced_at is null)`
+  // A node that has registered since the change loads it before it serves, unless it is a sponsored data
+  // plane. A node that has left by itself serves nothing.
+  const states = sql<{ name: string; isConfirmed: boolean; isNew: boolean }>`
+    select name, life > ${position} as "isNew", coalesce(applied >= ${position}, false)
+      or (life > ${position} and role <> 'data_plane') or (status = 'left' and forced_at is null) as "isConfirmed"
+    from nodes`
   const deadline = clock.monotonic() + limitMs
-  let missing = nodes
+  const missing = new Map(nodes.map(({ name, expired }) => [name, expired]))
   for (;;) {
-    const { rows } = await confirmed.execute(database.primary).catch(() => ({ rows: [] }))
-    missing = missing.filter((node) => !rows.some(({ name }) => name === node.name))
-    if (missing.every(({ expired }) => expired) || clock.monotonic() >= deadline)
-      return missing.map(({ name }) => name)
+    const { rows } = await states.execute(database.primary).catch(() => ({ rows: [] }))
+    for (const { name, isConfirmed, isNew } of rows) {
+      if (isConfirmed) missing.delete(name)
+      else if (isNew) missing.set(name, false)
+    }
+    if (missing.values().every((isExpired) => isExpired) || clock.monotonic() >= deadline)
+      return [...missing.keys()]
     await clock.sleep(pollMs)
   }
 }

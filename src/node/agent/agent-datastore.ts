@@ -15,6 +15,7 @@ import type { PrunableLog } from '../../event-log/log-pruner.ts'
 import type { Subscribe } from '../../event-log/notification-listener.ts'
 import { PostgresEventLog } from '../../event-log/postgres-event-log.ts'
 import { postgresSubscription } from '../../event-log/postgres-subscription.ts'
+import type { RemoteSponsoring } from '../../hybrid/sponsoring.ts'
 
 export interface AgentDatastore {
   readonly log: EventLog & PrunableLog
@@ -28,6 +29,8 @@ export interface AgentDatastore {
   readonly keyring: Keyring
   /** All of the above pass it. */
   readonly gate: Pick<Gate, 'attach' | 'onOtherCluster'>
+  /** Only a data plane has one. */
+  readonly sponsor?: RemoteSponsoring | undefined
 }
 
 /** The datastore of a node in the mesh. */

@@ -10,7 +10,7 @@ import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import {
   type Applicant,
   findObstacle,
-  hasSameFormat,
+  findOtherFormat,
   noReceipt,
   type Receipt,
   type ReceiptStorage,
@@ -20,6 +20,7 @@ import type { SavedLife } from '../../cluster/delivery/receipts.ts'
 import { OtherHistory } from '../../event-log/errors.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
+import type { SponsoredStart } from './sponsored-start.ts'
 
 export interface ResumptionOptions {
   readonly receipts: ReceiptStorage
@@ -35,6 +36,8 @@ export interface ResumptionDeps extends ResumptionOptions {
   readonly copy: LocalCopy
   readonly log: Pick<EventLog, 'head' | 'hasBoth'>
   readonly catalog: () => Pick<AgentCatalog, 'applied' | 'loadFromCopy' | 'whenRowsRepaired'>
+  /** Undefined unless this node is a data plane. */
+  readonly sponsoredStart: SponsoredStart | undefined
   readonly savedLife: () => SavedLife | undefined
   readonly clock: Clock
   readonly logger: Logger
@@ -69,6 +72,7 @@ export class Resumption {
   #loadFailure: string | undefined
   /** As in the newest receipt. */
   #wasEmpty = false
+  #hadName: Promise<boolean> | undefined
 
   constructor(deps: ResumptionDeps) {
     const { receipts: storage, copy, clock, logger } = deps
@@ -93,12 +97,15 @@ export class Resumption {
   }
 
   /**
-   * Prepares a start without the datastore. Returns the reason as text if the node may not start from its
-   * copy.
+   * Prepares a start without the datastore. Returns the reason as text if the node may start neither from its
+   * own copy nor from that of a sponsor.
    */
   async load(): Promise<Resumed | string> {
     if (this.#loadFailure) return this.#loadFailure
-    const receipt = await this.#withinLimit(inspectionLimitMs, this.#inspect()).catch(describeError)
+    const receipt = await this.#withinLimit(inspectionLimitMs, this.#inspect()).then(
+      (own) => (typeof own === 'string' ? this.#askSponsor(own) : own),
+      describeError,
+    )
     if (typeof receipt === 'string') return receipt
     const found = await this.#loadCatalog(receipt)
     if (typeof found !== 'string') this.receipts.adopt(receipt)
@@ -112,9 +119,12 @@ export class Resumption {
    */
   async loadKept(): Promise<Resumed | undefined> {
     const { copy, circumstances, isDataPlane } = this.#deps
+    // The registration that follows gives the node a name.
+    if (isDataPlane) await this.#hasRunBefore()
     const receipt = await this.receipts.former()
     if (!receipt || !this.receipts.isUntouched || this.#loadFailure) return undefined
-    if (!hasSameFormat(receipt, circumstances())) return undefined
+    if (this.#deps.sponsoredStart?.hasBegun) return undefined
+    if (findOtherFormat(receipt.circumstances, circumstances())) return undefined
     const state = await this.#withinLimit(inspectionLimitMs, copy.inspect([])).catch(() => undefined)
     if (state?.id !== receipt.copyId) return undefined
     // Such a data plane needs its copy if the link fails, whatever the log has.
@@ -169,8 +179,27 @@ export class Resumption {
     }
   }
 
+  /** @param obstacle  keeps the node from its own copy */
+  async #askSponsor(obstacle: string): Promise<Receipt | string> {
+    const { sponsoredStart, refusesStale } = this.#deps
+    if (!sponsoredStart || this.#loaded) return obstacle
+    if (refusesStale) return 'cluster.on_stale is refuse'
+    const former = await this.receipts.former()
+    // Without a receipt, nothing shows that the sponsor has every change that the last run has acknowledged.
+    if (!former && (await this.#hasRunBefore()))
+      return `${obstacle}, and a control plane sponsors it only with an empty working_dir`
+    const found = (await sponsoredStart.run(former)) ?? obstacle
+    return typeof found === 'string' && found !== obstacle ? `${obstacle}, and ${found}` : found
+  }
+
+  #hasRunBefore(): Promise<boolean> {
+    this.#hadName ??= this.#deps.self().then(({ name }) => name !== undefined)
+    return this.#hadName
+  }
+
   async #inspect(): Promise<Receipt | string> {
-    const { receipts, copy, mode } = this.#deps
+    const { receipts, copy, mode, sponsoredStart } = this.#deps
+    if (sponsoredStart?.hasBegun) return noReceipt
     // This run has begun to register, which may have ended the last run's life.
     if (!this.receipts.isUntouched)
       return (await this.receipts.former()) ? 'the database failed while this node registered' : noReceipt

@@ -21,6 +21,8 @@ export interface WorkingDir {
   readonly controlFile: string
   /** Keeps the node's name across restarts. */
   readonly nameFile: string
+  /** See sponsorship-file.ts. */
+  readonly sponsorshipFile: string
   /** The cluster id and the database address of the last run, see claim-file.ts. */
   readonly clusterFile: string
   /** The local copy of the datastore, and the receipt in it. Only the owner may enter. */
@@ -40,6 +42,7 @@ export function workingDirAt(path: string): WorkingDir {
     outputFile: join(path, 'logs', 'output.log'),
     controlFile: join(path, 'control.json'),
     nameFile: join(path, 'node-name'),
+    sponsorshipFile: join(path, 'sponsored.json'),
     clusterFile: join(path, 'cluster-id'),
     copyDir: join(path, 'copy'),
     receiptFile: join(path, 'copy', 'receipt'),

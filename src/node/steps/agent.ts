@@ -24,6 +24,7 @@ import { findZones, identify, rename } from '../host/identity.ts'
 import { createResolver } from '../host/network-options.ts'
 import { bringsConfiguration } from '../host/own-configuration.ts'
 import { entitiesOf, namesWithAllConfigs, routePlugins } from '../host/plugins.ts'
+import { sponsorshipFile } from '../host/sponsorship-file.ts'
 import type { WithDatastore } from './datastore.ts'
 import { assumesNoLag, cacheBytesOf, retentionOf } from './node-setup.ts'
 
@@ -62,6 +63,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
       attach: datastore.attach,
       ...clusterSettings(node),
       zones,
+      sponsored: datastore.database && sponsorshipFile(node.dir.sponsorshipFile),
       rename: () => rename(config, agent.cluster.address),
       staleness: stalenessOf(config),
       answers: { [permitsMethod]: (params) => permits.receive(params) },

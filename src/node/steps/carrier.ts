@@ -57,6 +57,7 @@ function createCalls(node: FeatureNode, database: Database): CarrierCalls {
       requirements: await readRequirements(database.primary),
     }),
     cluster: agent.cluster,
+    sponsor: agent.sponsor,
     entities: () => entities(setup.plugins),
     mayWrite: (table) => isIssuedToCallers(table, setup.plugins),
     writer: (onWritten, runAlone) =>

@@ -102,6 +102,7 @@ describe('ReceiptKeeper', () => {
   const depart = (head: () => Promise<Receipt['stamp']>) =>
     prepareDeparture({
       receipts: keeper,
+      sponsorships: { unregistered: [] },
       registry: { requireWritable: async () => {} },
       log: { head },
       isAway: () => false,

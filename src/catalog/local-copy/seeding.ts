@@ -1,0 +1,99 @@
+// Fills a new copy from the copy of another node, before the catalog has loaded. That node may apply changes
+// meanwhile, so its events keep the pages that have arrived current, as the follower does in any other fill.
+import { waitAtMost } from '../../base/clock.ts'
+import { describeError } from '../../base/errors.ts'
+import type { Row } from '../../base/json.ts'
+import type { Keyring } from '../../base/keyring.ts'
+import type { Position, Stamp, Stamped } from '../../base/stamp.ts'
+import type { KeyPage } from '../../datastore/rows/store.ts'
+import { extendsChain } from '../../event-log/digest.ts'
+import { isActivation, type LogEvent, parseChange, transactionsOf } from '../../event-log/event.ts'
+import type { Table } from '../../model/tables/define.ts'
+import { requireOpened } from '../opened-rows.ts'
+import { type ContentDeps, CopyContent } from './copy-content.ts'
+import type { CopyStorage } from './copy-storage.ts'
+import { CopyUnusable } from './errors.ts'
+
+/** The other node. */
+export interface CopyOrigin {
+  readonly entities: readonly Table[]
+  /** No page is older. */
+  readonly stamp: Stamp
+  /** The key that seals the new copy. */
+  readonly keyId: string | undefined
+  page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>>
+  eventsAfter(stamp: Stamp): Promise<readonly LogEvent[]>
+}
+
+export interface SeedingDeps extends Omit<ContentDeps, 'source'> {
+  readonly storage: CopyStorage
+  readonly keyring: Keyring
+}
+
+/** A disk or a link that stalls must not keep the node from asking Postgres again. */
+const stallLimitMs = 30_000
+const checkIntervalMs = 100
+
+export class Seeding {
+  /** The storage's successor. The caller must close it. */
+  readonly content: CopyContent
+  readonly #deps: SeedingDeps
+  readonly #origin: CopyOrigin
+  readonly #ended = Promise.withResolvers<void>()
+  #progressMs: number
+
+  /** @param prepared  resolves once the storage has an empty successor */
+  constructor(deps: SeedingDeps, origin: CopyOrigin, prepared: Promise<void>) {
+    const { entities, stamp, keyId } = origin
+    const { resolve, reject } = this.#ended
+    this.#deps = deps
+    this.#origin = origin
+    this.#progressMs = deps.clock.monotonic()
+    const source = { entities: () => entities, read: this.#read.bind(this) }
+    const onChange = () => this.content.isComplete && resolve()
+    const state = { id: deps.random.uuid(), keyId, stamp, rows: 0, entities: [] }
+    this.content = new CopyContent({ ...deps, source, prepared, onChange, onFailure: reject }, state)
+  }
+
+  /** @throws {CopyUnusable} or the error of the storage */
+  async fill(): Promise<void> {
+    const { content } = this
+    const { clock } = this.#deps
+    content.fill()
+    while (!content.isComplete) {
+      if (content.fault) throw content.fault
+      if (clock.monotonic() - this.#progressMs > stallLimitMs)
+        throw new CopyUnusable('the transfer has stalled')
+      await waitAtMost(clock, checkIntervalMs, this.#ended.promise)
+    }
+  }
+
+  /** Every failure is a fault, since a fill would wait for the end of an outage. */
+  async #read(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>> {
+    try {
+      const rows = await this.#origin.page(entity, page)
+      await this.#catchUp(rows.stamp.position)
+      this.#progressMs = this.#deps.clock.monotonic()
+      return rows
+    } catch (error) {
+      throw new CopyUnusable(describeError(error))
+    }
+  }
+
+  async #catchUp(position: Position): Promise<void> {
+    const { content } = this
+    const { keyring } = this.#deps
+    const overtaken = () => new CopyUnusable('its changes have overtaken the transfer')
+    while (content.stamp.position < position) {
+      const events = await this.#origin.eventsAfter(content.stamp)
+      if (events.length === 0 || !extendsChain(content.stamp, events)) throw overtaken()
+      for (const transaction of transactionsOf(events)) {
+        const changes = transaction.map((event) => parseChange(event, keyring))
+        if (changes.some(isActivation) || !content.staysCompleteAfter(changes)) throw overtaken()
+        for (const change of changes) requireOpened(keyring, change.entity, [change.old, change.new])
+        const { position, digest } = transaction.at(-1) as LogEvent
+        content.apply(changes, { position, digest })
+      }
+    }
+  }
+}

@@ -1,0 +1,47 @@
+// What a data plane asks a control plane in order to start from its local copy. A text in the place of a
+// result is the reason for a refusal, as a clause about the control plane.
+import type { Row } from '../base/json.ts'
+import type { Stamp, Stamped } from '../base/stamp.ts'
+import type { NodeIdentity } from '../cluster/membership/registry.ts'
+import type { KeyPage } from '../datastore/rows/store.ts'
+import type { LogEvent } from '../event-log/event.ts'
+import type { Table } from '../model/tables/define.ts'
+
+export interface SponsorTerms {
+  /** As in the data plane's receipts. */
+  readonly circumstances: Readonly<Record<string, string>>
+  /** Its `cluster.start_without_postgres`. */
+  readonly mode: 'counted' | 'always'
+  /** What its last run has acknowledged. Undefined for its first run. */
+  readonly held?: { readonly cluster: string; readonly stamp: Stamp; readonly isEmpty: boolean } | undefined
+}
+
+export interface SponsorOffer {
+  readonly cluster: string
+  /** The sponsor has acknowledged nothing after it. */
+  readonly stamp: Stamp
+  /** The active key of the keyring. */
+  readonly keyId?: string | undefined
+  /** Writes count the sponsor for at least this long. */
+  readonly leaseMs: number
+}
+
+export interface Sponsoring {
+  /** Changes nothing. */
+  offer(terms: SponsorTerms): Promise<SponsorOffer | string>
+  /** Reads from the control plane's copy, at its applied position. */
+  page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]> | string>
+  /**
+   * Makes the control plane the sponsor. After a rejection, that may have happened or not.
+   * @param copied  the stamp of the data plane's complete copy
+   */
+  accept(terms: SponsorTerms, identity: NodeIdentity, copied: Stamp): Promise<SponsorOffer | string>
+}
+
+/** The data plane's side. */
+export interface RemoteSponsoring extends Sponsoring {
+  /** Returns events from the control plane's memory; none if that does not reach back so far. */
+  eventsAfter(stamp: Stamp): Promise<readonly LogEvent[]>
+  /** Opens a new link, which may lead to another control plane. */
+  tryAnother(): void
+}

@@ -1,0 +1,91 @@
+// Lets a new data plane start from this node's local copy while the datastore is away. sponsored-start.ts is
+// the other side, and cluster/membership/sponsorships.ts keeps the promise that follows from it.
+import type { Row } from '../../base/json.ts'
+import type { Keyring } from '../../base/keyring.ts'
+import type { Logger } from '../../base/logs/logger.ts'
+import type { Stamp, Stamped } from '../../base/stamp.ts'
+import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
+import { findOtherFormat, type Receipt } from '../../catalog/local-copy/receipt.ts'
+import type { ReceiptKeeper } from '../../catalog/local-copy/receipt-keeper.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { NodeIdentity } from '../../cluster/membership/registry.ts'
+import type { KeyPage } from '../../datastore/rows/store.ts'
+import type { Follower } from '../../event-log/follower.ts'
+import type { Sponsoring, SponsorOffer, SponsorTerms } from '../../hybrid/sponsoring.ts'
+import type { Table } from '../../model/tables/define.ts'
+
+export interface SponsorDeps {
+  readonly copy: Pick<LocalCopy, 'completeId' | 'readPage'>
+  readonly receipts: Pick<ReceiptKeeper, 'leaseMs'>
+  readonly circumstances: () => Receipt['circumstances']
+  readonly cluster: Pick<Cluster, 'id' | 'excluded' | 'isStopping' | 'sponsorships'>
+  readonly follower: Pick<Follower, 'applied' | 'contains'>
+  readonly keyring: Keyring
+  /** True while the datastore is away or takes no writes. */
+  readonly isInOutage: () => boolean
+  readonly logger: Logger
+}
+
+/** As many as a control plane can carry. */
+const sponsoredMax = 3000
+
+export class Sponsor implements Sponsoring {
+  readonly #deps: SponsorDeps
+
+  constructor(deps: SponsorDeps) {
+    this.#deps = deps
+  }
+
+  async offer(terms: SponsorTerms): Promise<SponsorOffer | string> {
+    return this.#findObstacle(terms) ?? this.#describe()
+  }
+
+  /** A data plane starts sooner from a datastore that has returned, so its transfer ends then. */
+  async page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]> | string> {
+    const { copy, isInOutage } = this.#deps
+    return isInOutage() ? copy.readPage(entity, page) : 'it reaches Postgres again'
+  }
+
+  /** The offer and the record are made in one step, so the offer has every change that was acknowledged. */
+  async accept(terms: SponsorTerms, identity: NodeIdentity, copied: Stamp): Promise<SponsorOffer | string> {
+    const { cluster, follower, logger } = this.#deps
+    const obstacle = this.#findObstacle(terms)
+    if (obstacle) return obstacle
+    if (follower.contains(copied) !== true) return 'its changes have overtaken the transfer'
+    const offer = this.#describe()
+    if (cluster.sponsorships.has(identity.name)) return 'it sponsors another node with this name'
+    try {
+      await cluster.sponsorships.add(identity)
+    } catch (error) {
+      logger.warn('sponsored data planes not stored', { error })
+      return 'it cannot write to its disk'
+    }
+    logger.warn('this node sponsors a data plane', { member: identity.name, position: offer.stamp.position })
+    return offer
+  }
+
+  #describe(): SponsorOffer {
+    const { cluster, follower, keyring, receipts } = this.#deps
+    const { position, digest } = follower.applied()
+    const { leaseMs } = receipts
+    return { cluster: cluster.id ?? '', stamp: { position, digest }, keyId: keyring.active?.id, leaseMs }
+  }
+
+  #findObstacle({ circumstances, mode, held }: SponsorTerms): string | undefined {
+    const { copy, receipts, cluster, follower, isInOutage } = this.#deps
+    if (!isInOutage()) return 'it has not noticed an outage of Postgres'
+    if (cluster.isStopping) return 'it is stopping'
+    if (cluster.excluded) return 'it cannot register'
+    if (copy.completeId === undefined) return 'its local copy is incomplete'
+    if (mode === 'counted' && receipts.leaseMs === 0)
+      return 'writes may no longer count it (cluster.start_without_postgres: always accepts that)'
+    const other = findOtherFormat(this.#deps.circumstances(), circumstances)
+    if (other) return `${other} differs`
+    const isSameCluster = held?.cluster === cluster.id
+    if (held && !isSameCluster && !held.isEmpty) return 'it belongs to another cluster than the local copy'
+    if (held && isSameCluster && follower.contains(held.stamp) === false)
+      return 'it lacks changes that this node has had'
+    if (cluster.sponsorships.unregistered.length >= sponsoredMax) return `it sponsors ${sponsoredMax} already`
+    return undefined
+  }
+}

@@ -1,0 +1,146 @@
+// A new data plane, n3, starts from the copy of n1, which lacks the datastore. n2 has it, and writes.
+import { expect } from 'chai'
+import type { DeliveryReport } from '../../../src/cluster/delivery/acknowledgements.ts'
+import { cutFromNodes, Ends } from '../ambush-steps.ts'
+import { cutOff } from '../copy-faults.ts'
+import type { CopySettings, Directory, NodeSettings } from '../node.ts'
+import { type Scenario, scenario } from './scenario.ts'
+
+const copy: CopySettings = {
+  start: 'counted',
+  smallRowsMax: 0,
+  pageRows: 2,
+  queueBytesMax: 1_000_000,
+  waitsAtStart: true,
+  machinesWithout: 0,
+}
+
+interface Outage extends Scenario {
+  /** Starts the data plane again, as the next process of n3. */
+  start(directory?: Directory): void
+  awaitServing(): void
+  /** Returns the nodes that a write of n2 names. */
+  laggingOfWrite(): readonly string[]
+  /** Gives n1 the datastore back. */
+  reconnect(): void
+  readonly ends: Ends
+}
+
+/** The data plane has stopped, and from now on reaches only n1. */
+function inOutage(play: (outage: Outage) => void, differently: Partial<NodeSettings> = {}) {
+  return scenario(
+    { controlPlanes: 2, dataPlanes: 1 },
+    (played) => {
+      const { world, node, run, change } = played
+      const { host } = node(3)
+      const [ends, outage] = [new Ends(), new Ends()]
+      ends.add(world.disturb())
+      ends.add(outage.call)
+      void node(3).stop()
+      run(1000)
+      world.workload.rest(Number.POSITIVE_INFINITY)
+      cutOff(world, node(1), outage)
+      ends.add(world.network.cut(host, node(2).host))
+      run(1500)
+      play({
+        ...played,
+        ends,
+        reconnect: outage.call,
+        start: (directory = { name: undefined }) => world.start(host, directory),
+        awaitServing: () => expect(world.scheduler.runUntil(() => node(3).serves(), 20_000, 1)).a('number'),
+        laggingOfWrite() {
+          const written = change(node(2))
+          world.scheduler.runUntil(() => written.answer !== undefined, 5000, 1)
+          return (written.answer as DeliveryReport).lagging
+        },
+      })
+      ends.call()
+    },
+    { copy, ...differently },
+  )
+}
+
+describe('a simulated data plane with a sponsor @slow', () => {
+  it('gets the changes of a sponsor that is only partitioned, and registers under its name', () =>
+    inOutage(({ world, node, run, start, awaitServing, laggingOfWrite, reconnect }) => {
+      start()
+      awaitServing()
+      const { name, label } = node(3)
+      expect(laggingOfWrite()).deep.equal([])
+      expect(node(3).applied.position).equal(world.datastore.head.position)
+      expect(world.datastore.nodes.has(name)).equal(false)
+      reconnect()
+      run(5000)
+      expect(node(3)).include({ name, label, life: world.datastore.nodes.get(name)?.life })
+      expect(laggingOfWrite()).deep.equal([])
+    }))
+
+  it('makes writes name the sponsor while it is cut off, also after a restart, and then itself', () =>
+    inOutage(({ world, node, run, start, awaitServing, laggingOfWrite, reconnect, ends }) => {
+      start()
+      awaitServing()
+      cutFromNodes(world, node(3).host, ends)
+      expect(laggingOfWrite()).deep.equal([node(1).name])
+      const { host, directory } = node(1)
+      void node(1).stop()
+      world.scheduler.runUntil(() => node(1) === undefined, 20_000, 10)
+      world.start(host, directory)
+      run(4000)
+      expect(laggingOfWrite()).deep.equal([node(1).name])
+      reconnect()
+      run(3000)
+      expect(laggingOfWrite()).deep.equal([node(3).name])
+    }))
+
+  it('leaves no trace if it dies during the transfer', () =>
+    inOutage(({ world, node, run, start, laggingOfWrite, reconnect }) => {
+      const rows = world.datastore.nodes.size
+      start()
+      world.scheduler.runUntil(
+        () => world.marks.counts.has("said: transferring the control plane's local copy"),
+        20_000,
+        1,
+      )
+      run(20)
+      const { directory } = node(3)
+      node(3).process.kill()
+      expect(laggingOfWrite()).deep.equal([])
+      reconnect()
+      run(3000)
+      expect(world.datastore.nodes.size).equal(rows)
+      start(directory)
+    }))
+
+  it('waits without a receipt, since its last run may have been ahead of the sponsor', () =>
+    inOutage(({ node, run, start }) => {
+      start({ name: 'sim_data-plane_0' })
+      run(8000)
+      expect([node(3).serves(), node(3).obstacle]).deep.equal([
+        false,
+        'the last run left no complete copy, and a control plane sponsors it only with an empty working_dir',
+      ])
+    }))
+
+  for (const mode of ['counted', 'always'] as const)
+    it(`${mode === 'always' ? 'starts' : 'waits'} after the sponsor's lease has ended, with ${mode}`, () =>
+      inOutage(
+        ({ node, run, start }) => {
+          run(61_000)
+          start()
+          run(8000)
+          expect(node(3).serves()).equal(mode === 'always')
+          if (mode === 'counted') expect(node(3).obstacle).include('writes may no longer count it')
+        },
+        { copy: { ...copy, start: mode } },
+      ))
+
+  it('waits with on_stale: refuse', () =>
+    inOutage(
+      ({ node, run, start }) => {
+        start()
+        run(8000)
+        expect([node(3).serves(), node(3).obstacle]).deep.equal([false, 'cluster.on_stale is refuse'])
+      },
+      { onStale: 'refuse', maxStalenessMs: 3000 },
+    ))
+})
