@@ -1,6 +1,6 @@
 import { codeOf, describeError } from '../src/base/errors.ts'
 import { describeCopy, describeDatastore, describeFreshness } from '../src/cli/copy-words.ts'
-import { statusReport, viewNode } from '../src/cli/node-report.ts'
+import { sponsorDetails, statusReport, viewNode } from '../src/cli/node-report.ts'
 import { isTerminal } from '../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
 import type { NodeStatus } from '../src/node/control/control.ts'
@@ -129,6 +129,7 @@ function details(status: NodeStatus): [string, string][] {
     ['workers', workersInWords(status.workers)],
     ['datastore', describeDatastore(status)],
     ...(status.link?.carrier ? [['linked to', status.link.carrier] as [string, string]] : []),
+    ...sponsorDetails(status),
     ...certaintyDetails(status),
     ...Object.entries(status.listeners),
   ]

@@ -49,6 +49,7 @@ export function statusReport(
       ],
       ['database', describeDatastore(view.status)],
       ['linked to', link?.carrier && shortNodeName(link.carrier)],
+      ...sponsorDetails(view.status),
       ['change', String(position ?? 'not loaded')],
       ['copy', copy && describeCopy(copy)],
       ['history', view.status.history && describeReach(view.status.history)],
@@ -65,6 +66,12 @@ export function describeLink({ link }: NodeStatus): string | undefined {
     ? `linked to ${shortNodeName(link.carrier)}`
     : 'without a link to a control plane'
   return `It is a data plane, ${state}.`
+}
+
+export function sponsorDetails({ sponsor, sponsored }: NodeStatus): [string, string][] {
+  if (sponsored) return [['sponsor of', sponsored.map(shortNodeName).join(', ')]]
+  if (sponsor === undefined) return []
+  return [['sponsored by', `${shortNodeName(sponsor ?? 'a control plane')}, until this node can register`]]
 }
 
 function describeLag(view: NodeView): string {

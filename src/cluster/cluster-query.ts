@@ -22,6 +22,7 @@ import type { AnswerLimits } from './answer-limits.ts'
 import { answeringFirst } from './delivery/acknowledgements.ts'
 import type { PushTarget } from './delivery/change-pusher.ts'
 import { isDataPlane, isInMesh, type Member, type PeerAddress } from './membership/member.ts'
+import { sponsoredLife } from './membership/registry.ts'
 import type { Roster } from './membership/roster.ts'
 
 /** Wire format: fields may only be added. */
@@ -34,6 +35,8 @@ const nodeReport = z.object({
   propagationMs: z.record(z.string(), z.number()),
   version: z.string().exactOptional(),
   role: z.string().exactOptional(),
+  /** Only from a sponsored data plane, which has no row with its address. */
+  address: z.string().exactOptional(),
   /** The data planes for which the node stands in, until they are registered. */
   sponsored: z.array(z.string()).exactOptional(),
   zone: z.string().regex(zoneName).exactOptional(),
@@ -116,7 +119,7 @@ export class ClusterQuery {
     const { isReport = false, limitMs = isReport ? limits().reportMs : limits().askMs } = options
     const endMs = clock.monotonic() + limitMs
     const askOne = (name: string) => toReply(this.#call(name, method, params, endMs, isReport))
-    const nodes = () => (options.only ? roster.list().filter(options.only) : roster.list())
+    const nodes = () => this.#recipients().filter((node) => options.only?.(node) ?? true)
     // The known nodes are asked first, so that a slow datastore delays no purge.
     const asked = new Map(nodes().map(({ name }) => [name, askOne(name)]))
     if (!isReport) await roster.refresh(limitMs)
@@ -174,7 +177,14 @@ export class ClusterQuery {
       this.reports(),
     ])
     const rowByName = new Map(rows.map((row) => [row.name, row]))
-    const listed = this.#deps.members()
+    const sponsors = new Map(
+      [...reportByName].flatMap(([by, { sponsored = [] }]) => sponsored.map((name) => [name, by] as const)),
+    )
+    const known = this.#deps.members()
+    // Only its sponsor knows a data plane that has no link.
+    const unlinked = [...sponsors.keys()].filter((name) => !known.some((member) => member.name === name))
+    const failed = unlinked.map((name) => ({ name, address: '', status: 'failed', life: sponsoredLife }))
+    const listed = [...known, ...failed]
     const lastPositions = new Map(listed.map(({ name }) => [name, this.#deps.lastPosition(name)]))
     const positionOf = (name: string) =>
       reportByName.get(name)?.position ??
@@ -190,7 +200,7 @@ export class ClusterQuery {
       .filter(([name]) => (!isDataPlane(name) || name === this.#deps.self()) && !isBeyondLog(name))
       .reduce<Stamp>((most, [, report]) => (report.position > most.position ? report : most), head)
     const isNewestKnown = head !== noHead || this.#deps.assumesNoLag === true
-    const members = listed.map(({ name, address, status }): MemberPosition => {
+    const members = listed.map(({ name, address, status, life }): MemberPosition => {
       const report = reportByName.get(name)
       const row = rowByName.get(name)
       // Nodes before 0.5.0 report no role.
@@ -201,7 +211,7 @@ export class ClusterQuery {
       const applied = position < 0 ? null : position
       return {
         name,
-        address,
+        address: address || (report?.address ?? ''),
         status,
         applied,
         lag:
@@ -215,6 +225,7 @@ export class ClusterQuery {
         uptimeMs: report?.uptimeMs ?? null,
         ...(role && { role }),
         ...(zone && { zone }),
+        ...(life === sponsoredLife && { sponsor: sponsors.get(name) ?? null }),
         ...(report?.load && { load: report.load }),
         ...(report?.copy && { copy: report.copy }),
       }
@@ -264,6 +275,13 @@ export class ClusterQuery {
   /** Returns one reply per node that should be running. */
   verify(limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
     return this.ask('verify', { limitMs }, { limitMs: limitMs + this.#deps.limits().reportMs })
+  }
+
+  /** Sponsored data planes serve traffic before they are in the roster. */
+  #recipients(): PeerAddress[] {
+    const { roster, members } = this.#deps
+    const sponsored = members().filter(({ name, life }) => life === sponsoredLife && isDataPlane(name))
+    return [...new Map([...sponsored, ...roster.list()].map((node) => [node.name, node])).values()]
   }
 
   async #call(
@@ -326,8 +344,9 @@ const silentNode = 'it does not answer'
 /** Returns undefined for an invalid report, which must not hide those of the other nodes. */
 function parseReport(name: string, value: unknown): NodeReport | undefined {
   const { data } = nodeReport.safeParse(value)
-  // The Admin UI links to `adminUrl`, and a data plane has no Admin API.
-  return data?.load && isDataPlane(name) ? { ...data, load: { ...data.load, adminUrl: null } } : data
+  // The Admin UI links to `adminUrl`, and a data plane has no Admin API. Nor can it be a sponsor.
+  if (!data || !isDataPlane(name)) return data
+  return { ...data, sponsored: [], ...(data.load && { load: { ...data.load, adminUrl: null } }) }
 }
 
 async function toReply(answer: Promise<unknown>): Promise<NodeReply> {

@@ -166,7 +166,7 @@ function answersOf(deps: CarrierCallsDeps) {
       return counting(size, () => deps.countAll(requests))
     },
     marks: () => shared.read('marks', deps.marks),
-    'log.fetch': (applied) => cluster.log.answer(applied),
+    'log.fetch': (applied) => cluster.log.answerDataPlane(applied),
     // The read of the head bypasses the lanes, so that freshness does not wait for lookups.
     'log.head': () => shared.read('head', () => log.head(), headGapMs),
     'log.read': (applied, eventsMax) =>

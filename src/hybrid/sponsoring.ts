@@ -17,6 +17,8 @@ export interface SponsorTerms {
 }
 
 export interface SponsorOffer {
+  /** The control plane's name. */
+  readonly name: string
   readonly cluster: string
   /** The sponsor has acknowledged nothing after it. */
   readonly stamp: Stamp

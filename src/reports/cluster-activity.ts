@@ -22,6 +22,7 @@ const memberDetails = memberState.extend({
   answers: flag.describe('if false, the unknown fields are null'),
   role: textOrNull.describe('`traditional`, `control_plane` or `data_plane`'),
   zone: text.exactOptional(),
+  sponsor: textOrNull.exactOptional().describe('only for an unregistered data plane; null if unknown'),
   version: textOrNull,
   uptime_ms: countOrNull,
   applied: countOrNull,

@@ -43,6 +43,8 @@ const memberPosition = z.object({
   /** See the setting `role`. Missing if a member of the mesh did not report. */
   role: z.string().exactOptional(),
   zone: z.string().exactOptional(),
+  /** Only for a data plane that is not registered yet. Null if its sponsor did not report. */
+  sponsor: z.string().nullable().exactOptional(),
   /** Missing if the member did not report it. */
   load: nodeLoad.exactOptional(),
   /** Missing if the member did not report it. */

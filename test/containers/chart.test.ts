@@ -7,7 +7,7 @@ import { parse } from 'yaml'
 import type { JsonObject } from '../../src/base/json.ts'
 import { writeSharedPair } from '../../src/cli/shared-pair.ts'
 import { loadConfig } from '../../src/settings/config.ts'
-import { testDatabase } from '../support/datastore/postgres.ts'
+import { testDatabase, testServer } from '../support/datastore/postgres.ts'
 import {
   certificate,
   certificateKey,
@@ -135,11 +135,12 @@ describe('the values of the Helm chart', () => {
     }
   })
 
-  it('shorten cluster.ttl_on_failure, but not for data planes', async () => {
+  it('shorten cluster.ttl_on_failure, but not in hybrid mode', async () => {
     const variablesOf = async (values: JsonObject) =>
       JSON.stringify(await render(sandbox.dir, { replicaCount: 1, ...values }))
-    expect(await variablesOf(controlPlane)).to.include('TROOP_CLUSTER_TTL_ON_FAILURE')
-    expect(await variablesOf(dataPlane)).to.not.include('TROOP_CLUSTER_TTL_ON_FAILURE')
+    expect(await variablesOf({})).to.include('TROOP_CLUSTER_TTL_ON_FAILURE')
+    for (const values of [controlPlane, dataPlane])
+      expect(await variablesOf(values)).to.not.include('TROOP_CLUSTER_TTL_ON_FAILURE')
   })
 
   it('replace the handler of a probe, and keep its other defaults', async () => {
@@ -510,10 +511,11 @@ describe('a control plane and a data plane in pods', () => {
     await sandbox?.stop()
   })
 
-  it("serve the control plane's kong.yml behind the data plane's Service, with a keyring", async () => {
-    const server = await testDatabase()
-    const { user, database, password } = server
-    socket = await openPostgresSocket(sandbox.dir, server)
+  it("serve the control plane's kong.yml behind the data plane's Service, with a keyring, also without Postgres", async () => {
+    await using resources = new AsyncDisposableStack()
+    const server = resources.adopt(await testServer(), (made) => made.remove())
+    const { user, database, password } = await server.database()
+    socket = await openPostgresSocket(sandbox.dir, { ...server, database })
     const [cert, key] = [join(sandbox.dir, 'crt'), join(sandbox.dir, 'key')]
     await writeSharedPair(cert, key)
     const secrets = {
@@ -530,24 +532,41 @@ describe('a control plane and a data plane in pods', () => {
       }),
       outerAddress,
     )
-    const data = new RenderedPod(
-      await render(sandbox.dir, {
-        ...dataPlane,
-        settings: { workers: 1, cluster_control_plane: [control.behind('troop-link', 8005)] },
-        secrets: { keyringKeys },
-        // Both pods run in one network here.
-        env: [
-          { name: 'TROOP_STATUS_LISTEN', value: '0.0.0.0:8101' },
-          { name: 'TROOP_CLUSTER_LISTEN_RPC', value: '127.0.0.1:0' },
-        ],
-      }),
-      outerAddress,
-    )
+    // All pods run in one network here, so each needs its own ports.
+    const startDataPlane = async (statusPort: number, env: readonly JsonObject[] = []) => {
+      const pod = new RenderedPod(
+        await render(sandbox.dir, {
+          ...dataPlane,
+          settings: { workers: 1, cluster_control_plane: [control.behind('troop-link', 8005)] },
+          secrets: { keyringKeys },
+          env: [
+            { name: 'TROOP_STATUS_LISTEN', value: `0.0.0.0:${statusPort}` },
+            { name: 'TROOP_CLUSTER_LISTEN_RPC', value: '127.0.0.1:0' },
+            ...env,
+          ],
+        }),
+        outerAddress,
+      )
+      const node = await ContainerNode.launch(sandbox, pod.container(secrets))
+      for (const probe of ['startupProbe', 'livenessProbe', 'readinessProbe'] as const)
+        await node.answers(pod.probeUrl(probe).replace('8100', String(statusPort)), 200)
+      return { node, proxy: pod.behind('troop-proxy', 80) }
+    }
     const carrier = await ContainerNode.launch(sandbox, control.container(secrets))
     await carrier.answers(control.probeUrl('readinessProbe'), 200)
-    const node = await ContainerNode.launch(sandbox, data.container(secrets))
-    await node.answers(data.probeUrl('readinessProbe').replace('8100', '8101'), 200)
-    expect((await node.ask(`http://${data.behind('troop-proxy', 80)}/hello`)).body).to.equal('hello')
+    const { node, proxy } = await startDataPlane(8101)
+    expect((await node.ask(`http://${proxy}/hello`)).body).to.equal('hello')
     expect(await node.printed(/Started/)).not.to.include('has no effect')
+
+    await server.stop()
+    await carrier.shows(control.probeUrl('livenessProbe'), /"reachable":false/)
+    // The link Service leads only to ready pods.
+    expect((await carrier.ask(control.probeUrl('readinessProbe'))).status).to.equal(200)
+    const { node: added } = await startDataPlane(8102, [
+      { name: 'TROOP_PROXY_LISTEN', value: '0.0.0.0:8200' },
+      { name: 'TROOP_PROXY_LISTEN_SSL', value: 'off' },
+    ])
+    expect((await added.ask(`http://${proxy.replace(':8000', ':8200')}/hello`)).body).to.equal('hello')
+    expect(await added.printed(/Started/)).to.include('a copy from its sponsor')
   })
 })

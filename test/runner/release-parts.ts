@@ -39,6 +39,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: [
       'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,former-copy,restarts}',
       'system/catalog/{resume,full-disk}',
+      'system/hybrid/sponsored-writes',
       'system/settings/postgres-roles',
     ],
   },
@@ -50,8 +51,8 @@ const parts: Readonly<Record<string, Part>> = {
     files: [
       'system/plugins/{credentials,canary,lua-gates}',
       'system/admin/{config-atomicity,shadow-verdicts,shared-commits}',
-      'system/hybrid/size',
-      'clients/{many-writers,rolling-replacement}',
+      'system/hybrid/{size,sponsored-size}',
+      'clients/{many-writers,rolling-replacement,sponsored-replacement}',
     ],
   },
   memory: { files: ['system/memory/{gates,mixed-load}'] },

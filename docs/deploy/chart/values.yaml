@@ -45,7 +45,7 @@ settings:
     body_disk_budget: 1073741824
   cluster:
     # For this many seconds, writes name a killed pod as lagging, and a node can start from its copy.
-    # The default is 60, or 3600 with persistence and for data planes.
+    # The default is 60, or 3600 with persistence and in hybrid mode.
     # ttl_on_failure: 60
     # Pods often join under load, so the others keep their caches.
     purge_on_join: self

@@ -33,6 +33,7 @@ export interface SeedingDeps extends Omit<ContentDeps, 'source'> {
 /** A disk or a link that stalls must not keep the node from asking Postgres again. */
 const stallLimitMs = 30_000
 const checkIntervalMs = 100
+const logIntervalMs = 5000
 
 export class Seeding {
   /** The storage's successor. The caller must close it. */
@@ -58,10 +59,15 @@ export class Seeding {
   /** @throws {CopyUnusable} or the error of the storage */
   async fill(): Promise<void> {
     const { content } = this
-    const { clock } = this.#deps
+    const { clock, logger } = this.#deps
+    let loggedAtMs = clock.monotonic()
     content.fill()
     while (!content.isComplete) {
       if (content.fault) throw content.fault
+      if (clock.monotonic() - loggedAtMs >= logIntervalMs) {
+        loggedAtMs = clock.monotonic()
+        logger.info('transfer in progress', { rows: content.rows })
+      }
       if (clock.monotonic() - this.#progressMs > stallLimitMs)
         throw new CopyUnusable('the transfer has stalled')
       await waitAtMost(clock, checkIntervalMs, this.#ended.promise)

@@ -64,8 +64,9 @@ function warningsOf(
   unconfirmed: readonly MemberPosition[],
   names: ReadonlyMap<string, string>,
 ): string[] {
-  const ofCopies = members.flatMap(({ name, copy }) => [
-    ...(copy?.resumedMs === undefined ? [] : [`${names.get(name)} runs from its local copy.`]),
+  const ofCopies = members.flatMap(({ name, copy, sponsor }) => [
+    ...(sponsor ? [`${names.get(name)} is sponsored by ${names.get(sponsor)}.`] : []),
+    ...(sponsor || copy?.resumedMs === undefined ? [] : [`${names.get(name)} runs from its local copy.`]),
     ...(copy?.state === 'failed' ? [`The copy of ${names.get(name)} has failed: ${copy.reason}.`] : []),
   ])
   if (unconfirmed.length === 0) return ofCopies

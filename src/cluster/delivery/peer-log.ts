@@ -69,6 +69,14 @@ export class PeerLog implements EventLog {
     return { events, applied: applied().position }
   }
 
+  /** Like `answer`. A restart empties the memory, so without the datastore a control plane asks its peers. */
+  async answerDataPlane(applied: Stamp): Promise<z.infer<typeof fetchResult>> {
+    const own = this.answer(applied)
+    if (own.events.length > 0 || own.applied <= applied.position || !this.#deps.isAway()) return own
+    const page = await this.#fetchFromPeers(applied)
+    return page?.kind === 'events' ? { ...own, events: [...page.events] } : own
+  }
+
   async #fetchFromPeers(applied: Stamp): Promise<Page | undefined> {
     const { peersAhead, logger } = this.#deps
     for (const peer of peersAhead(applied)) {

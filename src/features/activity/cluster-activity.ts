@@ -71,15 +71,17 @@ export class ClusterActivity implements ActivityView {
     const { head, members: positions } = await cluster.positions({ isReport: true })
     const byName = new Map(positions.map((position) => [position.name, position]))
     const data = cluster.members().map((member) => {
-      const { role, zone, version, uptimeMs, applied, lag, freshnessMs, load, copy } =
+      const { address, role, zone, sponsor, version, uptimeMs, applied, lag, freshnessMs, load, copy } =
         byName.get(member.name) ?? {}
       // Version 0.1.0 reports no uptime.
       const answers = (uptimeMs ?? freshnessMs) != null
       return {
         ...this.#stateOf(member),
+        ...(address && { address }),
         answers,
         role: role ?? null,
         ...(zone && { zone }),
+        ...(sponsor !== undefined && { sponsor }),
         version: version ?? null,
         uptime_ms: uptimeMs ?? null,
         applied: applied ?? null,

@@ -3,6 +3,7 @@ import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import { LastKnown } from '../../base/last-known.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { sponsoredLife } from '../../cluster/membership/registry.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { configHashOf, nodeIdOf } from '../../node/host/node-id.ts'
 import type { DataPlaneSource, ListedDataPlane } from './routes.ts'
@@ -58,6 +59,8 @@ export class DataPlaneList implements DataPlaneSource {
       return {
         ...one,
         isLinked: true,
+        address: one.address || (reported.address ?? ''),
+        version: one.version || (reported.version ?? ''),
         lacksPlugins: Boolean(reported.load?.closed?.missingPlugins.length),
         configHash: configHashOf(reported.digest),
         seenAt: Math.floor(clock.now() / 1000),
@@ -75,10 +78,15 @@ export class DataPlaneList implements DataPlaneSource {
     return (await query.execute(this.#deps.database.primary)).rows
   }
 
-  /** A node whose row has expired is listed only while it has a link. */
+  /** A node whose row has expired, or a sponsored one without a row, is listed only while it has a link. */
   #listed(rows: readonly NodeRow[] = []): ListedDataPlane[] {
-    const statuses = new Map(this.#deps.cluster.members().map(({ name, status }) => [name, status]))
-    return rows.flatMap(({ digest, ...row }) => {
+    const members = this.#deps.cluster.members()
+    const statuses = new Map(members.map(({ name, status }) => [name, status]))
+    const seenAt = Math.floor(this.#deps.clock.now() / 1000)
+    const sponsored = members
+      .filter(({ name, life }) => life === sponsoredLife && !rows.some((row) => row.name === name))
+      .map(({ name, address }) => ({ name, address, version: '', seenAt, ttl: 0, digest: null }))
+    return [...rows, ...sponsored].flatMap(({ digest, ...row }) => {
       const isLinked = statuses.get(row.name) === 'alive'
       if (!isLinked && row.ttl === 0) return []
       const hostname = row.name.split('_').slice(0, -2).join('_')

@@ -18,7 +18,7 @@ export interface SponsorDeps {
   readonly copy: Pick<LocalCopy, 'completeId' | 'readPage'>
   readonly receipts: Pick<ReceiptKeeper, 'leaseMs'>
   readonly circumstances: () => Receipt['circumstances']
-  readonly cluster: Pick<Cluster, 'id' | 'excluded' | 'isStopping' | 'sponsorships'>
+  readonly cluster: Pick<Cluster, 'id' | 'name' | 'excluded' | 'isStopping' | 'sponsorships'>
   readonly follower: Pick<Follower, 'applied' | 'contains'>
   readonly keyring: Keyring
   /** True while the datastore is away or takes no writes. */
@@ -67,8 +67,9 @@ export class Sponsor implements Sponsoring {
   #describe(): SponsorOffer {
     const { cluster, follower, keyring, receipts } = this.#deps
     const { position, digest } = follower.applied()
+    const { name, id = '' } = cluster
     const { leaseMs } = receipts
-    return { cluster: cluster.id ?? '', stamp: { position, digest }, keyId: keyring.active?.id, leaseMs }
+    return { name, cluster: id, stamp: { position, digest }, keyId: keyring.active?.id, leaseMs }
   }
 
   #findObstacle({ circumstances, mode, held }: SponsorTerms): string | undefined {

@@ -29,6 +29,10 @@ export interface SponsoredStartDeps {
 const retryGapMs = 5000
 
 export class SponsoredStart {
+  /** Undefined unless a control plane has become the sponsor in this run. */
+  sponsorName: string | undefined
+  /** Awaited before each transfer, which can take minutes. */
+  onTransfer: (() => Promise<void>) | undefined
   readonly #deps: SponsoredStartDeps
   #transferredAtMs: number | undefined
   #refusal: string | undefined
@@ -76,7 +80,8 @@ export class SponsoredStart {
     // A row with an old name may have left or expired, and the sponsor could not tell it from a newer one.
     const identity = await newIdentity()
     const askedAt = readClocks(clock)
-    const { cluster, stamp, leaseMs } = granted(await sponsor.accept(terms, identity, copy.stamp))
+    const { cluster, stamp, leaseMs, ...offer } = granted(await sponsor.accept(terms, identity, copy.stamp))
+    this.sponsorName = offer.name
     const leftMs = Math.min(leaseMs, identity.ttlSeconds * 1000) - ageMs(clock, askedAt)
     const { name, address } = identity
     return {
@@ -95,9 +100,10 @@ export class SponsoredStart {
     }
   }
 
-  #transfer({ stamp, keyId }: SponsorOffer): Promise<Pick<StoredCopy, 'id' | 'stamp'>> {
+  async #transfer({ stamp, keyId }: SponsorOffer): Promise<Pick<StoredCopy, 'id' | 'stamp'>> {
     const { sponsor, copy, entities, keyring, clock, logger } = this.#deps
     if (keyId !== undefined && !keyring.find(keyId)) throw new CopyKeyMissing(keyId)
+    await this.onTransfer?.()
     logger.info("transferring the control plane's local copy", { position: stamp.position })
     this.#transferredAtMs = clock.monotonic()
     return copy.seed({

@@ -48,6 +48,10 @@ const nodeStatus = z.object({
       failure: z.object({ message: z.string(), hint: z.string().exactOptional() }).exactOptional(),
     })
     .exactOptional(),
+  /** Only on a data plane that is not registered yet. Null if it has restarted since it got its sponsor. */
+  sponsor: z.string().nullable().exactOptional(),
+  /** The unregistered data planes for which this node stands in. */
+  sponsored: z.array(z.string()).exactOptional(),
   /** Why the node cannot use a server that answers, or can only read it. */
   datastoreFault: z.object({ condition: z.string(), message: z.string(), hint: z.string() }).exactOptional(),
   /** Why the node answers all requests with 503: it cannot register. A restart does not mend that. */

@@ -76,7 +76,9 @@ export class WaitingRoom {
     this.#sinceMs ??= services.clock.monotonic()
     const isOver = isLimited && services.clock.monotonic() - this.#sinceMs >= backgroundLimitMs
     const needsPerson = error instanceof DatastoreUnusable && finalConditions.has(error.condition)
-    const isFinal = error instanceof LoginRefused || needsPerson || config.strict_start
+    // A control plane sponsors its data planes once it has noticed such a condition itself.
+    const mayGetSponsor = config.role === 'data_plane' && obstacle !== undefined
+    const isFinal = error instanceof LoginRefused || (needsPerson && !mayGetSponsor) || config.strict_start
     if (isOver || (isFinal && !isCatchingUp)) throw withObstacle(error, obstacle)
     await this.#announce(error, obstacle)
   }
@@ -88,6 +90,14 @@ export class WaitingRoom {
   async waitForLoad(error: unknown, obstacle?: string): Promise<void> {
     if (this.#options.config.strict_start && !isBusy(error)) throw error
     await this.#announce(error, obstacle)
+  }
+
+  /** Records that a data plane downloads the local copy of its control plane. */
+  async waitForTransfer(): Promise<void> {
+    this.#reason = "the node is downloading the control plane's local copy"
+    this.#publicReason = this.#reason
+    this.#opened ??= this.#listen().then(this.#options.onOpen)
+    await this.#opened
   }
 
   /** Says why the node waits, and answers probes from now on. */

@@ -11,6 +11,7 @@ import type { FeatureNode } from './feature.ts'
 
 export async function joinCluster(node: FeatureNode): Promise<void> {
   const { options, setup, life, agent, datastore, waitingRoom } = node
+  if (agent.sponsoredStart) agent.sponsoredStart.onTransfer = () => waitingRoom.waitForTransfer()
   const bound = await agent.start(life.resources, {
     prepare: () => prepareDatastore(node),
     checkSchema: () => datastore.requireSchema(setup.plugins),
@@ -24,11 +25,15 @@ export async function joinCluster(node: FeatureNode): Promise<void> {
   waitingRoom.endWait()
   // A start from the copy has skipped `prepare`.
   if (setup.config.strict_start) requireRoutePlugins(setup.plugins, agent.catalog.rows(gatewayTables.plugins))
-  if (agent.copyState.resumedMs !== undefined)
-    options.report(
-      `${datastore.database ? 'Postgres' : 'The control plane'} is unreachable: the node serves from its local copy`,
-    )
+  if (agent.copyState.resumedMs !== undefined) options.report(describeStartFromCopy(node))
   if (datastore.database) node.listeners.add('cluster_listen', bound)
+}
+
+function describeStartFromCopy({ agent, datastore: { uplink } }: FeatureNode): string {
+  const sponsor = agent.sponsoredStart?.sponsorName
+  if (sponsor) return `Postgres is unavailable: the node serves a copy from its sponsor ${sponsor}`
+  const missing = uplink && !uplink.carrier ? 'The control plane' : 'Postgres'
+  return `${missing} is unreachable: the node serves from its local copy`
 }
 
 async function prepareDatastore(node: FeatureNode): Promise<void> {

@@ -28,7 +28,8 @@ export async function compareNodes(node: FeatureNode): Promise<Partial<NodeStatu
 }
 
 function statusOf(node: FeatureNode): NodeStatus {
-  const { life, later } = node
+  const { life, later, agent } = node
+  const sponsored = agent.cluster.sponsorships.unregistered.map(({ name }) => name)
   const waitsFor = later.waitingRoom?.reason
   return {
     pid: process.pid,
@@ -39,8 +40,10 @@ function statusOf(node: FeatureNode): NodeStatus {
     workers: node.workers.state,
     listeners: node.listeners.bound,
     datastore: node.datastore.description,
-    ...agentStatus(node.agent),
+    ...agentStatus(agent),
     ...linkOf(node),
+    ...(agent.cluster.isSponsored && { sponsor: agent.sponsoredStart?.sponsorName ?? null }),
+    ...(sponsored.length > 0 && { sponsored }),
     ...(waitsFor !== undefined && { waitsFor }),
     problems: node.features.named('problems').all(),
     ...flagVariables(node.options.env ?? process.env),

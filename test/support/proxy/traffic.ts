@@ -1,6 +1,10 @@
 // Clients that send requests continuously while a test makes changes.
 import { systemClock } from '../../../src/base/clock.ts'
-import type { NodeProcess } from '../node/node-process.ts'
+
+/** A node, or a load balancer. */
+interface Gateway {
+  call(path: string): Promise<{ readonly status: number }>
+}
 
 /** Requests each path repeatedly, and counts responses by status. */
 export class Traffic {
@@ -8,7 +12,7 @@ export class Traffic {
   readonly #loops: Promise<void>[]
   #stopping = false
 
-  constructor(node: NodeProcess, paths: readonly string[]) {
+  constructor(node: Gateway, paths: readonly string[]) {
     this.#loops = paths.map((path) => this.#loop(node, path))
   }
 
@@ -19,7 +23,7 @@ export class Traffic {
     return this.#counts
   }
 
-  async #loop(node: NodeProcess, path: string): Promise<void> {
+  async #loop(node: Gateway, path: string): Promise<void> {
     const counts: Record<string, number> = {}
     this.#counts.set(path, counts)
     while (!this.#stopping) {

@@ -14,7 +14,8 @@ settings that it had.
 {{- $settings := mergeOverwrite (deepCopy .Values.settings) (include "troop.ownSettings" . | fromYaml) }}
 {{- /* Without a volume, a pod that was killed never returns under its name, so writes should soon stop counting it. */}}
 {{- /* A data plane that has lost its link serves on, so writes must go on naming it. */}}
-{{- if not (or (include "troop.isPersistent" .) (include "troop.isDataPlane" .) (hasKey $settings.cluster "ttl_on_failure")) }}
+{{- /* A control plane can start new data planes during a Postgres outage only for as long as writes count it. */}}
+{{- if not (or (include "troop.isPersistent" .) (include "troop.isDataPlane" .) (include "troop.isControlPlane" .) (hasKey $settings.cluster "ttl_on_failure")) }}
 {{- $_ := set $settings.cluster "ttl_on_failure" 60 }}
 {{- end }}
 {{- /* The names of zones are not settings, so their table is one variable. */}}

@@ -107,8 +107,8 @@ function Agreement({ troubles }: { readonly troubles: Troubles | undefined }) {
           resumed[1] ? `${resumed.length} run from their copies` : `${namesOf(resumed)} runs from its copy`,
         )}
       >
-        {resumed[1] ? 'They serve' : 'It serves'} change <b>{cluster.value?.head}</b>, and will register again
-        when {resumed[0].role === 'data_plane' ? 'a control plane' : 'Postgres'} answers.
+        {resumed[1] ? 'They serve' : 'It serves'} change <b>{cluster.value?.head}</b>, and will register when
+        Postgres is available.
       </Reading>
     )
   const summary = troubles && summarizeTroubles(troubles)

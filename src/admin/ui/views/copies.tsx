@@ -29,9 +29,10 @@ function isUncertain({ answers, lag, resumed_at }: MemberDetails): boolean {
 }
 
 function Uncertainty({ node }: { readonly node: MemberDetails }) {
-  const { resumed_at: resumedAt, confirmed_at: confirmedAt, copy } = node
+  const { resumed_at: resumedAt, confirmed_at: confirmedAt, copy, sponsor } = node
   return (
     <>
+      {sponsor !== undefined && `is sponsored by ${sponsor ? nodeName(sponsor) : 'a control plane'}. It `}
       {resumedAt !== null && (
         <>
           started from its copy at <Time at={resumedAt} />, and{' '}

@@ -179,7 +179,8 @@ function NodeFacts({ node }: { readonly node: MemberDetails }) {
       </small>
     )
   if (!answers) return <small>! does not answer</small>
-  const role = node.role !== 'traditional' && node.role?.replace('_', ' ')
+  const prefix = node.sponsor === undefined ? '' : 'sponsored '
+  const role = node.role !== 'traditional' && node.role && `${prefix}${node.role.replace('_', ' ')}`
   const facts = [zone, role, hostOf(node), version, uptime && `up ${duration(Math.max(2000, uptime))}`]
   return (
     <>

@@ -1,0 +1,55 @@
+// Sponsored starts in a cluster that still has nodes of 0.7.0. The tests build on each other.
+import { expect } from 'chai'
+import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
+import { freeAddress } from '../../support/network/free-port.ts'
+import { applyToAll, untilCurrent, untilResumable } from '../../support/node/far-planes.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { Planes } from '../../support/node/planes.ts'
+import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { expectWaiting } from '../../support/node/sponsoring.ts'
+
+describe('a new data plane beside nodes of 0.7.0, while Postgres is down', () => {
+  const resources = new AsyncDisposableStack()
+  let server: TestServer
+  let planes: Planes
+  let old: NodeProcess
+  let current: NodeProcess
+  let oldDataPlane: NodeProcess
+
+  before(async function () {
+    const release = resources.adopt(await checkOutRelease(this, releases['0.7.0']), (made) => made.remove())
+    server = resources.adopt(await testServer(), (made) => made.remove())
+    planes = resources.adopt(await Planes.make(await server.database()), (made) => made.remove())
+    current = await planes.startControlPlane()
+    await applyToAll(current, {
+      services: [{ name: 'shop', url: planes.group.upstream.url, routes: [{ paths: ['/'] }] }],
+      plugins: [{ name: 'key-auth' }],
+      consumers: [{ username: 'ada', keyauth_credentials: [{ key: 'revoked' }] }],
+    })
+    old = await planes.startControlPlane({}, { checkout: release.dir })
+    oldDataPlane = await planes.startDataPlane([current], {}, { checkout: release.dir })
+    await untilCurrent(old, 3)
+    await untilResumable(current)
+    await server.stop()
+  })
+  after(() => resources.disposeAsync())
+
+  it('says why an old control plane cannot sponsor it', async () => {
+    const status_listen = await freeAddress()
+    const node = await planes.prepareDataPlane([old], { status_listen })
+    await expectWaiting(node, status_listen, 'it runs a version before 0.8.0')
+  })
+
+  it('finds the control plane that can, and is later counted by the old one', async () => {
+    const node = await planes.startDataPlane([old, current])
+    const statuses = () =>
+      Promise.all([node, oldDataPlane].map(async (one) => (await one.call('/?apikey=revoked')).status))
+    expect(await statuses()).to.deep.equal([200, 200])
+    expect((await old.askGateway('GET', '/cluster')).status).to.equal(200)
+    await server.start()
+    await node.logged(/the start from the local copy is completed/)
+    await untilCurrent(old, 4)
+    const { headers } = await old.askGateway('DELETE', '/key-auths/revoked')
+    expect([headers.get('x-troop-applied'), await statuses()]).to.deep.equal(['4/4', [401, 401]])
+  })
+})
