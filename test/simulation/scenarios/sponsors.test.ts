@@ -92,6 +92,36 @@ describe('a simulated data plane with a sponsor @slow', () => {
       expect(laggingOfWrite()).deep.equal([node(3).name])
     }))
 
+  it('makes its sponsor name itself in a write that commits just before the registration', () =>
+    inOutage(({ world, node, start, awaitServing, change, reconnect, ends }) => {
+      start()
+      awaitServing()
+      cutFromNodes(world, node(3).host, ends)
+      reconnect()
+      const written = change(node(1))
+      world.scheduler.runUntil(() => written.answer !== undefined, 20_000, 1)
+      expect((written.answer as DeliveryReport).lagging).deep.equal([node(1).name])
+    }))
+
+  for (const ms of [2, 40])
+    it(`serves nothing older than its sponsor if it is cut off ${ms} ms after the transfer`, () =>
+      inOutage(({ world, node, run, start, change, ends }) => {
+        start()
+        let [written, returned] = [change(node(2)), 0]
+        const writeUntilSponsored = () => {
+          if (written.answer !== undefined) {
+            returned = node(2).applied.position
+            written = change(node(2))
+          }
+          return world.marks.counts.has('said: this node sponsors a data plane')
+        }
+        expect(world.scheduler.runUntil(writeUntilSponsored, 20_000, 1)).a('number')
+        run(ms)
+        cutFromNodes(world, node(3).host, ends)
+        run(8000)
+        expect(node(3).serves() && node(3).applied.position < returned).equal(false)
+      }))
+
   it('leaves no trace if it dies during the transfer', () =>
     inOutage(({ world, node, run, start, laggingOfWrite, reconnect }) => {
       const rows = world.datastore.nodes.size

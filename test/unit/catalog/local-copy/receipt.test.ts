@@ -10,6 +10,7 @@ import { type Applicant, findObstacle, type Receipt } from '../../../../src/cata
 import { ReceiptFile, readReceipt } from '../../../../src/catalog/local-copy/receipt-file.ts'
 import { ReceiptKeeper } from '../../../../src/catalog/local-copy/receipt-keeper.ts'
 import { prepareDeparture } from '../../../../src/cluster/membership/departure.ts'
+import type { NodeIdentity } from '../../../../src/cluster/membership/registry.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const receipt: Receipt = {
@@ -99,10 +100,10 @@ describe('ReceiptKeeper', () => {
     return write?.receipt
   }
   const stateOf = (covered: true | Promise<boolean>) => Promise.race([covered, nextTurn('waits')])
-  const depart = (head: () => Promise<Receipt['stamp']>) =>
+  const depart = (head: () => Promise<Receipt['stamp']>, unregistered: NodeIdentity[] = []) =>
     prepareDeparture({
       receipts: keeper,
-      sponsorships: { unregistered: [] },
+      sponsorships: { unregistered },
       registry: { requireWritable: async () => {} },
       log: { head },
       isAway: () => false,
@@ -239,6 +240,12 @@ describe('ReceiptKeeper', () => {
   it('pauses and keeps the lease if Postgres has failed since the last heartbeat', async () => {
     expect(await depart(() => Promise.reject(new Error('away')))).to.equal('paused')
     expect([keeper.hasLease, writes]).to.deep.equal([true, []])
+  })
+
+  it('keeps the lease of a node that stops while it sponsors a data plane', async () => {
+    const departure = depart(async () => receipt.stamp, [{ name: 'sponsored' } as NodeIdentity])
+    expect(await Promise.race([departure, nextTurn('ends the lease')])).to.equal('paused')
+    expect(writes).to.deep.equal([])
   })
 })
 
