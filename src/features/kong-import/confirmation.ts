@@ -15,11 +15,11 @@ export async function waitForNodes(
   clock: Clock,
   limitMs: number,
 ): Promise<string[]> {
-  // A node that has registered since the change loads it before it serves, unless it is a sponsored data
-  // plane. A node that has left by itself serves nothing.
-  const states = sql<{ name: string; isConfirmed: boolean; isNew: boolean }>`
-    select name, life > ${position} as "isNew", coalesce(applied >= ${position}, false)
-      or (life > ${position} and role <> 'data_plane') or (status = 'left' and forced_at is null) as "isConfirmed"
+  // A new node loads the change before it serves, unless it is a sponsored data plane. A known node that
+  // registers anew may be its sponsor. A node that has left by itself serves nothing.
+  const states = sql<{ name: string; isConfirmed: boolean; isNew: boolean | null }>`
+    select name, life > ${position} and role = 'data_plane' as "isNew",
+      coalesce(applied >= ${position}, false) or (status = 'left' and forced_at is null) as "isConfirmed"
     from nodes`
   const deadline = clock.monotonic() + limitMs
   const missing = new Map(nodes.map(({ name, expired }) => [name, expired]))

@@ -8,6 +8,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { PostgresIdentity } from '../../../src/cluster/membership/postgres-identity.ts'
+import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
 import { Database } from '../../../src/datastore/postgres/database.ts'
 import { noteExpectation, readExpectations } from '../../../src/datastore/postgres/notes.ts'
 import { waitForNodes } from '../../../src/features/kong-import/confirmation.ts'
@@ -163,6 +164,26 @@ describe("the import of Kong's tables @slow", () => {
     expect(await test.query('select from gateway_mtls_auth_credentials')).to.have.length(1001)
     await test.query(`update nodes set applied = ${committed.stamp.position} where name = 'awake'`)
     expect(await waitForNodes(database, committed, systemClock, 0)).to.deep.equal(['silent'])
+  })
+
+  it('waits for a sponsor that registers anew and for its data plane, but for no other new node', async () => {
+    const { run, test, database } = await gatewayFor(await filledKong())
+    const registry = new PostgresRegistry(database)
+    const node = { address: '127.0.0.1:9', version: '99.0.0', ttlSeconds: 3600, refusesAfterMs: null }
+    const [sponsor, dataPlane] = ['sponsor', 'edge_data-plane_1']
+    const former = await registry.register({ ...node, name: sponsor }, undefined)
+    const committed = await run()
+    const missing = () => waitForNodes(database, committed, systemClock, 0)
+    const confirm = (name: string) =>
+      test.query(`update nodes set applied = ${committed.stamp.position} where name = '${name}'`)
+    await registry.register({ ...node, name: sponsor }, former)
+    await registry.register({ ...node, name: 'newcomer' }, undefined)
+    expect(await missing()).to.deep.equal([sponsor])
+    await registry.register({ ...node, name: dataPlane }, undefined)
+    await confirm(sponsor)
+    expect(await missing()).to.deep.equal([dataPlane])
+    await confirm(dataPlane)
+    expect(await missing()).to.deep.equal([])
   })
 
   it('takes the consumer groups of Kong Enterprise, but none of its developers', async () => {
