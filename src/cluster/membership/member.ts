@@ -1,5 +1,6 @@
 // Members, the rumours about them, and the order in which rumours replace each other.
 import type { Position } from '../../base/stamp.ts'
+import { sponsoredLife } from './registry.ts'
 
 /** The public states. `MemberState` has the internal ones. */
 export type MemberStatus = 'alive' | 'leaving' | 'left' | 'failed'
@@ -103,7 +104,10 @@ export function memberRankOf(self: string, members: readonly Pick<Member, 'name'
   return { members: names.length, rank: Math.max(0, names.indexOf(self)) }
 }
 
-/** Returns the alive members, the oldest registration first. */
+/** Returns the alive members, the oldest registration first. Sponsored data planes follow as they came. */
 export function aliveByAge(members: readonly Member[]): Member[] {
-  return members.filter(({ status }) => status === 'alive').sort((a, b) => a.life - b.life)
+  const order = ({ life }: Member) => (life === sponsoredLife ? Number.MAX_SAFE_INTEGER : life)
+  return members
+    .filter(({ status }) => status === 'alive')
+    .sort((a, b) => order(a) - order(b) || a.sinceMs - b.sinceMs)
 }

@@ -1,12 +1,15 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import {
+  aliveByAge,
+  type Member,
   memberRankOf,
   memberStates,
   type Rumour,
   supersedes,
 } from '../../../../src/cluster/membership/member.ts'
 import { MemberTable } from '../../../../src/cluster/membership/member-table.ts'
+import { sponsoredLife } from '../../../../src/cluster/membership/registry.ts'
 
 const rumour = fc.record({
   name: fc.constant('a'),
@@ -84,5 +87,19 @@ describe('the place of a node', () => {
     const statuses = ['failed', 'alive', 'left', 'leaving', 'alive'] as const
     const members = statuses.map((status, i) => ({ name: `n${i}`, status }))
     expect(memberRankOf('n4', members)).to.deep.equal({ members: 3, rank: 2 })
+  })
+})
+
+// A new data plane takes the marks of targets from the oldest ones.
+describe('the age of members', () => {
+  it('puts sponsored data planes after registered ones, and the one that has just started last', () => {
+    const members = [
+      { name: 'starting', life: sponsoredLife, sinceMs: 30 },
+      { name: 'sponsored', life: sponsoredLife, sinceMs: 10 },
+      { name: 'young', life: 9, sinceMs: 0 },
+      { name: 'old', life: 4, sinceMs: 20 },
+    ].map((member): Member => ({ ...member, address: '', status: 'alive', incarnation: 0 }))
+    const names = aliveByAge(members).map(({ name }) => name)
+    expect(names).to.deep.equal(['old', 'young', 'sponsored', 'starting'])
   })
 })
