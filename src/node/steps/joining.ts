@@ -43,6 +43,8 @@ async function prepareDatastore(node: FeatureNode): Promise<void> {
   await (datastore.database ? prepareDatabase(node, datastore.database) : datastore.requireSchema(plugins))
   if (setup.config.strict_start) await requirePlugins(plugins, agent.store)
   else await reportMissingPlugins({ plugins, failures }, agent.store, options.report)
+  // The next steps load the node's own copy or store a name, and either can rule out a sponsor.
+  if (agent.sponsoredStart) await datastore.registry.requireWritable()
 }
 
 async function prepareDatabase(node: FeatureNode, database: Database): Promise<void> {

@@ -145,6 +145,23 @@ describe('a new data plane during a Postgres outage', () => {
     await quit(node)
   })
 
+  it('gets a sponsor while Postgres is read-only, after a leave and after an aborted first start', async () => {
+    await setReadOnly('on')
+    const status_listen = await freeAddress()
+    const refusing = { status_listen, cluster: { on_stale: 'refuse', max_staleness: '1m' } }
+    const aborted = await planes.prepareDataPlane([controlPlane], refusing)
+    await expectWaiting(aborted, status_listen, 'cluster.on_stale is refuse')
+    await aborted.configure({ cluster: {} })
+    const nodes = [dataPlane, aborted]
+    await Promise.all(nodes.map((node) => node.launch()))
+    for (const node of nodes) expect(await troopOn(node, 'status')).to.include('sponsored by')
+    await setReadOnly('off')
+    for (const node of nodes) {
+      await eventually(async () => expect(await troopOn(node, 'status')).not.to.include('sponsored by'))
+      await quit(node)
+    }
+  })
+
   it('waits without the active key of the keyring, and starts with it', async () => {
     await controlPlane.configure({ keyring_keys: [key.text] })
     controlPlane.signal('SIGHUP')
