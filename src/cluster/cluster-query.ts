@@ -119,7 +119,7 @@ export class ClusterQuery {
     const { isReport = false, limitMs = isReport ? limits().reportMs : limits().askMs } = options
     const endMs = clock.monotonic() + limitMs
     const askOne = (name: string) => toReply(this.#call(name, method, params, endMs, isReport))
-    const nodes = () => this.#recipients().filter((node) => options.only?.(node) ?? true)
+    const nodes = () => (options.only ? roster.list().filter(options.only) : roster.list())
     // The known nodes are asked first, so that a slow datastore delays no purge.
     const asked = new Map(nodes().map(({ name }) => [name, askOne(name)]))
     if (!isReport) await roster.refresh(limitMs)
@@ -180,11 +180,7 @@ export class ClusterQuery {
     const sponsors = new Map(
       [...reportByName].flatMap(([by, { sponsored = [] }]) => sponsored.map((name) => [name, by] as const)),
     )
-    const known = this.#deps.members()
-    // Only its sponsor knows a data plane that has no link.
-    const unlinked = [...sponsors.keys()].filter((name) => !known.some((member) => member.name === name))
-    const failed = unlinked.map((name) => ({ name, address: '', status: 'failed', life: sponsoredLife }))
-    const listed = [...known, ...failed]
+    const listed = this.#deps.members()
     const lastPositions = new Map(listed.map(({ name }) => [name, this.#deps.lastPosition(name)]))
     const positionOf = (name: string) =>
       reportByName.get(name)?.position ??
@@ -275,13 +271,6 @@ export class ClusterQuery {
   /** Returns one reply per node that should be running. */
   verify(limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
     return this.ask('verify', { limitMs }, { limitMs: limitMs + this.#deps.limits().reportMs })
-  }
-
-  /** Sponsored data planes serve traffic before they are in the roster. */
-  #recipients(): PeerAddress[] {
-    const { roster, members } = this.#deps
-    const sponsored = members().filter(({ name, life }) => life === sponsoredLife && isDataPlane(name))
-    return [...new Map([...sponsored, ...roster.list()].map((node) => [node.name, node])).values()]
   }
 
   async #call(

@@ -1,4 +1,4 @@
-// Tells the mesh which data planes this node carries.
+// Tells the mesh which data planes this node carries or sponsors.
 //
 // A notice can be lost unseen, when two nodes dial each other and one connection gives way. So the digest of
 // the claims is repeated, and a node that knows another one asks for the list.
@@ -15,12 +15,15 @@ export const toldClaims = z.object({
   digest: z.string().max(64),
   /** All claims of the node, or nothing in a repetition. */
   claims: z.array(z.object({ name: z.string().max(255), life: z.int() })).optional(),
+  /** The data planes that the node sponsors and does not carry. Nothing else shows that they may serve. */
+  unlinked: z.array(z.string().max(255)).optional(),
 })
 export type Claims = z.infer<typeof toldClaims>
 
 export interface ClaimTellerDeps {
   readonly mesh: Pick<Membership, 'peer' | 'connectedNames'>
   readonly links: CarriedLinks
+  readonly sponsored: () => readonly { readonly name: string }[]
   /** Called after each round of notices with the list. */
   readonly onTold: () => void
   readonly clock: Clock
@@ -57,10 +60,11 @@ export class ClaimTeller {
   }
 
   #tellUntold(): void {
-    const { mesh, links, onTold } = this.#deps
+    const { mesh, links, sponsored, onTold } = this.#deps
     const claims = links.all().map(({ name, life }) => ({ name, life }))
-    const digest = hash('sha256', JSON.stringify(claims))
-    for (const name of this.#untold) mesh.peer(name)?.notify(claimMethods.tell, { digest, claims })
+    const unlinked = sponsored().flatMap(({ name }) => (links.named(name).length > 0 ? [] : name))
+    const digest = hash('sha256', JSON.stringify([claims, unlinked]))
+    for (const name of this.#untold) mesh.peer(name)?.notify(claimMethods.tell, { digest, claims, unlinked })
     this.#untold.clear()
     this.#repeatLater(digest)
     onTold()

@@ -11,6 +11,7 @@ import type { Position } from '../../base/stamp.ts'
 import type { PushTarget } from '../delivery/change-pusher.ts'
 import type { Member, MemberStatus } from '../membership/member.ts'
 import type { Membership } from '../membership/membership.ts'
+import { type NodeIdentity, sponsoredLife } from '../membership/registry.ts'
 import type { Registration } from '../membership/roster.ts'
 import type { Peer } from '../transport/transport.ts'
 import type { CarriedLinks } from './carried-links.ts'
@@ -21,8 +22,10 @@ export interface RelayDeps {
   readonly mesh: Pick<Membership, 'peer' | 'connectedNames' | 'statusOf'>
   /** Undefined unless this node is a control plane. */
   readonly links: CarriedLinks | undefined
-  /** Returns the rows of the data planes, and those that this node sponsors. */
+  /** Returns the rows of the data planes. */
   readonly registered: () => readonly Registration[]
+  /** Returns the data planes that this node sponsors, and that have no row yet. */
+  readonly sponsored: () => readonly NodeIdentity[]
   readonly onStatus: (member: Member) => void
   readonly clock: Clock
   readonly logger: Logger
@@ -35,6 +38,7 @@ interface Carrier {
   readonly life: Position
   readonly digest: string
   readonly claims: ReadonlyMap<string, readonly Receiver[]>
+  readonly unlinked: readonly string[]
 }
 
 interface Route extends Receiver, PushTarget {}
@@ -48,9 +52,9 @@ export class Relay {
   #members: ReadonlyMap<string, Member> = new Map()
 
   constructor(deps: RelayDeps) {
-    const { mesh, links, clock } = deps
+    const { mesh, links, sponsored, clock } = deps
     this.#deps = deps
-    this.#teller = links && new ClaimTeller({ mesh, links, onTold: () => this.update(), clock })
+    this.#teller = links && new ClaimTeller({ mesh, links, sponsored, onTold: () => this.update(), clock })
   }
 
   /** Returns the data planes. Those without a carrier have failed. */
@@ -88,6 +92,11 @@ export class Relay {
     this.#teller?.tell(name)
   }
 
+  onSponsoredChanged(): void {
+    this.#teller?.tell(...this.#deps.mesh.connectedNames())
+    this.update()
+  }
+
   /** Reports the data planes whose status has changed, after a change of rows, claims or carriers. */
   update(): void {
     const { mesh, registered, onStatus, clock, logger } = this.#deps
@@ -96,7 +105,7 @@ export class Relay {
     const before = this.#members
     // A node that has started from its copy knows few rows.
     const claimed = this.#claims().map(({ name, life }) => ({ name, life, address: '', hasLeft: false }))
-    const nodes = new Map([...claimed, ...registered()].map((node) => [node.name, node]))
+    const nodes = new Map([...claimed, ...this.#sponsored(), ...registered()].map((one) => [one.name, one]))
     const members = [...nodes.values()].map(({ name, address, life, hasLeft }): Member => {
       const status = hasLeft ? 'left' : (this.statusOf(name) ?? 'failed')
       const known = before.get(name)
@@ -115,6 +124,13 @@ export class Relay {
 
   stop(): void {
     this.#teller?.stop()
+  }
+
+  /** Without a row or a link, these are members all the same, so that a question to all names them. */
+  #sponsored() {
+    const others = [...this.#carriers.values()].flatMap(({ unlinked }) => unlinked)
+    const all = [...others.map((name) => ({ name, address: '' })), ...this.#deps.sponsored()]
+    return all.map(({ name, address }) => ({ name, address, life: sponsoredLife, hasLeft: false }))
   }
 
   #claims(): Receiver[] {
@@ -146,12 +162,13 @@ export class Relay {
     return peer ? this.#callsOn(peer).call(...call) : Promise.reject(new RpcClosed())
   }
 
-  #onClaims(peer: Peer, { digest, claims }: Claims): void {
+  #onClaims(peer: Peer, { digest, claims, unlinked = [] }: Claims): void {
     if (claims) {
       this.#carriers.set(peer.name, {
         life: peer.life,
         digest,
         claims: Map.groupBy(claims, ({ name }) => name),
+        unlinked,
       })
       this.update()
     } else if (digest !== this.#carriers.get(peer.name)?.digest) peer.notify(claimMethods.ask, null)

@@ -1,6 +1,7 @@
 // A new data plane, n3, starts from the copy of n1, which lacks the datastore. n2 has it, and writes.
 import { expect } from 'chai'
 import type { DeliveryReport } from '../../../src/cluster/delivery/acknowledgements.ts'
+import type { NodeReply } from '../../../src/reports/node-reports.ts'
 import { cutFromNodes, Ends } from '../ambush-steps.ts'
 import { cutOff } from '../copy-faults.ts'
 import type { CopySettings, Directory, NodeSettings } from '../node.ts'
@@ -90,6 +91,26 @@ describe('a simulated data plane with a sponsor @slow', () => {
       reconnect()
       run(3000)
       expect(laggingOfWrite()).deep.equal([node(3).name])
+    }))
+
+  it('gets the questions of other nodes, such as marks, and is named by them while it is cut off', () =>
+    inOutage(({ world, node, run, start, awaitServing, ends }) => {
+      const laggingOfQuestion = () => {
+        let replies: ReadonlyMap<string, NodeReply> = new Map()
+        void node(2)
+          .agent.cluster.ask('ping', undefined)
+          .then((all) => (replies = all))
+        world.scheduler.runUntil(() => replies.size > 0, 20_000, 1)
+        expect([...replies.keys()]).include(node(3).name)
+        return [...replies].flatMap(([name, reply]) => ('error' in reply ? name : []))
+      }
+      start()
+      awaitServing()
+      run(500)
+      expect(laggingOfQuestion()).deep.equal([])
+      cutFromNodes(world, node(3).host, ends)
+      run(20_000)
+      expect(laggingOfQuestion()).deep.equal([node(3).name])
     }))
 
   it('makes its sponsor name itself in a write that commits just before the registration', () =>

@@ -113,6 +113,8 @@ describe('writes beside a sponsor that is cut off from Postgres', () => {
     cut(link)
     await expectSponsorNamed()
     expect((await membersOfWriter())[0]).to.include({ status: 'failed', sponsor: await nameOf(sponsor) })
+    const asked = await writer.askGateway('PUT', '/debug/cluster/log-level/info')
+    expect(asked.headers.get('x-troop-lagging')).to.equal(await nameOf(dataPlane))
   })
 
   for (const signal of ['SIGKILL', 'SIGQUIT'] as const)

@@ -16,7 +16,8 @@ function pair() {
   const wire = { losesNotices: false }
   const relayOf = (other: 'carrier' | 'writer', own?: CarriedLinks) => {
     const mesh = { peer: () => peers[other], connectedNames: () => [other], statusOf: () => 'alive' } as never
-    return new Relay({ mesh, links: own, registered: () => [], onStatus() {}, clock, logger })
+    const none = () => []
+    return new Relay({ mesh, links: own, registered: none, sponsored: none, onStatus() {}, clock, logger })
   }
   const relays = { carrier: relayOf('writer', links), writer: relayOf('carrier') }
   const peerOf = (name: 'carrier' | 'writer'): object => {
