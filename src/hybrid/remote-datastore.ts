@@ -187,12 +187,17 @@ export function remoteCounters(calls: Calls): CountAll {
  * @throws {DatastoreAway} if it lacks one of `needed`
  * @throws {DatastoreTooNew}
  */
-export async function requireRemoteSchema(calls: Calls, needed: NeededMigrations): Promise<void> {
+export async function requireRemoteSchema(
+  calls: Calls,
+  needed: NeededMigrations,
+  onLacking?: () => void,
+): Promise<void> {
   const { migrations, requirements } = await calls.call('schema', [])
   requireVersion(requirements)
   for (const [table, names] of needed) {
     const missing = names.find((name) => !migrations[table]?.includes(name))
     if (missing === undefined) continue
+    onLacking?.()
     const hint = 'upgrade the control planes first, and give them the custom plugins of the data planes'
     throw new DatastoreAway(
       undefined,

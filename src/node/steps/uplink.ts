@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { Keyring } from '../../base/keyring.ts'
 import type { Position } from '../../base/stamp.ts'
+import { Throttle } from '../../base/throttle.ts'
 import { neededMigrations } from '../../datastore/postgres/migrate.ts'
 import { LinkPeers } from '../../hybrid/link-peers.ts'
 import { UplinkPermits } from '../../hybrid/permits.ts'
@@ -25,6 +26,8 @@ import { createUplink } from '../host/uplink-options.ts'
 import { readName } from '../host/working-dir.ts'
 import type { NodeDatastore, WithPlugins } from './node-datastore.ts'
 
+const searchGapMs = 5000
+
 export function openUplink(node: WithPlugins): NodeDatastore {
   const { options, setup, services, life, linkCertificates } = node
   const { config } = setup
@@ -41,6 +44,9 @@ export function openUplink(node: WithPlugins): NodeDatastore {
     )
   const keyring = new Keyring(config.keyring_keys)
   const calls = new RemoteCalls(uplink, keyring)
+  // During an upgrade, another control plane may have the migrations that this one lacks.
+  const search = new Throttle(clock, searchGapMs, () => uplink.relink())
+  life.resources.defer('search for a control plane', () => search.cancel())
   return {
     description: describeControlPlanes(config),
     database: undefined,
@@ -60,7 +66,8 @@ export function openUplink(node: WithPlugins): NodeDatastore {
     writerOf: (agent) => remoteWriter(calls, (position) => reach(node, agent, position)),
     decidePermits: (agent, onOutcome) => new UplinkPermits(uplink, agent.cluster, clock, onOutcome),
     readMarks: () => calls.call('marks', []),
-    requireSchema: (plugins) => requireRemoteSchema(calls, neededMigrations(migrationModules(plugins))),
+    requireSchema: (plugins) =>
+      requireRemoteSchema(calls, neededMigrations(migrationModules(plugins)), () => search.call()),
     takeSecrets: ({ keyring_keys }) => keyring.replace(keyring_keys),
   }
 }

@@ -2,9 +2,10 @@
 import { expect } from 'chai'
 import { type TestServer, testServer } from '../../support/datastore/postgres.ts'
 import { freeAddress } from '../../support/network/free-port.ts'
+import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { applyToAll, untilCurrent, untilResumable } from '../../support/node/far-planes.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { Planes } from '../../support/node/planes.ts'
+import { linkAddress, Planes } from '../../support/node/planes.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { expectWaiting } from '../../support/node/sponsoring.ts'
 
@@ -29,7 +30,7 @@ describe('a new data plane beside nodes of 0.7.0, while Postgres is down', () =>
     old = await planes.startControlPlane({}, { checkout: release.dir })
     oldDataPlane = await planes.startDataPlane([current], {}, { checkout: release.dir })
     await untilCurrent(old, 3)
-    await untilResumable(current)
+    await Promise.all([current, oldDataPlane].map(untilResumable))
     await server.stop()
   })
   after(() => resources.disposeAsync())
@@ -51,5 +52,19 @@ describe('a new data plane beside nodes of 0.7.0, while Postgres is down', () =>
     await untilCurrent(old, 4)
     const { headers } = await old.askGateway('DELETE', '/key-auths/revoked')
     expect([headers.get('x-troop-applied'), await statuses()]).to.deep.equal(['4/4', [401, 401]])
+  })
+
+  it('leaves a control plane that lacks a migration, once Postgres is back', async () => {
+    const port = Number(linkAddress(current).split(':')[1])
+    const link = resources.adopt(await TcpProxy.to('127.0.0.1', port), (made) => made.stop())
+    link.cut()
+    link.isolate()
+    // A node that asks for a sponsor would move on after the refusal.
+    const cluster = { start_without_postgres: 'never' }
+    const node = await planes.prepareDataPlane([old, `127.0.0.1:${link.port}`], { cluster })
+    const launched = node.launch()
+    await node.logged(/lacks the migration/)
+    link.mend()
+    await launched
   })
 })
