@@ -246,7 +246,7 @@ export class Oracle {
     // It may find out late, where it had heard of what was lost and had not got there.
     if (reason === 'other-history' && this.#historiesLost > 0) record.isOutlived = true
     // In another history, a later registration can have a lower position.
-    if (reason === 'other-history') record.startLife &&= 0
+    if (reason === 'other-history' && record.lives.length > 0) record.startLife = 0
   }
 
   /** A read of its was carried out. */
