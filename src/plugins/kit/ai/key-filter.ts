@@ -6,7 +6,7 @@ import { longestFirst, replaceSecrets, secretCharsMin, spellingsOf } from '../..
 import type { PluginHeaders } from '../../api/request.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import type { Provider } from './llm-fields.ts'
-import { dataOf, eventEnd } from './usage-event.ts'
+import { dataOf, eventEnd, splitEvents } from './usage-event.ts'
 
 /** Errors are shorter. A longer event or body passes without waiting for its end. */
 const errorBytesMax = 16 * 1024
@@ -64,12 +64,13 @@ export class KeyFilter {
     const clean = (part: string) => {
       const spellings = this.#spellingsFor(part, ofStart)
       // Some providers send blank lines until their answer is ready.
-      if (end.test(part)) ofStart = undefined
+      if (end.test(isStream ? part.slice(-3) : part)) ofStart = undefined
       else if (/[^\s[]/.test(part)) ofStart = spellings
       return replaceSecrets(part, spellings, 'REDACTED')
     }
     for await (const chunk of body) {
-      const parts = (held + chunk.toString('latin1')).split(end)
+      const received = held + chunk.toString('latin1')
+      const parts = isStream ? splitEvents(received) : received.split(end)
       const last = parts.at(-1) ?? ''
       const isFramed = isStream || (/json|^$/i.test(contentType) && /^\s*\{/.test(last))
       const waits = isFramed && !ofStart && !end.test(last) && last.length <= errorBytesMax

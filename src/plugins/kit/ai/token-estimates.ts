@@ -60,7 +60,10 @@ export function estimateAnswer(piece: Json): number {
   let bytes = 0
   const values = [piece]
   for (const value of values) {
-    for (const [name, member] of Object.entries(value ?? {})) {
+    if (Array.isArray(value)) for (const element of value) values.push(element)
+    if (!isObject(value)) continue
+    for (const name of Object.keys(value)) {
+      const member = value[name]
       if (typeof member === 'object') values.push(member)
       else if (typeof member === 'string' && textNames.has(name)) bytes += Buffer.byteLength(member)
     }

@@ -8,6 +8,18 @@ const eventBytesMax = 16 * 1024
 /** Matches after the empty line that ends a server-sent event. */
 export const eventEnd = /(?<=\n\r?\n|\r\r)/
 
+/** Equals `text.split(eventEnd)`, which tests every character and would dominate the cost of a stream. */
+export function splitEvents(text: string): string[] {
+  if (text.includes('\r')) return text.split(eventEnd)
+  const events: string[] = []
+  let start = 0
+  for (let at = text.indexOf('\n\n'); at >= 0 && at + 2 < text.length; at = text.indexOf('\n\n', at + 1)) {
+    events.push(text.slice(start, at + 2))
+    start = at + 2
+  }
+  return [...events, text.slice(start)]
+}
+
 /** Joins the `data` lines of an event. */
 export function dataOf(event: string): string {
   return event.match(/(?<=(?:^\ufeff?|[\r\n])data:)[^\r\n]*/g)?.join('\n') ?? ''
@@ -25,7 +37,7 @@ export function withUsageEvent(prompt: JsonObject): JsonObject {
 export async function* dropUsageEvent(body: AsyncIterable<Buffer>): AsyncIterable<Uint8Array> {
   let held = ''
   for await (const chunk of body) {
-    const events = (held + chunk.toString('latin1')).split(eventEnd)
+    const events = splitEvents(held + chunk.toString('latin1'))
     const last = events.at(-1) ?? ''
     held = eventEnd.test(last) || last.length > eventBytesMax ? '' : (events.pop() ?? '')
     const kept = events.filter((event) => !isUsageEvent(event)).join('')

@@ -2,7 +2,7 @@
 // those of Anthropic, Gemini and Cohere. Each comes in one JSON text, or in server-sent events.
 import { isObject, type Json, type JsonObject, tryParseJson, tryParseObject } from '../../../base/json.ts'
 import { estimateAnswer } from './token-estimates.ts'
-import { dataOf, eventEnd } from './usage-event.ts'
+import { dataOf, eventEnd, splitEvents } from './usage-event.ts'
 
 /** Of a longer event or body, only the end is kept, where providers put the usage. */
 const heldBytesMax = 256 * 1024
@@ -67,7 +67,7 @@ export class UsageReader {
 
   write(chunk: Uint8Array): void {
     const bytes = this.#held + Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length).toString('latin1')
-    for (const part of this.#isStream ? bytes.split(eventEnd) : [bytes]) {
+    for (const part of this.#isStream ? splitEvents(bytes) : [bytes]) {
       this.#held = part.length > heldBytesMax ? part.slice(-heldBytesMax / 4) : part
       if (this.#isStream && eventEnd.test(part.slice(-3))) this.flush()
     }
