@@ -63,6 +63,8 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
         /five plugins \| \*\*\d/,
         /upload of 10 MB \| \*\*\d/,
         /callers \| \*\*\d/,
+        /20 events \| \*\*\d/,
+        /echo of 1 MB \| \*\*\d/,
         /\| HAProxy \| \d/,
       ],
     },

@@ -26,7 +26,7 @@ const plans = {
 } satisfies Record<string, Plan>
 
 /** Each kind of traffic starts all proxies again. The toy run of `soak` sends the other kinds too. */
-const toyTraffics = ['plugins', 'upload', 'jwt']
+const toyTraffics = ['plugins', 'upload', 'jwt', 'events', 'tcp']
 
 export async function bench(options: BenchOptions): Promise<string> {
   const nginx = findProgram('nginx')
@@ -71,7 +71,7 @@ function fieldOf({ peers: names = Object.keys(peers), against = [] }: BenchOptio
     if (name === 'none') return []
     if (!(name in peers))
       throw new Error(`--peers: expected ${Object.keys(peers).join(', ')} or none, got "${name}"`)
-    const program = name === 'node' ? process.execPath : findProgram(name)
+    const program = name === 'node' ? process.execPath : findProgram(peers[name as Peer].program ?? name)
     return program === undefined ? [] : [{ name: name as Peer, program }]
   })
   const checkouts = [...against.map((checkout) => resolve(checkout)), root]

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { systemClock } from '../../../src/base/clock.ts'
 import { shuffledTokens } from './callers.ts'
 import { type Connection, openSocket } from './connection.ts'
+import { EventStream } from './event-stream.ts'
 import { Http1Connection } from './http1-connection.ts'
 import { Http2Connection } from './http2-connection.ts'
 import { gapMs, napMs } from './pace.ts'
@@ -29,7 +30,7 @@ export class Client {
     const exchange = { ...exchangeOf(traffic), ...credentials }
     const open = () => openConnection(port, traffic, exchange)
     if (traffic.isClosing) return new Client(Array(atOnce).fill(reconnecting(open)))
-    const streams = isMultiplexed(traffic) ? streamsPerConnection : 1
+    const streams = isMultiplexed(traffic) && !traffic.hasEvents ? streamsPerConnection : 1
     const connections = await Promise.all(Array.from({ length: Math.ceil(atOnce / streams) }, open))
     return new Client(connections.flatMap((connection) => Array(streams).fill(connection)))
   }
@@ -100,10 +101,12 @@ export class Client {
 }
 
 async function openConnection(port: number, traffic: Traffic, exchange: Exchange): Promise<Connection> {
+  if (traffic.hasEvents) return EventStream.open(port, traffic, exchange)
   if (isMultiplexed(traffic)) return new Http2Connection(await openSocket(port, 'h2'), exchange)
   const socket = await openSocket(port, hasTls(traffic) ? 'http/1.1' : undefined)
   const connection = new Http1Connection(socket, exchange)
   if (traffic.protocol === 'websocket') await connection.upgrade()
+  if (traffic.protocol === 'tcp') connection.omitHeads()
   return connection
 }
 

@@ -29,6 +29,8 @@ const secureContext = createSecureContext({
   ecdhCurve: 'X25519',
 })
 
+export const tlsOptions = { secureContext, servername: 'localhost', rejectUnauthorized: false }
+
 /** All sockets read into this buffer. A new one for each read would make the load dearer than nginx. */
 const buffer = Buffer.allocUnsafeSlow(64 * 1024)
 
@@ -39,8 +41,7 @@ const buffer = Buffer.allocUnsafeSlow(64 * 1024)
 export async function openSocket(port: number, alpn?: 'http/1.1' | 'h2'): Promise<Socket> {
   const callback = (length: number): boolean => socket.emit('read', buffer.subarray(0, length))
   const tcp = { host: '127.0.0.1', port, onread: { buffer, callback } }
-  const tls = { secureContext, servername: 'localhost', rejectUnauthorized: false }
-  const socket = alpn ? connectTls({ ...tcp, ...tls, ALPNProtocols: [alpn] }) : connect(tcp)
+  const socket = alpn ? connectTls({ ...tcp, ...tlsOptions, ALPNProtocols: [alpn] }) : connect(tcp)
   await once(socket.setNoDelay(true), alpn ? 'secureConnect' : 'connect')
   return socket
 }

@@ -8,7 +8,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { callers, publicKey } from './callers.ts'
 import { headEnd } from './head-reader.ts'
-import { trafficOf } from './traffic.ts'
+import { hasTls, trafficOf } from './traffic.ts'
 
 const [id = '', port, upstreamPort] = process.argv.slice(2)
 const traffic = trafficOf(id)
@@ -17,7 +17,7 @@ const idle: Socket[] = []
 const ignore = () => {}
 
 function createFloor(): Server {
-  if (traffic.protocol === 'http') return createServer({ noDelay: true }, relay)
+  if (!hasTls(traffic)) return createServer({ noDelay: true }, relay)
   return createTlsServer(tls, traffic.isClosing ? relayOnce : traffic.hasTokens ? verifyingRelay() : relay)
 }
 

@@ -36,9 +36,15 @@ export class Http1Connection implements Connection {
 
   /** Makes the connection a WebSocket. */
   async upgrade(): Promise<void> {
+    this.omitHeads()
     this.#state = 'upgrade'
-    this.#request = this.#exchange.body as Buffer
     await this.#send(this.#head + headEnd)
+  }
+
+  /** From now on, only the bodies are exchanged. */
+  omitHeads(): void {
+    this.#state = 'message'
+    this.#request = this.#exchange.body as Buffer
   }
 
   ask(): Promise<void> {

@@ -30,6 +30,7 @@ export interface KongNode extends AdminApi {
   readonly proxy: string
   readonly tlsPort: number
   readonly gatewayAdmin: string
+  readonly listeners: Readonly<Record<string, string>>
 }
 
 export async function migrateKong(setup: KongSetup): Promise<void> {
@@ -63,7 +64,8 @@ export async function startKong(setup: KongSetup, releases: AsyncDisposableStack
   await askGateway('GET', '/status')
   const [pid, ...more] = await childrenOf(master)
   if (pid === undefined || more.length > 0) throw new Error('Kong does not have exactly one worker')
-  return { pid, master, proxy: `http://127.0.0.1:${port}`, tlsPort, gatewayAdmin, askGateway }
+  const listeners = { stream_listen: String(setup.settings?.stream_listen) }
+  return { pid, master, proxy: `http://127.0.0.1:${port}`, tlsPort, gatewayAdmin, listeners, askGateway }
 }
 
 /**

@@ -13,7 +13,7 @@ import { startKongPeer } from './kong.ts'
 import { addedHeaders, logFormat } from './nginx-plugins.ts'
 import { type CertificateFiles, end, startProgram } from './programs.ts'
 import { type Stage, temporaryDirectory } from './stage.ts'
-import { apiKey, isLarge, isMultiplexed, origin, type Traffic } from './traffic.ts'
+import { apiKey, hasTls, isLarge, isMultiplexed, origin, type Traffic } from './traffic.ts'
 import { portOf } from './troop.ts'
 
 interface PeerSetup {
@@ -32,28 +32,45 @@ export interface Listening {
 
 interface PeerKind {
   readonly name: string
+  /** Default: the peer's key. */
+  readonly program?: string
   /** The share of a node's warm-up that it gets. Programs that are compiled ahead of time need little. */
   readonly warmUpShare: number
   takes(traffic: Traffic): boolean
   start(setup: PeerSetup): Promise<Listening>
 }
 
-export type Peer = 'nginx' | 'kong' | 'haproxy' | 'traefik' | 'caddy' | 'node'
+export type Peer = 'nginx' | 'kong' | 'kong-tuned' | 'haproxy' | 'traefik' | 'caddy' | 'node'
 
 const always = () => true
-const hasNoTokens = ({ hasTokens }: Traffic) => !hasTokens
+const hasNoBudget = ({ hasBudget }: Traffic) => !hasBudget
+const isOnlyHttp = ({ hasTokens, hasBudget, protocol }: Traffic) =>
+  !hasTokens && !hasBudget && protocol !== 'tcp'
+const hasHttpBody = (traffic: Traffic) =>
+  traffic.protocol !== 'tcp' && (traffic.requestBytes ?? traffic.responseBytes) !== undefined
 
-/** By the name of the program. */
 export const peers: Readonly<Record<Peer, PeerKind>> = {
-  // nginx passes tokens on unchecked, so that all rows have the same scale.
+  // nginx passes tokens on unchecked and keeps no budget, so that all rows have the same scale.
   nginx: { name: 'nginx', takes: always, warmUpShare: 0.02, start: nginx },
   // Kong's warm-up must pass through all callers, to fill its cache.
-  kong: { name: 'Kong', takes: always, warmUpShare: 0.3, start: kong },
-  haproxy: { name: 'HAProxy', takes: always, warmUpShare: 0.02, start: haproxy },
-  traefik: { name: 'Traefik', takes: hasNoTokens, warmUpShare: 0.02, start: traefik },
-  caddy: { name: 'Caddy', takes: hasNoTokens, warmUpShare: 0.02, start: caddy },
+  kong: { name: 'Kong', takes: hasNoBudget, warmUpShare: 0.3, start: kong },
+  'kong-tuned': {
+    name: 'Kong, 64 KiB buffers',
+    program: 'kong',
+    takes: hasHttpBody,
+    warmUpShare: 0.3,
+    start: tunedKong,
+  },
+  haproxy: { name: 'HAProxy', takes: hasNoBudget, warmUpShare: 0.02, start: haproxy },
+  traefik: { name: 'Traefik', takes: isOnlyHttp, warmUpShare: 0.02, start: traefik },
+  caddy: { name: 'Caddy', takes: isOnlyHttp, warmUpShare: 0.02, start: caddy },
   // node:http2 alone costs more than a whole request through Troop, so it is no floor.
-  node: { name: 'bare Node', takes: (traffic) => !isMultiplexed(traffic), warmUpShare: 0.5, start: floor },
+  node: {
+    name: 'bare Node',
+    takes: (traffic) => !isMultiplexed(traffic) && hasNoBudget(traffic),
+    warmUpShare: 0.5,
+    start: floor,
+  },
 }
 
 export interface InstalledPeer {
@@ -78,15 +95,19 @@ export async function startPeer(
 }
 
 async function nginx(setup: PeerSetup): Promise<Listening> {
-  const server = await Nginx.start(setup.program, ({ port }) => nginxConfig(setup, port))
+  const server = await (setup.traffic.protocol === 'tcp'
+    ? Nginx.start(setup.program, ({ port }) => nginxTcpConfig(setup, port), { block: 'stream' })
+    : Nginx.start(setup.program, ({ port }) => nginxConfig(setup, port)))
   setup.releases.defer(() => server.stop())
   return { pid: server.pid, port: server.port }
 }
 
+function nginxTcpConfig({ upstream }: PeerSetup, port: number): string {
+  return `server { listen 127.0.0.1:${port}; proxy_pass ${upstream}; proxy_buffer_size ${largeBufferBytes}; }`
+}
+
 function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number): string {
-  const flags = { http: '', https: 'ssl', http2: 'ssl http2', grpc: 'ssl http2', websocket: 'ssl' }[
-    traffic.protocol
-  ]
+  const flags = `${hasTls(traffic) ? 'ssl' : ''} ${isMultiplexed(traffic) ? 'http2' : ''}`
   const module = traffic.protocol === 'grpc' ? 'grpc' : 'proxy'
   const plugins = `if ($consumer = "") { return 401; }
     ${addedHeaders}
@@ -121,16 +142,24 @@ function nginxConfig({ traffic, upstream, files, dir }: PeerSetup, port: number)
     }`
 }
 
-async function kong({ program, traffic, upstream, dir, releases }: PeerSetup): Promise<Listening> {
-  const buffers = {
+function tunedKong(setup: PeerSetup): Promise<Listening> {
+  return kong(setup, {
     nginx_http_client_body_buffer_size: largeBufferBytes,
-    ...(isLarge(traffic) && {
+    ...(isLarge(setup.traffic) && {
       nginx_proxy_proxy_buffer_size: largeBufferBytes,
       nginx_proxy_proxy_buffers: `8 ${largeBufferBytes}`,
     }),
-  }
+  })
+}
+
+async function kong(
+  { program, traffic, upstream, dir, releases }: PeerSetup,
+  buffers = {},
+): Promise<Listening> {
+  const stream = traffic.protocol === 'tcp' && { stream_listen: `127.0.0.1:${await freePort()}` }
+  const settings = { ...buffers, ...stream }
   const upstreamPort = Number(upstream.split(':')[1])
-  const peer = { program, settings: buffers, traffics: [traffic], upstreamPortOf: () => upstreamPort, dir }
+  const peer = { program, settings, traffics: [traffic], upstreamPortOf: () => upstreamPort, dir }
   const node = await startKongPeer(peer, releases)
   return { pid: node.pid, port: portOf(node, traffic) }
 }
@@ -165,25 +194,28 @@ function haproxyConfig({ traffic, upstream, files, dir }: PeerSetup, port: numbe
   http-request deny deny_status 401 unless { var(txn.token),jwt_verify(RS256,"${dir}/key.pem") -m int 1 }
   http-request deny deny_status 401 unless { var(txn.token),jwt_payload_query('$.exp','int'),sub(txn.now) -m int gt 0 }
   http-request set-header X-Consumer-Username %[var(txn.caller)]`
+  const forwarding = `option forwardfor
+  http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]
+  http-request set-header X-Forwarded-Host %[req.hdr(host)]`
+  const isTcp = traffic.protocol === 'tcp'
   return `global
   nbthread 1
   ${isLarge(traffic) ? `tune.bufsize ${largeBufferBytes}` : ''}
   maxconn 2000
 defaults
-  mode http
+  mode ${isTcp ? 'tcp' : 'http'}
   timeout connect 5s
   timeout client 60s
   timeout server 60s
 frontend all
-  bind 127.0.0.1:${port} ${traffic.protocol === 'http' ? '' : `ssl crt ${files.both} alpn h2,http/1.1`}
-  option forwardfor
-  http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]
-  http-request set-header X-Forwarded-Host %[req.hdr(host)]
+  bind 127.0.0.1:${port} ${hasTls(traffic) ? `ssl crt ${files.both} alpn h2,http/1.1` : ''}
+  ${isTcp ? '' : forwarding}
   ${traffic.hasPlugins ? plugins : ''}
   ${traffic.hasTokens ? tokens : ''}
   default_backend up
 backend up
-  http-reuse always
+  ${isTcp ? '' : 'http-reuse always'}
+  ${traffic.hasEvents ? 'option http-no-delay' : ''}
   server one ${upstream} ${traffic.protocol === 'grpc' ? 'proto h2' : ''}
 `
 }
@@ -239,7 +271,6 @@ async function caddy(setup: PeerSetup): Promise<Listening> {
 }
 
 function caddyfile({ traffic, upstream, files, dir }: PeerSetup, port: number): string {
-  const hasTls = traffic.protocol !== 'http'
   const plugins = `@unknown not header apikey ${apiKey}
     respond @unknown 401
     header Access-Control-Allow-Origin ${origin}
@@ -257,9 +288,9 @@ function caddyfile({ traffic, upstream, files, dir }: PeerSetup, port: number): 
       protocols h1 h2
     }
   }
-  ${hasTls ? 'https' : 'http'}://localhost:${port} {
+  ${hasTls(traffic) ? 'https' : 'http'}://localhost:${port} {
     bind 127.0.0.1
-    ${hasTls ? `tls ${files.certificate} ${files.key}` : ''}
+    ${hasTls(traffic) ? `tls ${files.certificate} ${files.key}` : ''}
     ${traffic.hasPlugins ? plugins : ''}
     reverse_proxy ${traffic.protocol === 'grpc' ? 'h2c' : 'http'}://${upstream} {
       transport http {

@@ -1,10 +1,13 @@
 // What all proxies of a run share: the cores, the certificate and the servers behind them.
+import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../../support/network/free-port.ts'
 import { Nginx, type NginxPlace } from '../../support/programs/nginx.ts'
 import type { Cores } from './cores.ts'
+import { createEventUpstream } from './event-upstream.ts'
 import { type CertificateFiles, end, startProgram, writeCertificate } from './programs.ts'
 import { browsing, exchangeOf, type Traffic, trafficOf } from './traffic.ts'
 
@@ -37,7 +40,13 @@ export async function setStage(nginx: string, releases: AsyncDisposableStack): P
   await writeFile(join(json.place.files, 'download'), exchangeOf(trafficOf('download')).responseBody)
   const grpcPort = await startUpstream('grpc-upstream.ts', releases)
   const bodyPort = await startUpstream('body-upstream.ts', releases)
+  const echoPort = await startUpstream('echo-upstream.ts', releases)
+  const events = createEventUpstream()
+  await once(events.listen(0, '127.0.0.1'), 'listening')
+  releases.defer(() => void events.close())
   const upstreamPortOf = (traffic: Traffic) => {
+    if (traffic.hasEvents) return (events.address() as AddressInfo).port
+    if (traffic.protocol === 'tcp') return echoPort
     if (traffic.protocol === 'grpc') return grpcPort
     return exchangeOf(traffic).body === undefined ? json.port : bodyPort
   }

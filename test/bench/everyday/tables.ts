@@ -9,7 +9,7 @@ import { busyPercentOf, cpuUsOf, rateOf, sumOf } from './turns.ts'
 const floorName = peers.node.name
 /** Every other contender is a gateway, to which the table gives Troop's ratio. */
 const proxyNames = Object.values(peers)
-  .filter((peer) => peer !== peers.kong)
+  .filter((peer) => peer !== peers.kong && peer !== peers['kong-tuned'])
   .map(({ name }) => name)
 
 export function tablesOf(comparisons: readonly Comparison[]): string {

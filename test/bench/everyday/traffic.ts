@@ -7,12 +7,16 @@ export interface Traffic {
   readonly id: string
   readonly name: string
   /** All but `http` have TLS, unless they are plain. */
-  readonly protocol: 'http' | 'https' | 'http2' | 'grpc' | 'websocket'
+  readonly protocol: 'http' | 'https' | 'http2' | 'grpc' | 'websocket' | 'tcp'
   readonly isPlain?: true
   /** The proxy checks a key, adds CORS headers, limits the rate, keeps metrics and writes a log. */
   readonly hasPlugins?: true
   /** Each request has the JWT of one of many callers, which the proxy verifies. */
   readonly hasTokens?: true
+  /** Responses stay open, and a burst of events counts as one request. */
+  readonly hasEvents?: true
+  /** The events are a model's answer, which passes ai-proxy and ai-budget. */
+  readonly hasBudget?: true
   /** Each request has a connection of its own, with a full handshake. */
   readonly isClosing?: true
   /** The traffic is also sent at a fixed rate, for the times of the slowest requests. */
@@ -51,12 +55,32 @@ export const traffics: readonly Traffic[] = [
   { id: 'jwt', name: 'jwt, 10,000 callers', protocol: 'https', hasTokens: true },
 ]
 
+const events = { hasEvents: true } as const
+const megabyte = { requestBytes: 1_000_000, atOnce: 8, weight: 100 } as const
+
+/** These run only if `--only` names them. */
+const streamTraffics: readonly Traffic[] = [
+  { id: 'events-plain', name: '20 events, plain', protocol: 'http', ...events },
+  { id: 'events', name: '20 events', protocol: 'https', ...events },
+  { id: 'events-http2', name: '20 events, HTTP/2', protocol: 'http2', ...events },
+  {
+    id: 'events-ai',
+    name: '20 events, ai-budget',
+    protocol: 'https',
+    ...events,
+    hasBudget: true,
+    weight: 10,
+  },
+  { id: 'upload-1mb', name: 'An upload of 1 MB', protocol: 'https', ...megabyte },
+  { id: 'tcp', name: 'A TCP echo of 1 MB', protocol: 'tcp', isPlain: true, ...megabyte },
+]
+
 export function hasTls({ protocol, isPlain }: Traffic): boolean {
   return protocol !== 'http' && !isPlain
 }
 
 export function isLarge({ requestBytes, responseBytes }: Traffic): boolean {
-  return requestBytes === largeBytes || responseBytes === largeBytes
+  return (requestBytes ?? responseBytes ?? 0) >= megabyte.requestBytes
 }
 
 export function isMultiplexed({ protocol }: Traffic): boolean {
@@ -64,9 +88,10 @@ export function isMultiplexed({ protocol }: Traffic): boolean {
 }
 
 export function trafficOf(id: string): Traffic {
-  const traffic = traffics.find((one) => one.id === id)
+  const known = [...traffics, ...streamTraffics]
+  const traffic = known.find((one) => one.id === id)
   if (traffic !== undefined) return traffic
-  throw new Error(`--only: expected ${traffics.map((one) => one.id).join(', ')}, got "${id}"`)
+  throw new Error(`--only: expected ${known.map((one) => one.id).join(', ')}, got "${id}"`)
 }
 
 export interface Exchange {
@@ -126,6 +151,7 @@ export const exchangeOf = memoize((traffic: Traffic): Exchange => {
   if (protocol === 'grpc') return calling
   const target = `/${id}${browsing.target}`
   if (protocol === 'websocket') return chatting(target)
+  if (traffic.hasEvents) return traffic.hasBudget ? prompting(id) : listening(target)
   const headers = {
     ...browserHeaders,
     ...(hasPlugins && { apikey: apiKey }),
@@ -136,6 +162,7 @@ export const exchangeOf = memoize((traffic: Traffic): Exchange => {
     }),
   }
   const body = requestBytes === undefined ? undefined : noise(requestBytes)
+  if (body && protocol === 'tcp') return { method: '', target, headers, body, responseBody: body }
   const responseBody = responseBytes === undefined ? browsing.responseBody : noise(responseBytes)
   return { method: body ? 'POST' : 'GET', target, headers, body, responseBody }
 })
@@ -160,6 +187,32 @@ function chatting(target: string): Exchange {
     body: Buffer.concat([Buffer.of(binaryFrame, masked | message.length, 0, 0, 0, 0), message]),
     responseBody: Buffer.concat([Buffer.of(binaryFrame, message.length), message]),
   }
+}
+
+/** Each event has 50 bytes. */
+function listening(target: string): Exchange {
+  const headers = { accept: 'text/event-stream' }
+  const responseBody = burstOf((i) => `{"price":"${String(i).padStart(30, '0')}"}`)
+  return { method: 'GET', target, headers, body: undefined, responseBody }
+}
+
+/** The events have the format of OpenAI's chat completions, with one word each. */
+function prompting(id: string): Exchange {
+  const prompt = { model: 'small', stream: true, messages: [{ role: 'user', content: 'Count on.' }] }
+  const body = Buffer.from(JSON.stringify(prompt))
+  const headers = { 'content-type': 'application/json', 'content-length': String(body.length) }
+  const completion = { id: 'chatcmpl-1', object: 'chat.completion.chunk', created: 1, model: 'small' }
+  const responseBody = burstOf((i) =>
+    JSON.stringify({
+      ...completion,
+      choices: [{ index: 0, delta: { content: ` ${i}` }, finish_reason: null }],
+    }),
+  )
+  return { method: 'POST', target: `/${id}/v1/chat/completions`, headers, body, responseBody }
+}
+
+function burstOf(dataOf: (index: number) => string): Buffer {
+  return Buffer.from(Array.from({ length: 20 }, (_, i) => `data: ${dataOf(i)}\n\n`).join(''))
 }
 
 /** Returns the same bytes in every process. They never repeat, so a piece in the wrong place is noticed. */

@@ -22,6 +22,8 @@ type LoggingNode = AdminApi & Pick<NodeProcess, 'dir'>
 
 /** Requests per year. No run reaches this limit. */
 const rateLimit = 1_000_000_000
+/** Tokens per month, likewise. */
+const tokenLimit = 1_000_000_000
 
 /** Starts a node on a database of its own. */
 export async function startTroop(
@@ -29,7 +31,14 @@ export async function startTroop(
   { traffics, ...options }: NodeOptions & { readonly traffics: readonly Traffic[] },
   releases: AsyncDisposableStack,
 ): Promise<NodeProcess> {
-  const node = await startNode(stage, await databaseFor(traffics, releases), options, releases)
+  const hasTcp = traffics.some(({ protocol }) => protocol === 'tcp')
+  const settings = { ...(hasTcp && { stream_listen: '127.0.0.1:0' }), ...options.settings }
+  const node = await startNode(
+    stage,
+    await databaseFor(traffics, releases),
+    { ...options, settings },
+    releases,
+  )
   await addRoutes(stage, node, traffics)
   return node
 }
@@ -67,7 +76,11 @@ export async function addRoutes(
   for (const traffic of traffics) await addRoute(node, traffic, stage.upstreamPortOf(traffic))
 }
 
-export function portOf(node: Pick<NodeProcess, 'proxy' | 'tlsPort'>, traffic: Traffic): number {
+export function portOf(
+  node: Pick<NodeProcess, 'proxy' | 'tlsPort'> & Partial<Pick<NodeProcess, 'listeners'>>,
+  traffic: Traffic,
+): number {
+  if (traffic.protocol === 'tcp') return Number(node.listeners?.stream_listen?.split(':').at(-1))
   return hasTls(traffic) ? node.tlsPort : Number(new URL(node.proxy).port)
 }
 
@@ -92,14 +105,31 @@ async function addCallers(database: TestDatabase): Promise<void> {
 
 export async function addRoute(node: LoggingNode, traffic: Traffic, port: number): Promise<void> {
   const { id } = traffic
+  if (traffic.protocol === 'tcp') return addTcpRoute(node, id, port)
   const isGrpc = traffic.protocol === 'grpc'
   const paths = [exchangeOf(traffic).target.split('?')[0] as string]
   const protocols = isGrpc ? ['grpcs'] : ['http', 'https']
   await create(node, '/services', { name: id, protocol: isGrpc ? 'grpc' : 'http', host: '127.0.0.1', port })
   await create(node, `/services/${id}/routes`, { name: id, paths, protocols, strip_path: false })
   if (traffic.hasPlugins) await addPlugins(node, id)
+  if (traffic.hasBudget) await addBudget(node, id, port)
   if (traffic.hasTokens)
     await create(node, `/routes/${id}/plugins`, { name: 'jwt', config: { claims_to_verify: ['exp'] } })
+}
+
+async function addTcpRoute(node: AdminApi, name: string, port: number): Promise<void> {
+  await create(node, '/services', { name, protocol: 'tcp', host: '127.0.0.1', port })
+  await create(node, `/services/${name}/routes`, { name, protocols: ['tcp'], sources: [{ ip: '127.0.0.1' }] })
+}
+
+async function addBudget(node: AdminApi, route: string, port: number): Promise<void> {
+  const options = { upstream_url: `http://127.0.0.1:${port}` }
+  const configs = {
+    'ai-proxy': { route_type: 'preserve', model: { provider: 'openai', options } },
+    'ai-budget': { month: tokenLimit },
+  }
+  for (const [name, config] of Object.entries(configs))
+    await create(node, `/routes/${route}/plugins`, { name, config })
 }
 
 async function addPlugins(node: LoggingNode, route: string): Promise<void> {

@@ -51,8 +51,10 @@ interface Entry extends Result {
 
 export const cpuUsers = ['first node', 'each other node', 'Postgres', 'client']
 
-/** The commits of the local copies follow the last response, and count with their turn. */
-const settleMs = 50
+/** A cluster is idle once it has used less than `idleShareMax` of a core for this long. */
+const settleMs = 100
+const idleShareMax = 0.2
+const settlingsMax = 300
 /** A node closes idle connections to Postgres while other clusters take turns. These writes reopen them. */
 const leadInWrites = 20
 
@@ -64,6 +66,7 @@ export async function compare(load: Load, { clusters, plan, strace, report }: Ru
     if (writers) entries.push({ name: cluster.name, turns: [], cluster, writers })
   }
   await Promise.all(entries.map(({ writers }) => writers.warmUp(plan.warmUps)))
+  for (const { cluster } of entries) await settle(cluster)
   for (let round = 0; round < (load.isFile ? plan.fileRounds : plan.rounds); round++) {
     for (const entry of round % 2 === 0 ? entries : entries.toReversed())
       entry.turns.push(await takeTurn(entry, load, plan))
@@ -80,17 +83,33 @@ export function rateOf({ writes, wallMs }: Turn): number {
 
 async function takeTurn({ cluster, writers }: Entry, { isFile }: Load, plan: Plan): Promise<Turn> {
   if (!isFile) await writers.warmUp(leadInWrites)
-  const before = [...(await serversCpuMs(cluster)), await clientCpuMs()]
+  const before = [...(await settle(cluster)), await clientCpuMs()]
   const startMs = systemClock.monotonic()
   const writes = await (isFile
     ? writers.write(plan.entities)
     : writers.write(Number.POSITIVE_INFINITY, plan.turnMs))
   const wallMs = systemClock.monotonic() - startMs
   const clientMs = await clientCpuMs()
-  await systemClock.sleep(settleMs)
-  const after = [...(await serversCpuMs(cluster)), clientMs]
+  const after = [...(await settle(cluster)), clientMs]
   await writers.clear?.(writes)
+  await settle(cluster)
   return { writes, wallMs, cpuMs: after.map((ms, i) => ms - (before[i] as number)) }
+}
+
+/**
+ * Waits for the work that follows the last response: Troop commits its local copies, and Kong inserts its
+ * cluster events. That work belongs to the turn that caused it. Returns the result of `serversCpuMs`.
+ */
+async function settle(cluster: Cluster): Promise<number[]> {
+  let cpuMs = await serversCpuMs(cluster)
+  for (let i = 0; i < settlingsMax; i++) {
+    const before = cpuMs
+    await systemClock.sleep(settleMs)
+    cpuMs = await serversCpuMs(cluster)
+    const usedMs = cpuMs.reduce((sum, ms, user) => sum + ms - (before[user] as number), 0)
+    if (usedMs < settleMs * idleShareMax) return cpuMs
+  }
+  throw new Error(`${cluster.name} is still busy ${(settlingsMax * settleMs) / 1000} s after its last write`)
 }
 
 async function serversCpuMs({ nodes, postgres }: Cluster): Promise<number[]> {
@@ -114,7 +133,7 @@ async function count(
   await writers.warmUp(leadInWrites)
   const counts = await countWork(strace, cluster, async () => {
     await writers.write(writes)
-    await systemClock.sleep(settleMs)
+    await settle(cluster)
     return writes
   })
   if (counts) await writers.clear?.(writes)
