@@ -24,7 +24,7 @@ jobs:
           - run --shard 3/3
           - release image chart
           - release browser identity guides
-          - release languages plugin-servers functions ai tracing monitoring storage node-26
+          - release languages plugin-servers functions ai tracing monitoring storage node-24.9 node-26
           - release upgrades postgres keys
           - release outages memory autoscaling zones
           - release load

@@ -5,7 +5,6 @@
 // Connections that wait to be accepted are input too. Node accepts one for each turn, so a busy worker would
 // serve all its open connections between any two new ones. While they queue, the batch therefore holds its
 // writes: peers that get nothing send nothing more, and the turns become short.
-import type { Readable, Writable } from 'node:stream'
 import type { Clock } from './clock.ts'
 
 export interface Flushable {
@@ -32,6 +31,11 @@ export class WriteBatch {
     this.#clock = clock
   }
 
+  /** True while writes are held for connections that wait to be accepted. */
+  get isHolding(): boolean {
+    return this.#burst?.heldUntil !== undefined
+  }
+
   /** Calls `flush` at the end of this turn, or once the waiting connections are accepted. */
   add(one: Flushable): void {
     this.#pending.push(one)
@@ -41,20 +45,6 @@ export class WriteBatch {
   /** Makes the flush of `one`, which was added before, come at the end of this turn even during a hold. */
   exempt(one: Flushable): void {
     if (this.#burst) setImmediate(() => one.flush())
-  }
-
-  /** Corks `socket` for the chunks of its pipe while connections wait to be accepted. */
-  addPipesTo(socket: Writable): void {
-    socket.once('pipe', (source: Readable) => {
-      const flush = () => socket.uncork()
-      source.prependListener('data', () => {
-        if (this.#burst?.heldUntil === undefined || socket.writableCorked > 0) return
-        socket.cork()
-        this.add({ flush })
-      })
-      // The owner of the pipe may destroy the socket when the source fails.
-      source.prependOnceListener('close', flush)
-    })
   }
 
   /**

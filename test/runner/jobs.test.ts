@@ -29,9 +29,13 @@ describe('the suites', () => {
     }
   })
 
-  it('of the release are those that .ci/release knows, beside the run on Node 26', () => {
+  it('of the release are those that .ci/release knows, beside the runs on other versions of Node', () => {
     const script = readFileSync(join(root, '.ci', 'release'), 'utf8')
-    expect(/^all=\((.*)\)$/m.exec(script)?.[1]?.split(' ')).to.have.members([...parts, 'node-26'])
+    expect(/^all=\((.*)\)$/m.exec(script)?.[1]?.split(' ')).to.have.members([
+      ...parts,
+      'node-24.9',
+      'node-26',
+    ])
   })
 
   it('are split into shards that have each job once', () => {

@@ -43,7 +43,8 @@ const suites: Readonly<Record<string, () => Job[]>> = {
   ci: () => otherJobs().filter(({ files }) => !files.some((file) => releaseFiles.includes(file))),
   ...Object.fromEntries(Object.entries(releaseParts).map(([name, files]) => [name, () => eachAlone(files)])),
   protocols: protocolJobs,
-  'node-26': () => protocolJobs().map((job) => ({ ...job, runtime: installedNode('node-26') })),
+  'node-24.9': () => protocolJobsOn('node-24.9'),
+  'node-26': () => protocolJobsOn('node-26'),
   full: () => [...otherJobs(), ...everydayJobs()],
   slow: slowJobs,
   clients: () => eachAlone(testsIn('clients')),
@@ -133,9 +134,10 @@ function protocolJobs(): Job[] {
   return deal(files, 3).map((files) => ({ files, tests: 'all' }))
 }
 
-/** `.ci/release` installs it. */
-function installedNode(part: string): string {
-  return resolve(root, 'node_modules/.cache/programs', part, 'node_modules/.bin/node')
+/** @param part  of `.ci/release`, which installs that version of Node */
+function protocolJobsOn(part: string): Job[] {
+  const runtime = resolve(root, 'node_modules/.cache/programs', part, 'node_modules/.bin/node')
+  return protocolJobs().map((job) => ({ ...job, runtime }))
 }
 
 /**

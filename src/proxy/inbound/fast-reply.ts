@@ -40,7 +40,7 @@ export class FastReply extends SocketReply implements Reply {
   }
 
   get isOpen(): boolean {
-    return (this.state === 'open' || this.state === 'headed') && !this.socket.destroyed
+    return (this.state === 'open' || this.state === 'headed') && !this.isAborted && !this.socket.destroyed
   }
 
   get bytesSent(): number {
@@ -85,8 +85,12 @@ export class FastReply extends SocketReply implements Reply {
   write(chunk: Uint8Array, isOwned = false): boolean {
     if (!this.isOpen || chunk.length === 0 || this.#isBodiless) return true
     if (!this.copiesChunk(chunk.length)) return this.#writeLarge(chunk, isOwned)
-    if (this.#pending !== '') this.#pending += this.#frame(chunk)
-    else this.#writeText(this.#frame(chunk))
+    this.#pending += this.#frame(chunk)
+    if (!this.isFlushScheduled) {
+      this.scheduleFlush()
+      // The service keeps sending during a hold, so delaying its stream would not shorten the turns.
+      this.context.writes.exempt(this)
+    }
     return this.#askForRoom()
   }
 
@@ -139,7 +143,7 @@ export class FastReply extends SocketReply implements Reply {
     if (this.state === 'closed') return
     // With the head, the client can tell that the body is incomplete.
     this.#writePending()
-    this.socket.destroy()
+    this.abortSocket()
   }
 
   onSocketDrain(): void {

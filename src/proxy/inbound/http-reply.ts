@@ -44,7 +44,7 @@ export class HttpReply extends SocketReply implements Reply {
   }
 
   get isOpen(): boolean {
-    return !this.#isClosed && !this.#isEnded && !this.#response.destroyed
+    return !this.#isClosed && !this.#isEnded && !this.isAborted && !this.#response.destroyed
   }
 
   get bytesSent(): number {
@@ -153,7 +153,7 @@ export class HttpReply extends SocketReply implements Reply {
       this.#sendHead()
       this.socket.uncork()
     }
-    this.socket.destroy()
+    this.abortSocket()
   }
 
   override reset(): void {

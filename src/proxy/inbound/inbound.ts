@@ -1,6 +1,6 @@
 // The interface of the client side: it parses requests and gives each to a `RequestHandler`, with a `Reply`
 // to respond by.
-import type { Duplex } from 'node:stream'
+import type { Socket } from 'node:net'
 import type { Address } from '../../base/net/address.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import type { Headers } from '../http/headers.ts'
@@ -55,7 +55,7 @@ export interface Reply {
    * Switches to the requested protocol (101) and returns the connection. The reply closes with it.
    * @returns  undefined if the request asked for no other protocol, or its client is gone
    */
-  upgrade(protocol: string, headers: Headers): Duplex | undefined
+  upgrade(protocol: string, headers: Headers): Socket | undefined
   /**
    * Makes a client that closes its side before `upgrade` count as gone, as the client of any other request
    * does.

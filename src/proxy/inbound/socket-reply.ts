@@ -1,7 +1,6 @@
 // The common part of all replies over HTTP/1.1: when their writes are flushed, and what ends their request.
 
 import type { Socket } from 'node:net'
-import type { Duplex } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
 import { acceptedBytes } from '../../base/node-internals/accepted-bytes.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
@@ -35,6 +34,7 @@ export abstract class SocketReply implements Flushable {
   protected readonly socket: Socket
   protected readonly context: ReplyContext
   protected isRequestAborted = false
+  protected isAborted = false
   protected isFlushScheduled = false
 
   constructor(socket: Socket, context: ReplyContext) {
@@ -54,7 +54,7 @@ export abstract class SocketReply implements Flushable {
   /** Writes what waits: the head with the chunks of this turn, or the end of the response. */
   protected abstract writeWaiting(): void
 
-  upgrade(_protocol: string, _headers: Headers): Duplex | undefined {
+  upgrade(_protocol: string, _headers: Headers): Socket | undefined {
     return undefined
   }
 
@@ -65,6 +65,7 @@ export abstract class SocketReply implements Flushable {
   }
 
   afterFlush(act: () => void): void {
+    this.flush()
     this.socket.write('', 'latin1', act)
   }
 
@@ -76,6 +77,15 @@ export abstract class SocketReply implements Flushable {
     if (!this.isFlushScheduled) return
     this.isFlushScheduled = false
     this.writeWaiting()
+  }
+
+  /** TLS starts a queued write only at the end of the turn, so closing at once would lose that write. */
+  protected abortSocket(): void {
+    const { socket } = this
+    this.isAborted = true
+    if ('encrypted' in socket && socket.writableLength > 0)
+      this.context.writes.add({ flush: () => socket.destroy() })
+    else socket.destroy()
   }
 
   protected scheduleFlush(): void {

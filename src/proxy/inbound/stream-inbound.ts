@@ -21,11 +21,17 @@ import type { HttpInboundOptions } from './http-inbound.ts'
 import type { Inbound } from './inbound.ts'
 import { backlog, defaultLimits } from './limits.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
-import { createStreamTlsServer, defaultHandshakeTimeoutMs, setCertificate } from './tls-server.ts'
+import {
+  createStreamTlsServer,
+  defaultHandshakeTimeoutMs,
+  setCertificate,
+  startStreamHandshake,
+} from './tls-server.ts'
 
 /** A connection of which nothing has been consumed, except for a PROXY header. */
 export interface IncomingStream {
   readonly socket: Socket
+  readonly writes: WriteBatch
   /** The length of the PROXY header, which `socket.bytesRead` includes; 0 without a header. */
   readonly headerBytes: number
   /** With the PROXY protocol, it is the client that the header names. */
@@ -170,30 +176,35 @@ export class StreamInbound implements Inbound {
     if (remoteAddress === undefined || localAddress === undefined) return void socket.destroy()
     // The gateway does not know the protocol, so it can't tell whether the connection is idle.
     slot.markBusy()
-    this.#writes.addPipesTo(socket)
+    const tlsServer = this.#tlsServer
     this.#options.handler({
       socket,
+      writes: this.#writes,
       headerBytes: socket.bytesRead - socket.readableLength,
       source: { host: plainAddress(remoteAddress), port: remotePort },
       destination: { host: plainAddress(localAddress), port: localPort },
       serverName,
-      decrypt: this.#tlsServer && (() => this.#decrypt(socket, slot)),
+      decrypt: tlsServer && (() => this.#decrypt(tlsServer, socket, slot, serverName)),
     })
   }
 
-  #decrypt(socket: Socket, slot: ConnectionSlot): Promise<TLSSocket | undefined> {
+  #decrypt(
+    server: TlsServer,
+    socket: Socket,
+    slot: ConnectionSlot,
+    name = '',
+  ): Promise<TLSSocket | undefined> {
     return new Promise((resolve) => {
       if (socket.destroyed) return resolve(undefined)
       slot.markOpening()
       this.#handshakes.set(socket, (decrypted) => {
         slot.markBusy()
-        this.#writes.addPipesTo(decrypted)
         resolve(decrypted)
       })
       socket.once('close', () => resolve(undefined))
       // Otherwise a client that gives up would hold the connection until the handshake times out.
       socket.allowHalfOpen = false
-      this.#tlsServer?.emit('connection', socket)
+      startStreamHandshake(server, socket, name)
     })
   }
 

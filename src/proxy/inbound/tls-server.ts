@@ -1,6 +1,7 @@
 // Creates the server of a TLS listener: versions, certificate, handshake timeout and HTTP/2.
 import { constants, type KeyObject, X509Certificate } from 'node:crypto'
 import https from 'node:https'
+import type { Socket } from 'node:net'
 import {
   createSecureContext,
   type SecureContext,
@@ -72,10 +73,10 @@ export function createTlsServer(http: https.ServerOptions, options: TlsOptions, 
     ALPNProtocols: protocolsOf(options),
   })
   removeHandshakeErrorListener(server)
-  const asking = new AskingServers(server, options)
-  askingServers.set(server, asking)
-  if (needsHellos)
-    peekAtHellos(server, needsHellos, (name) => asking.serverFor(name), clock, handshakeTimeoutMs)
+  const delegates = new Delegates(server, options, protocolsOf(options))
+  delegatesOf.set(server, delegates)
+  const isNeeded = mixesCertificates && options.contextFor ? () => true : needsHellos
+  if (isNeeded) peekAtHellos(server, isNeeded, (name) => delegates.serverFor(name), clock, handshakeTimeoutMs)
   return server
 }
 
@@ -84,30 +85,41 @@ function protocolsOf({ http2 = true }: TlsOptions): string[] {
   return [...(http2 ? ['h2'] : []), 'http/1.1', 'http/1.0']
 }
 
-const askingServers = new WeakMap<Server, AskingServers>()
+const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+/**
+ * Before Node 24.20 and 26.7, the certificate for a server name is added to the listener's own. If their keys
+ * are of different types, clients can get the wrong one (nodejs/node#54235).
+ */
+export const mixesCertificates = major === 25 || (major === 24 && minor < 20) || (major === 26 && minor < 7)
+
+const delegatesOf = new WeakMap<Server, Delegates>()
 
 /** Each list of announced authorities needs a server, which takes some tens of kB. */
-const askingServersMax = 100
+const delegatesMax = 100
 
 /**
- * Makes the handshakes in which a listener asks for the client's certificate. node:tls asks all clients of a
- * server or no client, so these go to servers without a port, which hand their connections back.
+ * Servers without a port, which make some of a listener's handshakes and hand the connections back. One kind
+ * asks for the client's certificate, since node:tls asks all clients of a server or none. The other kind has
+ * no certificate of its own, because of `mixesCertificates`.
  */
-class AskingServers {
+class Delegates {
   readonly #listener: Server
-  readonly #servers = new QuickLRU<string, Server>({ maxSize: askingServersMax })
+  readonly #protocols: string[] | undefined
+  readonly #servers = new QuickLRU<string, Server>({ maxSize: delegatesMax })
   #options: TlsOptions
 
-  constructor(listener: Server, options: TlsOptions) {
+  constructor(listener: Server, options: TlsOptions, protocols?: string[]) {
     this.#listener = listener
+    this.#protocols = protocols
     this.#options = options
   }
 
   serverFor(serverName: string): Server | undefined {
     const authorities = this.#options.clientAuthoritiesFor?.(serverName)
-    if (!authorities) return undefined
-    const key = authorities.join()
-    const server = this.#servers.get(key) ?? this.#create(withoutCircles(authorities).map(distrusted))
+    const isBare = mixesCertificates && serverName !== ''
+    if (!authorities && !isBare) return undefined
+    const key = `${isBare} ${authorities?.join()}`
+    const server = this.#servers.get(key) ?? this.#create(authorities, isBare)
     this.#servers.set(key, server)
     return server
   }
@@ -117,22 +129,36 @@ class AskingServers {
     this.#servers.clear()
   }
 
-  #create(ca: string[]): Server {
-    const options = ca.length === 0 ? this.#options : announcing(this.#options, ca)
+  #create(authorities: readonly string[] | undefined, isBare: boolean): Server {
+    const ca = authorities && withoutCircles(authorities).map(distrusted)
+    const options = isBare ? withOwnPairBySni(this.#options) : this.#options
     return new Server({
-      ...serverOptions(options),
-      ALPNProtocols: protocolsOf(options),
-      ca,
-      requestCert: true,
-      // Plugins verify the certificate, since the authorities depend on the route.
-      rejectUnauthorized: false,
-      // No session is resumed: one of another name has no certificate, and tickets lack the intermediate
-      // ones.
-      secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET,
+      ...serverOptions(ca?.length ? announcing(options, ca) : options),
+      ALPNProtocols: this.#protocols,
+      ...(ca && askingOptions(ca)),
+      ...(isBare && { cert: undefined, key: undefined }),
     })
       .on('secureConnection', (socket) => this.#listener.emit('secureConnection', socket))
       .on('tlsClientError', (error, socket) => this.#listener.emit('tlsClientError', error, socket))
   }
+}
+
+function askingOptions(ca: string[]): ServerOptions {
+  return {
+    ca,
+    requestCert: true,
+    // Plugins verify the certificate, since the authorities depend on the route.
+    rejectUnauthorized: false,
+    // No session is resumed: one of another name has no certificate, and tickets lack the intermediate ones.
+    secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET,
+  }
+}
+
+/** Makes `contextFor` return the listener's own certificate for names that have no other. */
+function withOwnPairBySni(options: TlsOptions): TlsOptions {
+  const own = contextOf(options.pair)
+  const contextFor: ContextFor = (name) => andThen(options.contextFor?.(name), (context) => context ?? own)
+  return { ...options, contextFor }
 }
 
 /**
@@ -155,7 +181,15 @@ function announcing(options: TlsOptions, ca: string[]): TlsOptions {
 
 /** It agrees on no application protocol with clients, since only the service knows its own. */
 export function createStreamTlsServer(options: TlsOptions): Server {
-  return new Server(serverOptions(options))
+  const server = new Server(serverOptions(options))
+  delegatesOf.set(server, new Delegates(server, { ...options, clientAuthoritiesFor: () => undefined }))
+  return server
+}
+
+/** @param server  from `createStreamTlsServer` */
+export function startStreamHandshake(server: Server, socket: Socket, serverName: string): void {
+  const delegate = delegatesOf.get(server)?.serverFor(serverName) ?? server
+  delegate.emit('connection', socket)
 }
 
 function serverOptions(options: TlsOptions): ServerOptions {
@@ -172,7 +206,7 @@ function serverOptions(options: TlsOptions): ServerOptions {
 /** Applies from the next handshake on; sessions and connections continue. */
 export function setCertificate(server: Server, pair: KeyPair, policy: TlsPolicy | undefined): void {
   server.setSecureContext({ ...contextOptions(pair), ...policy })
-  askingServers.get(server)?.present(pair)
+  delegatesOf.get(server)?.present(pair)
 }
 
 /**
@@ -205,9 +239,14 @@ function contextOptions({ certificate, key, alternative }: KeyPair): SecureConte
 function sniCallback(contextFor: ContextFor): https.ServerOptions['SNICallback'] {
   return function (this: TLSSocket, serverName, done) {
     const serve = (context: ServerContext | undefined) => done(null, context && chooseFor(this, context))
-    const found = contextFor(serverName)
-    if (found instanceof Promise) found.then(serve).catch(done)
-    else serve(found)
+    try {
+      const found = contextFor(serverName)
+      if (found instanceof Promise) found.then(serve).catch(done)
+      else serve(found)
+    } catch (error) {
+      // In early releases of Node 24, an exception from this callback ends the worker.
+      done(error as Error)
+    }
   }
 }
 

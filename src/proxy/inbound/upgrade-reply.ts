@@ -44,7 +44,6 @@ export class UpgradeReply extends FastReply {
     this.state = 'ended'
     this.isUpgraded = true
     this.socket.write(headText(101, undefined, sent), 'latin1')
-    this.context.writes.addPipesTo(this.socket)
     return this.socket
   }
 }

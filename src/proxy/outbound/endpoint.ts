@@ -3,7 +3,13 @@
 
 import type { LookupAddress } from 'node:dns'
 import { isIP, type LookupFunction, type Socket, type TcpNetConnectOpts } from 'node:net'
-import { type ConnectionOptions, checkServerIdentity, type DetailedPeerCertificate } from 'node:tls'
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  connect,
+  type DetailedPeerCertificate,
+  type TLSSocket,
+} from 'node:tls'
 import { timerMsMax } from '../../base/clock.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
 import { StatusRejected } from '../http/errors.ts'
@@ -84,6 +90,8 @@ export function followAttempts(
   )
 }
 
+const keepAliveMs = 30_000
+
 export function tcpOptions({ upstream: { host, port, target }, lookup }: Endpoint): TcpNetConnectOpts {
   return {
     host: target?.address ?? host,
@@ -91,7 +99,7 @@ export function tcpOptions({ upstream: { host, port, target }, lookup }: Endpoin
     lookup,
     noDelay: true,
     keepAlive: true,
-    keepAliveInitialDelay: 30_000,
+    keepAliveInitialDelay: keepAliveMs,
     // Node would end a slow handshake to try the next address. stalled-connections.ts tries both at once.
     autoSelectFamilyAttemptTimeout: timerMsMax,
   }
@@ -99,6 +107,13 @@ export function tcpOptions({ upstream: { host, port, target }, lookup }: Endpoin
 
 export function tlsOptions(endpoint: Endpoint): ConnectionOptions {
   return { ...tcpOptions(endpoint), ...endpoint.tlsContext.options, ...nameOptions(endpoint) }
+}
+
+/** Before Node 24.15, `tls.connect` ignores the options `noDelay` and `keepAlive`. */
+export function connectTls(endpoint: Endpoint, options?: ConnectionOptions): TLSSocket {
+  return connect({ ...tlsOptions(endpoint), ...options })
+    .setNoDelay()
+    .setKeepAlive(true, keepAliveMs)
 }
 
 function nameOptions({ upstream: { host }, site, tlsContext }: Endpoint): ConnectionOptions {

@@ -394,7 +394,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#wait('tunnel')
     this.#owner.onStatus(101)
     const client = this.#receiver.onUpgrade(upgrade, headers)
-    if (client) tunnel.join(client, connection.memory.check)
+    if (client) tunnel.join(client, { memory: connection.memory, writes: this.#context.writes })
     else this.abort()
   }
 

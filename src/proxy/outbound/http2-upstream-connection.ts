@@ -9,7 +9,7 @@ import type { Session } from '../http2/session.ts'
 import { type SessionOwner, SessionSocket } from '../http2/session-socket.ts'
 import type { Stream } from '../http2/stream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
+import { connectTls, type Endpoint, followAttempts, tcpOptions } from './endpoint.ts'
 import type { Http2RequestHead } from './http2-request-head.ts'
 import { readBuffer } from './upstream-connection.ts'
 
@@ -89,7 +89,7 @@ export class Http2UpstreamConnection implements SessionOwner {
       callback: (bytes: number) => this.#onRead(readBuffer.subarray(0, bytes)),
     }
     this.#socket = encrypted
-      ? tls.connect({ ...tlsOptions(deps), ALPNProtocols: ['h2'] }).on('data', (bytes) => this.#onRead(bytes))
+      ? connectTls(deps, { ALPNProtocols: ['h2'] }).on('data', (bytes) => this.#onRead(bytes))
       : net.connect({ ...tcpOptions(deps), onread })
     followAttempts(this.#socket, deps, (address) => {
       this.dialled = address
@@ -263,8 +263,6 @@ export class Http2UpstreamConnection implements SessionOwner {
     this.#state = 'connected'
     // RFC 9113, 9.2.1.
     if (this.#socket instanceof tls.TLSSocket) this.#socket.disableRenegotiation()
-    // node:tls ignores the option.
-    this.#socket.setNoDelay()
     const limits = {
       streamsMax: 0,
       windowBytes: streamWindow(requests.size, this.#deps.windowBytesMax),

@@ -2,7 +2,6 @@
 // Connections and their reuse are its own business.
 
 import type { Socket } from 'node:net'
-import type { Duplex } from 'node:stream'
 import type { LateReaderSource } from '../../plugins/api/late-reader.ts'
 import type { Refusal } from '../../plugins/api/plugin.ts'
 import type { Balancer } from '../balancing/balancer.ts'
@@ -100,7 +99,7 @@ export interface ResponseReceiver extends FailureReceiver {
    * Called instead of `onHead` when the upstream switches protocols. Nothing else is called afterwards.
    * @returns  the client's connection, which is joined with the upstream's; undefined closes the latter
    */
-  onUpgrade(protocol: string, headers: Headers): Duplex | undefined
+  onUpgrade(protocol: string, headers: Headers): Socket | undefined
 }
 
 export interface Exchange {

@@ -25,6 +25,8 @@ interface Replay {
   position: number
   /** These unsent chunks follow the file. */
   readonly chunks: Buffer[]
+  /** False if an earlier attempt, or an abandoned write to the disk, may still use these chunks. */
+  readonly isOnlyUser: boolean
   isRunning: boolean
 }
 
@@ -41,6 +43,7 @@ export class RequestBody {
   readonly #text: string | undefined
   #store: BodyStore | undefined
   #canBeSent = true
+  #wasSent = false
   #keptBytesMax = Number.POSITIVE_INFINITY
   #bytes = 0
   /** When the newest chunk came, or else the request. */
@@ -166,7 +169,15 @@ export class RequestBody {
     assert(this.#canBeSent, 'a body is sent from its beginning')
     const store = this.#store
     this.#isReadAhead = false
-    this.#replay = store?.bytes ? { position: 0, chunks: [...store.chunks], isRunning: false } : undefined
+    this.#replay = store?.bytes
+      ? {
+          position: 0,
+          chunks: [...store.chunks],
+          isOnlyUser: !this.#wasSent && !store.hasFile,
+          isRunning: false,
+        }
+      : undefined
+    this.#wasSent = true
     this.#sink = sink
     this.keepAtMost(keptBytesMax)
     if (this.#text !== undefined) sink.onBodyData(this.#text)
@@ -221,7 +232,7 @@ export class RequestBody {
           : (replay.chunks.shift() as Buffer)
         if (this.#sink !== sink) return
         replay.position += chunk.length
-        sink.onBodyData(chunk, isOnDisk)
+        sink.onBodyData(chunk, isOnDisk || (replay.isOnlyUser && this.ownsChunks && !this.#canBeSent))
         if (this.#sink !== sink) return
         if (replay.position >= store.fileBytes && replay.chunks.length === 0) this.#endReplay()
       }

@@ -1,6 +1,6 @@
 // An upstream's connection after a protocol switch: bytes pass unchanged in both directions.
 import type { Socket } from 'node:net'
-import type { Duplex } from 'node:stream'
+import { type PipeDeps, pipeSocket } from './socket-pipe.ts'
 
 export class Tunnel {
   readonly #socket: Socket
@@ -25,10 +25,10 @@ export class Tunnel {
   /**
    * Connects both sides. A side that has ended can still receive. When the upstream closes, the client is
    * closed once it has all data. When the client disconnects, its reply calls `close`.
-   * @param onData  called for each chunk in either direction
    */
-  join(client: Duplex, onData: () => void): void {
-    client.pipe(this.#socket).on('data', onData).pipe(client).on('data', onData)
+  join(client: Socket, deps: PipeDeps): void {
+    pipeSocket(client, this.#socket, deps)
+    pipeSocket(this.#socket, client, deps)
     this.#socket.once('close', () => {
       if (this.#socket.readableEnded && !client.writableFinished)
         client.once('finish', () => client.destroy())

@@ -2,12 +2,11 @@
 
 import assert from 'node:assert/strict'
 import net, { type Socket } from 'node:net'
-import tls, { type ConnectionOptions } from 'node:tls'
 import { readAfterFailedWrite } from '../../base/node-internals/failed-writes.ts'
 import { freeAfterWrite } from '../../base/spare-bytes.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
 import type { LoginOwner } from './connection-login.ts'
-import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
+import { connectTls, type Endpoint, followAttempts, tcpOptions } from './endpoint.ts'
 import { MalformedResponse, type ParserCallbacks, ResponseParser } from './response-parser.ts'
 
 /** The exchange that a connection carries. */
@@ -41,8 +40,8 @@ export interface ConnectionOwner {
 }
 
 /**
- * All plain connections of a thread read into this buffer, so data that is not kept takes no memory. Each
- * read is handled before the next.
+ * All plain connections and all tunnels of a thread read into this buffer, so data that is not kept takes no
+ * memory. Each read is handled before the next.
  */
 export const readBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 
@@ -98,7 +97,7 @@ export class UpstreamConnection {
     this.memory = memory
     this.#owner = owner
     this.sharesBuffer = !encrypted && !asStream
-    if (encrypted) this.#socket = this.#connectTls(tlsOptions(endpoint))
+    if (encrypted) this.#socket = this.#connectTls(endpoint)
     else this.#socket = net.connect({ ...tcpOptions(endpoint), ...(this.sharesBuffer && { onread }) })
     const socket = this.#socket
     memory.track(socket)
@@ -178,9 +177,10 @@ export class UpstreamConnection {
     this.#socket.uncork()
   }
 
-  /** False as soon as the system has taken all, which the socket reports only a tick later. */
+  /** False as soon as the system has taken enough, which the socket reports only a tick later. */
   get needsDrain(): boolean {
-    return this.#socket.writableNeedDrain && this.#socket.writableLength > 0
+    const socket = this.#socket
+    return socket.writableNeedDrain && socket.writableLength >= socket.writableHighWaterMark
   }
 
   pause(): void {
@@ -235,9 +235,9 @@ export class UpstreamConnection {
     this.#user?.checkTimeouts(now)
   }
 
-  #connectTls(options: ConnectionOptions): Socket {
+  #connectTls(endpoint: Endpoint): Socket {
     const { tlsSession } = this.#owner
-    const socket = tls.connect({ ...options, ...(tlsSession && { session: tlsSession }) })
+    const socket = connectTls(endpoint, tlsSession && { session: tlsSession })
     socket.on('session', (session) => {
       this.#owner.tlsSession = session
     })

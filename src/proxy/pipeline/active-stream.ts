@@ -169,10 +169,10 @@ export class ActiveStream implements OpenRequest {
   }
 
   async #forward(route: RouteRow, upstream: Upstream): Promise<number> {
-    const { clock, sendsProxyHeader } = this.#deps
+    const { clock, memory, sendsProxyHeader } = this.#deps
     if (this.#client.destroyed) return clientClosedRequest
     this.#sentAt = clock.monotonic()
-    const { source, destination, serverName } = this.#stream
+    const { source, destination, serverName, writes } = this.#stream
     const proxyHeader = sendsProxyHeader ? formatProxyHeader(source, destination) : undefined
     const tlsHost = (route.preserve_host === true && serverName) || undefined
     const connected = await this.#connect(route, {
@@ -185,8 +185,7 @@ export class ActiveStream implements OpenRequest {
     this.#upstream = connected
     this.#claim.endWait()
     const { readMs, sendMs } = upstream.service as ServiceConnection
-    for (const socket of [this.#client, connected]) socket.on('data', this.#deps.memory.check)
-    await relay(this.#client, connected, Math.max(readMs, sendMs), clock)
+    await relay(this.#client, connected, Math.max(readMs, sendMs), { clock, memory, writes })
     return 200
   }
 

@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { resetSocket } from '../inbound/socket-reset.ts'
+import { type PipeDeps, pipeSocket } from '../outbound/socket-pipe.ts'
 
 /** The byte counters are polled this often per idle timeout, so the timeout fires up to a quarter late. */
 const checksPerIdleTime = 4
@@ -10,18 +11,23 @@ const checksPerIdleTime = 4
  * Resolves when both sockets are closed. A side that has half-closed its connection can still receive.
  * @param idleMs  both are closed after this time without a byte in either direction
  */
-export async function relay(client: Socket, upstream: Socket, idleMs: number, clock: Clock): Promise<void> {
+export async function relay(
+  client: Socket,
+  upstream: Socket,
+  idleMs: number,
+  deps: PipeDeps & { readonly clock: Clock },
+): Promise<void> {
   const sockets = [client, upstream]
-  const timer = whenIdle(sockets, idleMs, clock, () => {
+  const timer = whenIdle(sockets, idleMs, deps.clock, () => {
     for (const socket of sockets) socket.destroy()
   })
-  await Promise.all([forward(client, upstream), forward(upstream, client)])
+  await Promise.all([forward(client, upstream, deps), forward(upstream, client, deps)])
   timer.cancel()
 }
 
 /** Resolves when `from` is closed. After a graceful close, `to` still gets all remaining bytes. */
-async function forward(from: Socket, to: Socket): Promise<void> {
-  from.pipe(to)
+async function forward(from: Socket, to: Socket, deps: PipeDeps): Promise<void> {
+  pipeSocket(from, to, deps)
   await waitForClose(from)
   if (from.readableEnded) to.destroySoon()
   else if (from.errored) resetSocket(to)

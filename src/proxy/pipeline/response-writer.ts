@@ -1,7 +1,7 @@
 // Writes the response of one request to its client. The body passes up to three stages on its way:
 //
 //   write ──► the plugins' transform, buffered or piped ──► a slow client's buffer ──► compression ──► reply
-import type { Duplex } from 'node:stream'
+import type { Socket } from 'node:net'
 import { BodyBudgetSpent, type BodyHold } from '../../plugins/api/body-hold.ts'
 import type { CompressionRule } from '../../plugins/api/shipped.ts'
 import { CompressedResponse, type CompressionPlan } from '../compression/compressed-response.ts'
@@ -152,7 +152,7 @@ export class ResponseWriter {
   }
 
   /** Sends status 101, and returns the client's connection for the new protocol. */
-  upgrade(protocol: string, headers: Headers): Duplex | undefined {
+  upgrade(protocol: string, headers: Headers): Socket | undefined {
     const client = this.#reply.upgrade(protocol, headers)
     this.#bytesBeforeUpgrade = this.#reply.bytesSent
     this.#recordHead(101, headers)
@@ -202,14 +202,13 @@ export class ResponseWriter {
     this.abort()
   }
 
-  /** Aborts the reply after the buffer and the compressor have passed on their parts of the body. */
+  /** Aborts the reply after the buffer, the compressor and the socket have passed on what they hold. */
   breakOff(status: number): void {
     const abort = () => this.abort(status)
     const flush = () => (this.#reply.afterFlush ? this.#reply.afterFlush(abort) : abort())
     const finish = () => (this.#compressed ? this.#compressed.breakOff(flush) : flush())
     if (this.#clientBuffer) this.#clientBuffer.end(finish)
-    else if (this.#compressed) finish()
-    else abort()
+    else finish()
   }
 
   /** Stops the plugins' transform. It stays attached, so that no late chunk reaches the client unchanged. */

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { expect } from 'chai'
 import { http } from '../../../src/base/http/http.ts'
 import { acceptedBytes } from '../../../src/base/node-internals/accepted-bytes.ts'
+import { readInPlace } from '../../../src/base/node-internals/in-place-reads.ts'
 import { detachFromNodeHttp } from '../../../src/base/node-internals/node-http-lane.ts'
 import { runModule } from '../../support/programs/run-module.ts'
 import { connect } from '../../support/proxy/raw-http.ts'
@@ -27,6 +28,16 @@ describe('private parts of Node', () => {
     expect(accepted).to.have.property('parser', null)
     client.write('no request')
     expect(String(await nextEvent(accepted, 'data'))).to.equal('no request')
+  })
+
+  it('reads an open connection in place', async () => {
+    using connection = await connectTo(createServer())
+    const { accepted, client } = connection
+    const read = Promise.withResolvers<string>()
+    readInPlace(accepted, Buffer.alloc(100), (bytes) => read.resolve(`${bytes}`))
+    accepted.on('data', () => read.resolve('a data event'))
+    client.write('in place')
+    expect(await read.promise).to.equal('in place')
   })
 
   it('finds the handle of standard output @slow', async () => {

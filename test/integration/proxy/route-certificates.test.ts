@@ -10,6 +10,7 @@ import type { Row } from '../../../src/base/json.ts'
 import { findWarnings } from '../../../src/model/checks/warnings.ts'
 import { caCertificates } from '../../../src/model/entities/ca-certificates.ts'
 import { certificates } from '../../../src/model/entities/certificates.ts'
+import { mixesCertificates } from '../../../src/proxy/inbound/tls-server.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import {
@@ -53,6 +54,20 @@ describe('stored certificates', () => {
     socket.destroy()
     return subject.CN
   }
+
+  it('serves an RSA certificate although the listener has one for ECDSA', async () => {
+    serve(rsa)
+    expect(await nameFor({})).equal('rsa')
+    expect(await nameFor({ servername: 'other.example' })).equal('localhost')
+    expect(await nameFor({ servername: '' })).equal('localhost')
+  })
+
+  it('serves an ECDSA certificate although the listener has one for RSA', async () => {
+    serve(ecdsa)
+    gateway.tlsInbound.present({ certificate: rsa.cert, key: rsa.key })
+    expect(await nameFor({ maxVersion: 'TLSv1.2' })).equal('shop.example')
+    expect(await nameFor({ servername: 'other.example' })).equal('rsa')
+  })
 
   const clients: [options: ConnectionOptions, name: string][] = [
     [{ maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }, 'rsa'],
@@ -113,7 +128,8 @@ describe('stored certificates', () => {
       return hasTimer
     }
 
-    it('are left to node:tls while no certificate has cert_alt and no route has snis', async () => {
+    it('are left to node:tls while no certificate has cert_alt and no route has snis', async function () {
+      if (mixesCertificates) this.skip()
       const id = serve(rsa)
       expect(await isAwaited()).equal(false)
       gateway.add('certificates', { ...both, id })

@@ -1,4 +1,3 @@
-import { PassThrough, Writable } from 'node:stream'
 import { setImmediate as turnOver } from 'node:timers/promises'
 import { expect } from 'chai'
 import { holdMs, WriteBatch } from '../../../src/base/write-batch.ts'
@@ -41,8 +40,8 @@ describe('a write batch', () => {
       batch = new WriteBatch(clock)
     })
 
-    /** Runs a turn for each entry, whose input comes before its end. Returns the flushes of each turn. */
-    async function run(turns: { tookMs?: number; accepts?: false; input?: () => void }[]) {
+    /** Runs a turn for each entry. Returns the flushes of each turn. */
+    async function run(turns: { tookMs?: number; accepts?: false }[]) {
       const results: string[] = []
       await new Promise<void>((resolve) => {
         const begin = (index: number) => {
@@ -52,7 +51,6 @@ describe('a write batch', () => {
           clock.advance(turn.tookMs ?? 0)
           if (turn.accepts !== false) batch.onAccept()
           batch.add(named(`${index}`))
-          turn.input?.()
           setImmediate(begin, index + 1)
         }
         begin(0)
@@ -71,15 +69,6 @@ describe('a write batch', () => {
     it('flushes during a flood, and later where turns are long', async () => {
       const turns = [{}, { tookMs: 100 }, { tookMs: 199 + holdMs }, { tookMs: 1 }, {}, { tookMs: holdMs }]
       expect(await run(turns)).deep.equal(['0', '', '', '123', '', '45'])
-    })
-
-    it('lets the held bytes of a pipe go before the failure of its source is handled', async () => {
-      const source = new PassThrough()
-      const socket = new Writable({ write: (chunk, _, done) => done(void flushed.push(`${chunk}`)) })
-      batch.addPipesTo(socket)
-      source.once('close', () => socket.destroy()).pipe(socket)
-      const turns = [{}, {}, { input: () => source.write('last') }, { input: () => source.destroy() }]
-      expect(await run([...turns, { accepts: false }])).deep.equal(['0', '', '', 'last', '1234'])
     })
   })
 })

@@ -165,6 +165,8 @@ class HttpAttempt {
     this.#request = (tls ? https : http).request(options as https.RequestOptions)
     this.#request
       .on('socket', (socket) => {
+        // Before Node 24.15, TLS sockets ignore the agent's `noDelay`.
+        if (tls) socket.setNoDelay()
         if (socket.connecting) socket.once(tls ? 'secureConnect' : 'connect', () => this.#noteProgress())
         else this.#noteProgress()
       })

@@ -15,6 +15,8 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 import {
   certificate,
   certificateKey,
+  rsaCertificate,
+  rsaCertificateKey,
   sitesCertificate,
   sitesCertificateKey,
 } from '../../../support/network/certificate.ts'
@@ -24,10 +26,12 @@ import { passiveChecks, SharedUpstream } from '../../../support/proxy/balanced.t
 import { collect, TestGateway, type TestGatewayOptions } from '../../../support/proxy/gateway.ts'
 import { route as routeModel } from '../../../support/proxy/models.ts'
 import { textHeader } from '../../../support/proxy/proxy-headers.ts'
-import { ask, trusting } from '../../../support/proxy/raw-http.ts'
+import { ask, connectTls, trusting } from '../../../support/proxy/raw-http.ts'
 import { eventually, nextEvent, until } from '../../../support/wait.ts'
 
 const host = '127.0.0.1'
+/** libuv 1.51 reports a reset that arrives together with data as an orderly end. */
+const hidesResets = process.versions.uv.startsWith('1.51.')
 const sites = { cert: sitesCertificate, key: sitesCertificateKey }
 const shop = { servername: 'shop.example', ca: sitesCertificate }
 
@@ -153,7 +157,8 @@ describe('a stream route', () => {
     const end = (ids: string[]) => gateway.gateway.endRequests({ kind: 'route', ids })
     expect(await end(['another'])).to.include({ connections: 0 })
     expect(await end([id as string])).to.include({ connections: 2 })
-    await until(() => [...clients, ...accepted].every((socket) => socket.resume().destroyed))
+    const isOver = (socket: Socket) => socket.destroyed || (hidesResets && socket.readableEnded)
+    await until(() => [...clients, ...accepted].every((socket) => isOver(socket.resume())))
     expect(await statusOf(1)).to.equal(200)
   })
 
@@ -200,7 +205,8 @@ describe('a stream route', () => {
       expect(await endOf(next)).to.equal('ECONNRESET')
     })
 
-    it('passes on a reset that arrives together with the last bytes', async () => {
+    it('passes on a reset that arrives together with the last bytes', async function () {
+      if (hidesResets) this.skip()
       addRoute({ port: await serve(greet) })
       const [client, service] = await openPair()
       service.write('half')
@@ -278,6 +284,15 @@ describe('a stream route', () => {
       expect(await sayOverTls('b', shop)).to.equal('got b')
       expect((await gateway.record(1)).session).to.deep.include({ received: 1, sent: 5 })
       expect((await gateway.record(1)).session).to.have.nested.property('tls.version', 'TLSv1.3')
+    })
+
+    it('serves a stored RSA certificate although the listener has one for ECDSA', async () => {
+      addRoute({ port: await serve() })
+      const { id } = gateway.add('certificates', { cert: rsaCertificate, key: rsaCertificateKey })
+      gateway.add('snis', { name: shop.servername, certificate: id as string })
+      const socket = await connectTls(tlsPort, { servername: shop.servername, rejectUnauthorized: false })
+      expect(socket.getPeerCertificate().subject.CN).to.equal('rsa')
+      socket.destroy()
     })
 
     it('passes it through for one name, and ends it for another on the same port', async () => {

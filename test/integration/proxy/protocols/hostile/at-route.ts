@@ -72,6 +72,9 @@ const bufferedBodies = [
 
 /** Returns the request with the outcome that a route gives it. */
 export function atRoute(request: HostileRequest): HostileRequest {
+  // The parser of early releases of Node 24 leaves an empty transfer coding to the route.
+  if (request.name.startsWith('nothing') && request.bytes.includes('Transfer-Encoding'))
+    return { ...request, alternative: { ...request, ...gets(501) } }
   return { ...request, ...outcomeOf(request) }
 }
 
