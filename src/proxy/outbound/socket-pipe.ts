@@ -19,7 +19,8 @@ const bufferBytesMin = 8 * 1024
 export function pipeSocket(from: Socket, to: Socket, deps: PipeDeps): void {
   const pipe = new SocketPipe(from, to, deps)
   const pass = (bytes: Buffer) => pipe.pass(bytes)
-  to.on('drain', () => from.resume())
+  const resume = () => from.resume()
+  to.on('drain', resume).on('close', resume)
   // The caller may destroy `to` when `from` closes.
   from.prependListener('close', () => pipe.flush())
   if (from.readableEnded) pipe.end()
@@ -79,7 +80,9 @@ class SocketPipe implements Flushable {
   }
 
   #write(chunk: Buffer | string): void {
+    // The source is read on: closing it with unread input would reset it, and discard its unsent output.
+    if (!this.#to.writable) return
     const onWritten = typeof chunk === 'string' ? undefined : freeAfterWrite(chunk)
-    if (!this.#to.writable || !this.#to.write(chunk, 'latin1', onWritten)) this.#from.pause()
+    if (!this.#to.write(chunk, 'latin1', onWritten)) this.#from.pause()
   }
 }

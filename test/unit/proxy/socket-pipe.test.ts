@@ -9,6 +9,7 @@ import { ManualClock } from '../../support/base/manual-clock.ts'
 describe('a socket pipe', () => {
   let writes: WriteBatch
   let from: PassThrough
+  let to: Writable
   let written: string[]
   let checks: number
 
@@ -17,7 +18,7 @@ describe('a socket pipe', () => {
     from = new PassThrough()
     written = []
     checks = 0
-    const to = new Writable({ write: (chunk, _, done) => done(void written.push(`${chunk}`)) })
+    to = new Writable({ write: (chunk, _, done) => done(void written.push(`${chunk}`)) })
     from.once('close', () => to.destroy())
     const memory = { check: () => void checks++ }
     pipeSocket(from as unknown as Socket, to as Socket, { writes, memory })
@@ -53,6 +54,25 @@ describe('a socket pipe', () => {
     await turnOver()
     expect(written.map(({ length }) => length)).to.deep.equal([100_000])
     expect(from.isPaused()).to.equal(false)
+  })
+
+  // Closing a socket with unread input resets it, and the system then drops its unsent output.
+  it('keeps reading after its destination has ended', async () => {
+    to.end()
+    for (const message of ['one', 'two']) {
+      from.write(message)
+      await turnOver()
+    }
+    expect({ written, unread: from.readableLength }).to.deep.equal({ written: [], unread: 0 })
+  })
+
+  it('reads again when the destination that it waits for closes', async () => {
+    to.cork()
+    from.write('x'.repeat(100_000))
+    from.write('late')
+    to.destroy()
+    await turnOver()
+    expect(from.readableLength).to.equal(0)
   })
 
   it('writes held bytes before the failure of its source is handled', async () => {
