@@ -129,8 +129,14 @@ export class ClientConnection extends SocketOccupant {
     // nginx.
     const endedSince = this.#endedSince ?? this.reply?.lingersSince ?? Number.POSITIVE_INFINITY
     if (now - endedSince >= limits.upload.graceMs / 2) return 'expired'
-    if (this.refusal) return undefined
-    return this.reply || this.#isDownloading ? this.#slowBody(now, limits) : this.#slowHead(now, limits)
+    // Rates are measured from the first sweep on. Most requests end before it, and cost nothing.
+    const isNew = this.#isNew
+    this.#isNew = false
+    // A refusal waits for the earlier responses, which the client must still read.
+    if (this.refusal) return this.#isDownloadTooSlow(now, limits, isNew) ? 'expired' : undefined
+    return this.reply || this.#isDownloading
+      ? this.#slowBody(now, limits, isNew)
+      : this.#slowHead(now, limits)
   }
 
   #slowHead(now: number, { headMs, idleMs }: ClientLimits): RefusalReason | 'expired' | undefined {
@@ -148,10 +154,7 @@ export class ClientConnection extends SocketOccupant {
     return isSilent ? 'expired' : 'slow-head'
   }
 
-  #slowBody(now: number, limits: ClientLimits): RefusalReason | 'expired' | undefined {
-    // Rates are measured from the first sweep on. Most requests end before it, and cost nothing.
-    const isNew = this.#isNew
-    this.#isNew = false
+  #slowBody(now: number, limits: ClientLimits, isNew: boolean): RefusalReason | 'expired' | undefined {
     const progress = {
       isAwaited: !isNew && this.reply?.isUploading === true,
       receivedBytes: this.socket.bytesRead,
@@ -159,11 +162,15 @@ export class ClientConnection extends SocketOccupant {
       conversationIdleMs: this.reply?.conversationIdleMs,
     }
     if (this.#upload.isTooSlow(progress, now, limits.upload)) return 'slow-upload'
+    return this.#isDownloadTooSlow(now, limits, isNew) ? 'slow-download' : undefined
+  }
+
+  #isDownloadTooSlow(now: number, { download }: ClientLimits, isNew: boolean): boolean {
     // A WebSocket is alive while its client sends, even if that client is behind with reading.
-    const bytes = progress.sentBytes + (this.reply?.isUpgraded ? progress.receivedBytes : 0)
-    if (isNew || !this.#isDownloading) this.#download.restart(bytes, now)
-    else if (this.#download.isTooSlow(bytes, now, limits.download)) return 'slow-download'
-    return undefined
+    const bytes = acceptedBytes(this.socket) + (this.reply?.isUpgraded ? this.socket.bytesRead : 0)
+    if (!isNew && this.#isDownloading) return this.#download.isTooSlow(bytes, now, download)
+    this.#download.restart(bytes, now)
+    return false
   }
 
   /** True if nothing of the next head has arrived. */

@@ -40,6 +40,14 @@ describe('a client that is behind with a large write', () => {
     expect([sweepAfter(1), sweepAfter(2)]).deep.equal([undefined, 'slow-download'])
   })
 
+  it('gains no time by sending an invalid request ahead of its turn', () => {
+    connection.reply = {} as ClientReply
+    connection.refusal = 'syntax'
+    socket.cork()
+    socket.write('unread')
+    expect([sweepAfter(0), sweepAfter(1)]).deep.equal([undefined, 'expired'])
+  })
+
   for (const isUpgraded of [true, false])
     it(isUpgraded ? 'stays while it sends on a WebSocket' : 'gains no time by sending HTTP', async () => {
       connection.reply = { isUpgraded } as ClientReply
