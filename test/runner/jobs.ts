@@ -128,6 +128,7 @@ function usesSharedGroup(file: string): boolean {
 function protocolJobs(): Job[] {
   const files = [
     'test/integration/proxy/{protocols/*,route-certificates}.test.ts',
+    'test/integration/plugins/shipped/mtls-auth.test.ts',
     'test/integration/base/{node-internals,standard-stream}.test.ts',
     'test/unit/base/node-internals/*.test.ts',
   ].flatMap(testsOf)
