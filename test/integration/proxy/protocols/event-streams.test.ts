@@ -95,8 +95,8 @@ inEachLane('an event stream', (lane) => {
 
   it('delivers all events before the service breaks off', async () => {
     respond = (response) => {
-      for (const event of events) response.write(event)
-      response.socket?.end()
+      for (const event of events)
+        response.write(event, () => event === events.at(-1) && response.socket?.end())
     }
     await expectAllEventsAndNoEnd()
   })
