@@ -18,7 +18,7 @@ const redirectUri = 'https://admin.example.com/troop/'
 
 /** These members need a state that this file does not bring about. */
 const rareMembers = Object.values({
-  'an outage of Postgres': ['condition', 'reason', 'degraded'],
+  'an outage of Postgres': ['condition', 'reason', 'degraded', 'sponsor'],
   'an overload, or a slow or failed service': ['crowded_by', 'slow', 'overdue', 'diverted'],
   'a shadow run that leaves too few healthy targets': ['lacks_target'],
   'a pruned log': ['pruned'],
@@ -204,6 +204,18 @@ describe('the reports in /openapi.json', () => {
     await check(`PATCH ${eve}`, { comment: 'on call' })
     await check(`POST ${eve}/roles`, { roles: 'admin' }, 201)
     for (const path of [eve, `${eve}/roles`, '/rbac/users?size=1', '/userinfo']) await check(`GET ${path}`)
+  })
+
+  it('describe the token usage of a caller', async () => {
+    await ask('POST /consumers', { username: 'team' })
+    for (const policy of ['cluster', 'local']) {
+      const config = { day: 1000, policy }
+      await ask('POST /consumers/team/plugins', { name: 'ai-budget', instance_name: 'tokens', config })
+      const usage = '/plugins/{plugin=tokens}/usage/{caller=team}'
+      await check(`PATCH ${usage}`, { spent: 10, period: 'day' })
+      await check(`GET ${usage}`)
+      await ask('DELETE /plugins/tokens')
+    }
   })
 
   it('describe the keyring', async () => {

@@ -219,7 +219,7 @@ describe('a carrier', () => {
     const page = { kind: 'events', events: [{ ...stamp, first: 7, body }], more: false }
     const rows = Array.from({ length: 20_000 }, (_, id) => ({ id, username: `😀 ${id}` }))
     const { calls } = await link({
-      cluster: { log: { answer: () => ({ events: [] }) } },
+      cluster: { log: { answerDataPlane: () => ({ events: [] }) } },
       log: { head: async () => stamp, read: async () => page },
       store: {
         async scan([table]: unknown[], take: (table: unknown, rows: unknown) => void) {

@@ -166,6 +166,8 @@ describe('ai-proxy @slow', () => {
   it('logs no usage for the retrieval of a stored response, or for a free call', async () => {
     await configure({ route_type: 'preserve' })
     await at.plugin.send('/v1/responses/resp_1')
+    const moderation = { results: [{ flagged: false }], usage: { prompt_tokens: 25, total_tokens: 25 } }
+    at.first.reply = (response) => response.end(JSON.stringify(moderation))
     await at.post({ input: 'Hello' }, [], '/v1/moderations')
     await until(() => at.records.length === 2)
     for (const record of at.records) expect(record).nested.property('ai.proxy.usage.total_tokens', 0)
