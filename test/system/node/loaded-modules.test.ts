@@ -34,7 +34,8 @@ const onFirstUse = [
 ]
 
 /** The files that declare a plugin for AI or cloud functions, check its configuration, or load its code. */
-const declaration = /\/([\w-]+)\/\1\.ts$|(?:schema|fields|metrics|llm-support)\.ts$/
+/** Validation needs prompt-pattern.ts, and sdk-errors.ts handles requests that never reach ai-proxy. */
+const declaration = /\/([\w-]+)\/\1\.ts$|(?:schema|fields|metrics|llm-support|prompt-pattern|sdk-errors)\.ts$/
 
 describe('a plain start', () => {
   let dir: string

@@ -223,3 +223,6 @@ function needs(provider: string, option: string): EntityCheck {
     fault: new Fault('plugin', `must set '${path}' for ${provider} provider`),
   }
 }
+
+/** The price of an image, whose bytes say little about its tokens. Files have it too, by default. */
+export const mediaTokens = 1000

@@ -1,11 +1,9 @@
 // Estimates tokens without the model's tokenizer.
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { mediaTokens } from './llm-fields.ts'
 
 /** English has about four bytes per token. Prompts get a margin, since budgets reserve by their estimate. */
 const bytesPerToken = { prompt: 3, answer: 4 }
-
-/** The price of an image, whose bytes say little about its tokens. Files have it too, by default. */
-export const mediaTokens = 1000
 
 const imageTypes = new Set<unknown>([
   'image',

@@ -1,8 +1,7 @@
 // ai-budget has the fields of rate-limiting, with defaults of its own, and some for counting tokens.
 import { added, described, integer, required } from '../../../model/fields.ts'
 import type { ValuesOf } from '../../../model/values.ts'
-import { includeUsage } from '../../kit/ai/llm-fields.ts'
-import { mediaTokens } from '../../kit/ai/token-estimates.ts'
+import { includeUsage, mediaTokens } from '../../kit/ai/llm-fields.ts'
 import { periodLimitFields } from '../../kit/limits/period-limit.ts'
 
 export const budgetFields = {
