@@ -247,7 +247,10 @@ describe('rate-limiting on nodes whose link to Postgres is cut @slow', () => {
     await eventually(async () => expect(Math.max(...((await stored()) as number[]))).to.be.within(130, 200))
     const leftAt = async (path: string) => leftOf([await call(one, path), await call(two, path)], 'year')
     expect(await leftAt('/strict')).to.deep.equal([69, 68])
-    await group.database.query('delete from ratelimiting_metrics')
-    await eventually(async () => expect(leftOf([await call(one, '/begun')], 'year')).to.deep.equal([99]))
+    // Each worker stores its counts of the outage in its own time, possibly after a reset.
+    await eventually(async () => {
+      await group.database.query('delete from ratelimiting_metrics')
+      expect(leftOf([await call(one, '/begun')], 'year')).to.deep.equal([99])
+    })
   })
 })
