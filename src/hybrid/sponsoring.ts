@@ -42,7 +42,7 @@ export interface Sponsoring {
 
 /** The data plane's side. */
 export interface RemoteSponsoring extends Sponsoring {
-  /** Returns events from the control plane's memory; none if that does not reach back so far. */
+  /** Calls `log.fetch`. The result is empty if no control plane has these events in memory. */
   eventsAfter(stamp: Stamp): Promise<readonly LogEvent[]>
   /** Opens a new link, which may lead to another control plane. */
   tryAnother(): void

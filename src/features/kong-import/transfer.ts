@@ -48,8 +48,8 @@ const statementLimitMs = 30 * 60_000
 const pollMs = 250
 
 /**
- * Larger tables are analyzed. Without statistics, Postgres scans a whole table for the credentials of one
- * consumer. Those of a small table would favor scans while it grows.
+ * Larger tables get an ANALYZE. Without statistics, Postgres scans a whole table for one consumer's
+ * credentials. The statistics of a small table would favor sequential scans after it has grown.
  */
 const analyzedRowsMin = 1000
 

@@ -98,9 +98,9 @@ const delegatesOf = new WeakMap<Server, Delegates>()
 const delegatesMax = 100
 
 /**
- * Servers without a port, which make some of a listener's handshakes and hand the connections back. One kind
- * asks for the client's certificate, since node:tls asks all clients of a server or none. The other kind has
- * no certificate of its own, because of `mixesCertificates`.
+ * TLS servers without a port, which perform some of a listener's handshakes and hand the connections back.
+ * Mutual TLS needs one, since `requestCert` applies to all clients of a server. `mixesCertificates` needs one
+ * without a default certificate.
  */
 class Delegates {
   readonly #listener: Server

@@ -224,5 +224,5 @@ function needs(provider: string, option: string): EntityCheck {
   }
 }
 
-/** The price of an image, whose bytes say little about its tokens. Files have it too, by default. */
+/** The token estimate for an image, whatever its size, and the default of `file_tokens`. */
 export const mediaTokens = 1000

@@ -1,5 +1,5 @@
-// Finds the usage in the bytes of a model's response. It has the shapes of OpenAI's chat and responses, and
-// those of Anthropic, Gemini and Cohere. Each comes in one JSON text, or in server-sent events.
+// Reads the token usage from a JSON response or from server-sent events. It knows the `usage` formats of
+// OpenAI's Chat Completions and Responses APIs, Anthropic and Cohere, and Gemini's `usageMetadata`.
 import { isObject, type Json, type JsonObject, tryParseJson, tryParseObject } from '../../../base/json.ts'
 import { estimateAnswer } from './token-estimates.ts'
 import { dataOf, eventEnd, splitEvents } from './usage-event.ts'
