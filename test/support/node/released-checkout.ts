@@ -19,6 +19,7 @@ export const releases = {
   '0.5.0': 'd894d1b7',
   '0.6.0': '987e8f4c',
   '0.7.0': 'b4c05d60',
+  '0.8.0': 'c62a6421',
 }
 
 const [version, commit] = Object.entries(releases).at(-1) as [string, string]
