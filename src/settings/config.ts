@@ -7,6 +7,7 @@ import { formatDuration } from '../base/duration.ts'
 import { type Address, formatAddress, isLoopback } from '../base/net/address.ts'
 import { formatListeners, type Listener } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
+import { memoryLimit, usableMemory } from '../base/os/container-memory.ts'
 import { homeDir } from '../base/os/home.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
 import { isTokenSetting, requiresToken, tokenWarnings, userFaults } from './admin-tokens.ts'
@@ -21,14 +22,7 @@ import {
   withDefaultListeners,
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
-import {
-  defaultBodyBudget,
-  defaultCacheMb,
-  memoryLimit,
-  memoryWarnings,
-  usableMemory,
-  workersWithin,
-} from './memory-plan.ts'
+import { defaultBodyBudget, defaultCacheMb, memoryWarnings, workersWithin } from './memory-plan.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
 import { roleFaults, roleWarnings, takesTraffic } from './roles.ts'
 import { readSecretFiles } from './secret-files.ts'

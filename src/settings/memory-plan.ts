@@ -1,9 +1,8 @@
 // Divides the memory that a node may use. The sizes here are the defaults of the settings, and the bounds
 // that have no setting. What a guard remembers is not among them: counts of limits and Lua keep their sizes.
 
-import { totalmem } from 'node:os'
-import { groupMemoryBytes } from '../base/os/group-limits.ts'
-import type { MemoryStages } from '../base/threads/memory-budget.ts'
+import { memoryLimit, usableMemory } from '../base/os/container-memory.ts'
+import type { PressureThresholds } from '../base/threads/memory-pressure.ts'
 import type { ConfigIssue } from './errors.ts'
 
 const mb = 2 ** 20
@@ -25,28 +24,19 @@ const cacheMbMin = 8
 /** The caches share the memory beyond this, which a busy node with some connections takes without them. */
 const uncachedMb = 192
 
-/** Returns the limit of this process, or infinity. */
-export function memoryLimit(): number {
-  // Node knows `ulimit`, but only the innermost control group. It reports 0 or a huge number for no limit.
-  const bytes = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, groupMemoryBytes())
-  return bytes < totalmem() ? bytes : Number.POSITIVE_INFINITY
-}
-
-/** Returns the limit, or else the memory of the machine. */
-export function usableMemory(limitBytes = memoryLimit()): number {
-  return Math.min(limitBytes, totalmem())
-}
-
-/** Without a limit, the stages follow the memory of the machine. */
-export function memoryStages(limitBytes = memoryLimit()): MemoryStages {
+/** Without a limit, the thresholds follow the memory of the machine. */
+export function pressureThresholds(limitBytes: number): PressureThresholds {
   const usableBytes = usableMemory(limitBytes)
-  const exhaustedBytes = usableBytes - Math.max(programBytes, usableBytes / 32)
+  const marginBytes = Math.max(programBytes, usableBytes / 32)
+  const critical = usableBytes - marginBytes
   const reserveBytes = Math.max(10 * mb, usableBytes / 40)
   return {
-    tightBytes: exhaustedBytes - Math.max(48 * mb, usableBytes / 8),
-    fullBytes: exhaustedBytes - 2 * reserveBytes,
-    shortBytes: exhaustedBytes - reserveBytes,
-    exhaustedBytes,
+    moderate: critical - Math.max(48 * mb, usableBytes / 8),
+    high: critical - 2 * reserveBytes,
+    severe: critical - reserveBytes,
+    critical,
+    // The kernel can drop the program's pages for a moment, so a job may use most of the margin.
+    ceiling: usableBytes - 0.4 * marginBytes,
   }
 }
 

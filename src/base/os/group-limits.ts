@@ -1,8 +1,27 @@
-// The limits of a container or a unit of systemd, from its control group on Linux (cgroups(7)).
+// The limits of a container or a systemd unit, and its memory use, from its control group on Linux. See
+// https://docs.kernel.org/admin-guide/cgroup-v2.html and
+// https://docs.kernel.org/admin-guide/cgroup-v1/memory.html
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { codeOf } from '../errors.ts'
 
 const groups = '/sys/fs/cgroup'
+
+export interface MemoryGroup {
+  readonly dir: string
+  readonly version: 1 | 2
+  readonly limitBytes: number
+}
+
+/** The memory of all processes in a group that the kernel cannot reclaim. */
+export interface GroupUse {
+  /** Includes `sharedBytes` and `socketBytes`. */
+  readonly bytes: number
+  /** Shared memory, and files on a tmpfs. */
+  readonly sharedBytes: number
+  /** Version 1 reports 0 unless socket buffers have a limit of their own. */
+  readonly socketBytes: number
+}
 
 /**
  * Returns the limit in cores, e.g. 0.5, or undefined if there is no limit or it is unknown.
@@ -17,46 +36,58 @@ export function cpuLimit(root = groups): number | undefined {
 }
 
 /**
- * Returns the lowest limit of this process's group and its parent groups, such as a slice of systemd. Without
- * a limit, that is infinity or a huge number.
+ * Returns this process's group and its parents, such as a systemd slice. The limit of a group that has no
+ * limit is infinity or a huge number.
+ * @throws if the process has run out of file descriptors
  */
-export function groupMemoryBytes(root = groups, membership = readOrEmpty('/proc/self/cgroup')): number {
+export function memoryGroups(root = groups, membership = readOrEmpty('/proc/self/cgroup')): MemoryGroup[] {
   const [, version1] = /^\d+:memory:(.*)$/m.exec(membership) ?? []
   const [, version2 = '/'] = /^0::(.*)$/m.exec(membership) ?? []
   // A container can have its own group mounted as the root, and still see the path that the host uses.
-  const read = (name: string) =>
-    pathsUpFrom(version1 ?? version2).map((path) =>
-      readOrEmpty(join(root, version1 === undefined ? '' : 'memory', path, name)),
-    )
-  const texts =
-    version1 === undefined
-      ? [...read('memory.max'), ...read('memory.high')]
-      : [...read('memory.limit_in_bytes'), inheritedLimit(join(root, 'memory'))]
-  return Math.min(...texts.filter((text) => /^\d+$/.test(text)).map(Number))
+  return pathsUpFrom(version1 ?? version2).map((path) => {
+    const dir = join(root, version1 === undefined ? '' : 'memory', path)
+    const read = (name: string) => readOrEmpty(join(dir, `memory.${name}`))
+    if (version1 === undefined) return { dir, version: 2, limitBytes: lowestOf(read('max'), read('high')) }
+    const inherited = path === '/' ? inheritedLimit(dir) : ''
+    return { dir, version: 1, limitBytes: lowestOf(read('limit_in_bytes'), inherited) }
+  })
 }
 
 /**
- * Returns a function that reads the bytes in the socket buffers of this process's group. Version 2 charges
- * them to the memory limit. Version 1 reports 0 unless they have a limit of their own.
+ * Returns undefined if the group has no statistics, as in some sandboxes. `memory.current` is of no use here,
+ * because the page cache keeps it near the limit.
+ * @throws if the process has run out of file descriptors
  */
-export function groupSocketBytes(root = groups, membership = readOrEmpty('/proc/self/cgroup')): () => number {
-  const [, version1] = /^\d+:memory:(.*)$/m.exec(membership) ?? []
-  const [, version2 = '/'] = /^0::(.*)$/m.exec(membership) ?? []
-  const [folder, name, pattern] =
-    version1 === undefined
-      ? ['', 'memory.stat', /^sock (\d+)$/m]
-      : ['memory', 'memory.kmem.tcp.usage_in_bytes', /(\d+)/]
-  const file = pathsUpFrom(version1 ?? version2)
-    .map((path) => join(root, folder, path, name))
-    .find(existsSync)
-  return () => Number((file && pattern.exec(readOrEmpty(file))?.[1]) ?? 0)
+export function groupUse({ dir, version }: MemoryGroup): GroupUse | undefined {
+  const statistics = readOrEmpty(join(dir, 'memory.stat'))
+  const read = (name: string) => Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(statistics)?.[1] ?? 0)
+  const anonymousBytes = read(version === 1 ? 'total_rss' : 'anon')
+  if (anonymousBytes === 0) return undefined
+  if (version === 1) {
+    // Version 1 does not separate the kernel's own memory from its caches, so that memory is left out.
+    const sharedBytes = read('total_shmem') + read('total_unevictable')
+    const socketBytes = Number(readOrEmpty(join(dir, 'memory.kmem.tcp.usage_in_bytes')))
+    return { bytes: anonymousBytes + sharedBytes + socketBytes, sharedBytes, socketBytes }
+  }
+  // The files of a ramfs are listed only as unevictable.
+  const sharedBytes = read('shmem') + read('unevictable')
+  const socketBytes = read('sock')
+  // The sum `kernel` exists since Linux 5.18.
+  const kernelBytes = read('kernel')
+    ? read('kernel') - read('slab_reclaimable')
+    : read('kernel_stack') + read('pagetables') + read('percpu') + read('slab_unreclaimable')
+  return { bytes: anonymousBytes + sharedBytes + socketBytes + kernelBytes, sharedBytes, socketBytes }
 }
 
-/** Version 1 also tells the limit of the groups that a container cannot see. */
+/** Version 1 also reports the limit of the groups that a container cannot see. */
 function inheritedLimit(group: string): string {
   // Only the true root has this file. Nothing is above it, and its statistics are slow to read.
   if (existsSync(join(group, 'release_agent'))) return ''
   return /^hierarchical_memory_limit (\d+)$/m.exec(readOrEmpty(join(group, 'memory.stat')))?.[1] ?? ''
+}
+
+function lowestOf(...limits: readonly string[]): number {
+  return Math.min(...limits.filter((text) => /^\d+$/.test(text)).map(Number))
 }
 
 function pathsUpFrom(path: string): string[] {
@@ -66,7 +97,9 @@ function pathsUpFrom(path: string): string[] {
 function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8').trim()
-  } catch {
+  } catch (error) {
+    // A lack of descriptors must not pass for a missing limit.
+    if (codeOf(error) === 'EMFILE' || codeOf(error) === 'ENFILE') throw error
     return ''
   }
 }

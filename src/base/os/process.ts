@@ -135,8 +135,21 @@ export function anonymousBytes(): number {
   const fd = openStatus()
   const status = Buffer.allocUnsafe(4000)
   const text = fd === undefined ? '' : status.toString('latin1', 0, readSync(fd, status, { position: 0 }))
-  const [, kB] = /^RssAnon:\s+(\d+)/m.exec(text) ?? []
-  return kB === undefined ? process.memoryUsage.rss() : Number(kB) * 1024
+  return anonymousBytesIn(text) ?? process.memoryUsage.rss()
+}
+
+/** Like `anonymousBytes`, for another process. Returns undefined once that process begins to exit. */
+export function anonymousBytesOf(pid: number): number | undefined {
+  try {
+    return anonymousBytesIn(readFileSync(`/proc/${pid}/status`, 'latin1'))
+  } catch {
+    return undefined
+  }
+}
+
+function anonymousBytesIn(status: string): number | undefined {
+  const [, kB] = /^RssAnon:\s+(\d+)/m.exec(status) ?? []
+  return kB === undefined ? undefined : Number(kB) * 1024
 }
 
 /** Makes Linux kill this process before any other when the memory runs out, see proc_pid_oom_score_adj(5). */

@@ -3,11 +3,10 @@
 // only in memory.
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import { type FileHandle, open, rm } from 'node:fs/promises'
-import { totalmem } from 'node:os'
 import { join } from 'node:path'
 import { describeError, TroopError } from '../errors.ts'
 import { systemRandom } from '../random.ts'
-import { groupMemoryBytes } from './group-limits.ts'
+import { ContainerMemory, freeMemory, usableMemory } from './container-memory.ts'
 
 interface Extent {
   readonly position: number
@@ -20,11 +19,14 @@ const heldBytesMax = 2 * 2 ** 20
 /** Without a usable disk, texts may take this share of the memory. An export has several spools. */
 const fallbackShare = 1 / 8
 
+/** They also leave this much of the memory free. */
+const freeBytesMin = 24 * 2 ** 20
+
 const tagBytes = 16
 
 export class Spool {
   readonly #dir: string
-  readonly #fallbackBytesMax: number
+  readonly #memory: Pick<ContainerMemory, 'read'>
   readonly #key = Buffer.from(systemRandom.hex(32), 'hex')
   readonly #texts: (string | Extent)[] = []
   #file: FileHandle | undefined
@@ -33,10 +35,9 @@ export class Spool {
   /** After a failed write, the end of the file is unknown, so nothing more is appended. */
   #failure: unknown
 
-  /** @param memoryBytes  default: the limit of the container, or else the memory of the machine */
-  constructor(dir: string, memoryBytes = Math.min(groupMemoryBytes(), totalmem())) {
+  constructor(dir: string, memory: Pick<ContainerMemory, 'read'> = new ContainerMemory()) {
     this.#dir = dir
-    this.#fallbackBytesMax = memoryBytes * fallbackShare
+    this.#memory = memory
   }
 
   get count(): number {
@@ -56,7 +57,7 @@ export class Spool {
     this.#bytes += Buffer.byteLength(text)
     const extent = this.#bytes > heldBytesMax && (await this.#tryWrite(text))
     this.#texts.push(extent || text)
-    if (this.#failure && this.#bytes - this.#fileBytes > this.#fallbackBytesMax) {
+    if (this.#failure && !this.#fitsInMemory()) {
       const message = `cannot write a temporary file in ${this.#dir}: ${describeError(this.#failure).split(',')[0]}`
       throw new TroopError('spool-failed', message, { hint: 'free up space on that disk and try again' })
     }
@@ -70,6 +71,12 @@ export class Spool {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#file?.close()
+  }
+
+  #fitsInMemory(): boolean {
+    const reading = this.#memory.read()
+    const bytesMax = usableMemory(reading.limitBytes) * fallbackShare
+    return this.#bytes - this.#fileBytes <= bytesMax && freeMemory(reading) >= freeBytesMin
   }
 
   async #tryWrite(text: string): Promise<Extent | undefined> {

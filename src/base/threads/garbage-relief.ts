@@ -1,9 +1,9 @@
-// Returns dead memory to the system while the budget is tight. V8 and the allocator do not know how close the
+// Returns dead memory to the system under memory pressure. V8 and the allocator do not know how close the
 // process is to its limit, and each keeps tens of megabytes that nothing uses.
 import type { Clock } from '../clock.ts'
 import { collectNow, heldBytes } from '../node-internals/thread-heap.ts'
 import { loadTrim } from '../os/allocator.ts'
-import type { MemoryBudget } from './memory-budget.ts'
+import { Pressure } from './memory-pressure.ts'
 
 /** Less growth than this since the last garbage collection or trim does not justify another. */
 const growthBytesMin = 6 * 2 ** 20
@@ -25,8 +25,8 @@ const ownHeap = { heldBytes, collectNow, trim: () => loadTrim()?.() }
 
 export class GarbageRelief {
   readonly #options: Required<GarbageReliefOptions>
-  /** The lowest use of the budget since the last trim. */
-  #usedBytesLeast = 0
+  /** The smallest size of the process since the last trim. */
+  #ownBytesLeast = 0
   /** The extremes since the last collection. */
   #heldBytesLeast = 0
   #transfersMost = 0
@@ -41,20 +41,30 @@ export class GarbageRelief {
     this.#heldBytesLeast = 0
   }
 
-  /** Returns true if it may have freed memory. */
-  relieve({ isTight, isFull, usedBytes }: Pick<MemoryBudget, 'isTight' | 'isFull' | 'usedBytes'>): boolean {
-    const { clock, transfers, heap } = this.#options
+  /**
+   * Returns true if it may have freed memory.
+   * @param ownBytes  the size of this process
+   */
+  relieve(pressure: Pressure, ownBytes: number): boolean {
+    const { clock, transfers } = this.#options
     const startedAt = clock.monotonic()
     this.#transfersMost = Math.max(this.#transfersMost, transfers())
-    this.#usedBytesLeast = Math.min(this.#usedBytesLeast, usedBytes)
-    if (!isTight || (!isFull && startedAt < this.#pausedUntil)) return false
-    const hasGarbage = this.#hasGarbage()
-    if (!hasGarbage && usedBytes - this.#usedBytesLeast < growthBytesMin) return false
-    if (hasGarbage) this.#collect()
-    heap.trim()
-    this.#usedBytesLeast = Number.POSITIVE_INFINITY
+    this.#ownBytesLeast = Math.min(this.#ownBytesLeast, ownBytes)
+    if (pressure === Pressure.none || (pressure < Pressure.high && startedAt < this.#pausedUntil))
+      return false
+    if (this.#hasGarbage()) this.collect()
+    else if (ownBytes - this.#ownBytesLeast >= growthBytesMin) this.#trim()
+    else return false
     this.#pausedUntil = startedAt + (clock.monotonic() - startedAt) * pauseFactor
     return true
+  }
+
+  collect(): void {
+    const { transfers, heap } = this.#options
+    heap.collectNow()
+    this.#heldBytesLeast = heap.heldBytes()
+    this.#transfersMost = transfers()
+    this.#trim()
   }
 
   #hasGarbage(): boolean {
@@ -65,10 +75,8 @@ export class GarbageRelief {
     return growthBytes >= growthBytesMin || this.#transfersMost - transfers() >= endedTransfersMin
   }
 
-  #collect(): void {
-    const { transfers, heap } = this.#options
-    heap.collectNow()
-    this.#heldBytesLeast = heap.heldBytes()
-    this.#transfersMost = transfers()
+  #trim(): void {
+    this.#options.heap.trim()
+    this.#ownBytesLeast = Number.POSITIVE_INFINITY
   }
 }

@@ -1,19 +1,15 @@
 // One budget for all that traffic makes a node hold. Its use is measured rather than added up, so it includes
-// TLS buffers, garbage, and whatever plugins keep. Each thread measures the whole process, and reacts in
-// stages. See docs/reference/overload.md "Memory".
+// TLS buffers, garbage, and whatever plugins keep. Each thread measures the whole container, and reacts to
+// the resulting pressure. See docs/reference/overload.md "Memory".
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../clock.ts'
+import type { MemoryReading } from '../os/container-memory.ts'
+import { MemoryLedger } from './memory-ledger.ts'
+import { Pressure, type PressureThresholds, pressureAt } from './memory-pressure.ts'
 
-/** The use at which each stage begins. */
-export interface MemoryStages {
-  /** Optional data is dropped, and garbage is collected. */
-  readonly tightBytes: number
-  /** The size of the budget. New work is admitted only for destinations that have little. */
-  readonly fullBytes: number
-  /** The end of the reserve for that work. Stalled transfers are ended. */
-  readonly shortBytes: number
-  /** Sockets are no longer read at full speed. */
-  readonly exhaustedBytes: number
+export interface Reservation {
+  /** Call it once. */
+  release(): void
 }
 
 /** Records that wait for a receiver, and that the node can do without. */
@@ -26,10 +22,9 @@ export interface Backlog {
 
 /** What the parts of a thread see of the budget. */
 export interface Memory {
-  readonly isTight: boolean
-  readonly isFull: boolean
-  readonly isShort: boolean
-  readonly isExhausted: boolean
+  readonly pressure: Pressure
+  /** A reservation above this size can never succeed. Infinity without a memory limit. */
+  readonly reservableBytes: number
   /** The largest piece of a body that a transfer should take at once. */
   readonly chunkBytes: number
   /** See connection-pacer.ts. */
@@ -48,15 +43,20 @@ export interface Memory {
   /** True if the budget is full, and so many requests or connections can be the cause. */
   isFilledBy(taken: number): boolean
   /**
-   * True if one synchronous step may allocate `bytes`. No stage can react before that step ends.
+   * True if one synchronous step may allocate `bytes`. Nothing can react before that step ends.
    * @param taken  the number of open requests
    */
   admitsSpike(taken: number, bytes: number): boolean
+  /**
+   * Reserves memory for one synchronous step, such as parsing a body. All threads count the bytes as used
+   * until they are released. Returns undefined if they do not fit, even after a garbage collection.
+   */
+  reserve(bytes: number): Reservation | undefined
   /** Lets the budget suspend reads from a socket that carries traffic, until it closes. */
   track(socket: Socket): void
-  /** Calls `listener` every `sweepMs` while memory is tight. Returns a function that removes it. */
-  onTight(listener: () => void): () => void
-  /** Shrinks `backlog` towards its share while memory is tight. Returns a function that removes it. */
+  /** Calls `listener` every `sweepMs` while there is pressure. Returns a function that removes it. */
+  onPressure(listener: () => void): () => void
+  /** Shrinks `backlog` towards its share under pressure. Returns a function that removes it. */
   addBacklog(backlog: Backlog): () => void
 }
 
@@ -64,34 +64,37 @@ export const chunkBytesMax = 64 * 1024
 /** One TLS record. Smaller chunks cost far more CPU time, and so keep their transfers open for longer. */
 const chunkBytesMin = 16 * 1024
 
+const emptyReservation: Reservation = { release() {} }
+
 export const unlimitedMemory: Memory = {
-  isTight: false,
-  isFull: false,
-  isShort: false,
-  isExhausted: false,
+  pressure: Pressure.none,
+  reservableBytes: Number.POSITIVE_INFINITY,
   chunkBytes: chunkBytesMax,
   newConnectionsMax: Number.POSITIVE_INFINITY,
   check() {},
   admits: () => true,
   isFilledBy: () => false,
   admitsSpike: () => true,
+  reserve: () => emptyReservation,
   track() {},
-  onTight: () => () => {},
+  onPressure: () => () => {},
   addBacklog: () => () => {},
 }
 
-export interface MemoryUse {
-  readonly usedBytes: number
-  /** The part of `usedBytes` in the kernel's socket buffers. */
-  readonly socketBytes: number
+export interface MemoryUse extends MemoryReading {
+  /** The part of `jobBytes` that a writer's job holds. Undefined if no such job is running. */
+  readonly writerBytes: number | undefined
   /** The node's open requests or client connections, whichever is more. */
   readonly transfers: number
 }
 
 export interface MemoryBudgetOptions {
-  readonly stages: MemoryStages
+  readonly thresholdsOf: (limitBytes: number) => PressureThresholds
   readonly clock: Clock
   readonly measure: () => MemoryUse
+  readonly ledger?: MemoryLedger
+  /** Collects this thread's garbage now. */
+  readonly collect?: () => void
   /** Called for each measurement. Returns true if it has freed memory, which outdates the result. */
   readonly relieve?: () => boolean
   /** Called when backlogs have dropped records. */
@@ -102,8 +105,8 @@ export interface MemoryBudgetOptions {
 
 export const sweepMs = 250
 
-/** A node with much room is measured at least this often. */
-const sweepMsMax = 10_000
+/** A node with much room is measured at least this often, since its limit can be lowered. */
+const sweepMsMax = 2000
 
 /** Traffic fills memory no faster than this, so the room that is left tells when to measure again. */
 const growthBytesPerMs = 2 * 2 ** 20
@@ -122,23 +125,31 @@ export const graceMs = 1000
 
 /** Fewer requests or connections are not what fills a node, so rejecting them would not help. */
 const takenMin = 64
-/** Even an exhausted node serves a destination with fewer open requests. */
+/** Even under critical pressure, a node serves a destination with fewer open requests. */
 const heldMin = 4
 
+/** No node uses less. */
+const nodeBytesMin = 64 * 2 ** 20
+
+/** Enough for a job's process to plan and apply a file with a few hundred routes. */
+const writerReserveBytes = 56 * 2 ** 20
+
 export class MemoryBudget implements Memory {
+  pressure: Pressure = Pressure.none
+  /** The last measurement. */
+  use: MemoryUse
+  thresholds: PressureThresholds
+  /**
+   * The use that traffic has to share the budget with. It includes reservations, but not jobs, because a job
+   * is ended before it causes a request to be rejected.
+   */
   usedBytes = 0
-  socketBytes = 0
-  isTight = false
-  isFull = false
-  isShort = false
-  isExhausted = false
-  readonly stages: MemoryStages
   readonly sockets = new Set<Socket>()
+  readonly ledger: MemoryLedger
   readonly #options: MemoryBudgetOptions
   readonly #listeners = new Set<() => void>()
   readonly #backlogs = new Set<Backlog>()
   readonly #untrack: (this: Socket) => void
-  #transfers = 0
   /** The use when the node last had hardly any traffic. */
   #restingBytes = 0
   #validUntil = 0
@@ -148,7 +159,9 @@ export class MemoryBudget implements Memory {
   constructor(options: MemoryBudgetOptions) {
     const { sockets } = this
     this.#options = options
-    this.stages = options.stages
+    this.ledger = options.ledger ?? new MemoryLedger()
+    this.use = options.measure()
+    this.thresholds = options.thresholdsOf(this.use.limitBytes)
     this.#untrack = function () {
       sockets.delete(this)
     }
@@ -161,8 +174,8 @@ export class MemoryBudget implements Memory {
 
   /** Transfers hold a few chunks each, so chunks shrink until those of all transfers fit. */
   get chunkBytes(): number {
-    const roomBytes = Math.max(0, this.stages.exhaustedBytes - this.usedBytes)
-    const share = roomBytes / chunksPerTransfer / Math.max(this.#transfers, this.sockets.size / 2, 1)
+    const roomBytes = Math.max(0, this.thresholds.critical - this.usedBytes)
+    const share = roomBytes / chunksPerTransfer / Math.max(this.use.transfers, this.sockets.size / 2, 1)
     return share >= chunkBytesMax ? chunkBytesMax : Math.max(chunkBytesMin, 2 ** Math.floor(Math.log2(share)))
   }
 
@@ -170,30 +183,33 @@ export class MemoryBudget implements Memory {
     return (this.#filledBytes - this.usedBytes) / bytesPerNewConnection
   }
 
+  get reservableBytes(): number {
+    return this.#isLimited ? this.thresholds.ceiling - nodeBytesMin : Number.POSITIVE_INFINITY
+  }
+
   readonly check = (): void => {
     if (this.#options.clock.monotonic() >= this.#validUntil) this.measure()
   }
 
-  /** Returns the bytes in use. */
-  measure(): number {
+  measure(): MemoryUse {
     const { clock, relieve, onMeasured } = this.#options
-    const wasTight = this.isTight
+    const hadPressure = this.pressure > Pressure.none
     this.#read()
     if (relieve?.()) {
       this.#read()
-      if (this.isTight) this.#shrinkBacklogs()
+      if (this.pressure >= Pressure.moderate) this.#shrinkBacklogs()
     }
     this.#validUntil = clock.monotonic() + this.#validMs
     onMeasured?.()
-    if (this.isTight && !wasTight) this.#scheduleSweep()
-    return this.usedBytes
+    if (this.pressure > Pressure.none && !hadPressure) this.#scheduleSweep()
+    return this.use
   }
 
   /** As in base/admission.ts, the number that counts as few falls with the square of the free reserve. */
   admits(taken: number, held: number): boolean {
     if (!this.isFilledBy(taken)) return true
-    const { fullBytes, shortBytes } = this.stages
-    const freePart = Math.max(0, shortBytes - this.usedBytes) / (shortBytes - fullBytes)
+    const { high, severe } = this.thresholds
+    const freePart = Math.max(0, severe - this.usedBytes) / (severe - high)
     return held < Math.max(heldMin, (taken / 8) * freePart ** 2)
   }
 
@@ -201,13 +217,36 @@ export class MemoryBudget implements Memory {
     return this.usedBytes > this.#filledBytes && taken >= takenMin && !this.#isInGrace
   }
 
-  /** A spike is garbage at once, so it may briefly exceed the last stage by one reserve. */
+  /** A spike is garbage at once, so it may briefly exceed the last threshold by one reserve. */
   admitsSpike(taken: number, bytes: number): boolean {
-    const { shortBytes, exhaustedBytes } = this.stages
-    const reserveBytes = exhaustedBytes - shortBytes
+    const { severe, critical } = this.thresholds
+    const reserveBytes = critical - severe
     const isTrafficToBlame = taken >= takenMin && this.usedBytes > this.#restingBytes + 2 * reserveBytes
-    if (!this.isTight || !isTrafficToBlame) return true
-    return !this.isShort && this.usedBytes + bytes <= exhaustedBytes + reserveBytes
+    if (this.pressure === Pressure.none || !isTrafficToBlame) return true
+    return this.pressure < Pressure.severe && this.usedBytes + bytes <= critical + reserveBytes
+  }
+
+  reserve(bytes: number): Reservation | undefined {
+    if (!this.#isLimited) return emptyReservation
+    if (bytes > this.reservableBytes) return undefined
+    const { ledger } = this
+    const { ceiling } = this.thresholds
+    this.measure()
+    if (this.use.usedBytes + ledger.reservedBytes + bytes > ceiling) {
+      this.#options.collect?.()
+      this.measure()
+    }
+    // Adding before checking keeps two threads from taking the same room.
+    ledger.addReserved(bytes)
+    const release = () => {
+      ledger.addReserved(-bytes)
+      this.#validUntil = 0
+    }
+    const keptBytes = this.use.writerBytes === undefined ? 0 : writerReserveBytes
+    if (this.use.usedBytes - this.use.jobBytes + keptBytes + ledger.reservedBytes > ceiling)
+      return void release()
+    this.#endJobs()
+    return { release }
   }
 
   track(socket: Socket): void {
@@ -216,7 +255,7 @@ export class MemoryBudget implements Memory {
     this.#options.onTracked?.(socket)
   }
 
-  onTight(listener: () => void): () => void {
+  onPressure(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
   }
@@ -229,50 +268,75 @@ export class MemoryBudget implements Memory {
   /** Drops a part at a time, since only the next collection shows whether that was enough. */
   #shrinkBacklogs(): void {
     const waiting = [...this.#backlogs].filter((backlog) => backlog.size() > 0)
-    const shareBytes = (this.stages.fullBytes * backlogPart) / waiting.length
+    const shareBytes = (this.thresholds.high * backlogPart) / waiting.length
     for (const backlog of waiting.filter((backlog) => backlog.size() > shareBytes)) {
-      backlog.shrinkTo(this.isFull ? shareBytes : Math.max(shareBytes, backlog.size() / 2))
+      backlog.shrinkTo(this.pressure >= Pressure.high ? shareBytes : Math.max(shareBytes, backlog.size() / 2))
       this.#options.onDropped?.()
     }
   }
 
   /** The use from which traffic is the cause. Beside a large configuration, it may also use the reserves. */
   get #filledBytes(): number {
-    const { fullBytes, exhaustedBytes } = this.stages
-    return Math.min(exhaustedBytes, Math.max(fullBytes, this.#restingBytes + exhaustedBytes - fullBytes))
+    const { high, critical } = this.thresholds
+    return Math.min(critical, Math.max(high, this.#restingBytes + critical - high))
+  }
+
+  get #isLimited(): boolean {
+    return this.use.limitBytes < Number.POSITIVE_INFINITY
   }
 
   get #isInGrace(): boolean {
-    return !this.isShort && this.#options.clock.monotonic() - this.#hadRoomAt < graceMs
+    return this.pressure < Pressure.severe && this.#options.clock.monotonic() - this.#hadRoomAt < graceMs
   }
 
   get #validMs(): number {
-    return Math.max(1, (this.stages.tightBytes - this.usedBytes) / growthBytesPerMs)
+    const roomBytes = this.thresholds.moderate - Math.max(this.usedBytes, this.use.usedBytes)
+    return Math.max(1, Math.min(sweepMsMax, roomBytes / growthBytesPerMs))
   }
 
   #read(): void {
-    const { tightBytes, fullBytes, shortBytes, exhaustedBytes } = this.stages
-    const { usedBytes, socketBytes, transfers } = this.#options.measure()
-    this.usedBytes = usedBytes
-    this.socketBytes = socketBytes
-    this.#transfers = transfers
-    if (transfers < takenMin || usedBytes < this.#restingBytes) this.#restingBytes = usedBytes
-    this.isTight = this.usedBytes > tightBytes
-    this.isFull = this.usedBytes > fullBytes
-    if (!this.isFull) this.#hadRoomAt = this.#options.clock.monotonic()
-    this.isShort = this.usedBytes > shortBytes
-    this.isExhausted = this.usedBytes > exhaustedBytes
+    const { measure, thresholdsOf, clock } = this.#options
+    const use = measure()
+    const thresholds = thresholdsOf(use.limitBytes)
+    // Traffic leaves the room above `severe` free. A writer's reserve comes out of that room first.
+    const keptBytes =
+      use.writerBytes === undefined ? 0 : writerReserveBytes - (thresholds.ceiling - thresholds.severe)
+    const settledBytes = use.usedBytes - use.jobBytes
+    this.use = use
+    this.thresholds = thresholds
+    this.usedBytes = settledBytes + Math.max(0, keptBytes) + this.ledger.reservedBytes
+    if (use.transfers < takenMin || settledBytes < this.#restingBytes) this.#restingBytes = settledBytes
+    this.pressure = pressureAt(this.usedBytes, thresholds)
+    // A job can make the node give up what is optional.
+    if (this.pressure === Pressure.none && use.usedBytes > thresholds.moderate)
+      this.pressure = Pressure.moderate
+    if (this.pressure < Pressure.high) this.#hadRoomAt = clock.monotonic()
+    if (use.jobBytes > 0) this.#endJobs()
+  }
+
+  /**
+   * Ends jobs before the kernel has to, because Kubernetes and systemd stop the whole node after an
+   * out-of-memory kill. See https://github.com/kubernetes/kubernetes/pull/117793
+   */
+  #endJobs(): void {
+    const { usedBytes, jobBytes, writerBytes = 0, transfers } = this.use
+    const excessBytes = usedBytes + this.ledger.reservedBytes - this.thresholds.ceiling
+    const isRejecting = this.usedBytes > this.#filledBytes && transfers >= takenMin
+    if (excessBytes > 0 || isRejecting) this.ledger.endJob('reader')
+    const readerBytes = jobBytes - writerBytes
+    if (excessBytes > readerBytes || (isRejecting && writerBytes > writerReserveBytes))
+      this.ledger.endJob('writer')
   }
 
   #sweep(): void {
     this.measure()
     this.#scheduleSweep()
-    if (this.isFull) this.#shrinkBacklogs()
-    if (this.isTight) for (const listener of this.#listeners) listener()
+    if (this.pressure >= Pressure.high) this.#shrinkBacklogs()
+    if (this.pressure >= Pressure.moderate) for (const listener of this.#listeners) listener()
   }
 
   #scheduleSweep(): void {
-    const ms = Math.max(sweepMs, Math.min(sweepMsMax, this.#validMs))
+    const ms = Math.max(sweepMs, this.#validMs)
     this.#timer?.cancel()
     this.#timer = this.#options.clock.after(ms, () => this.#sweep())
   }

@@ -10,12 +10,14 @@ import { appliedNames } from '../../settings/config.ts'
 import type { ConfigurationSetup } from './configuration-processes.ts'
 import { ConfigurationProcesses } from './configuration-processes.ts'
 import { FileApplier } from './file-applier.ts'
+import { JobMemory } from './job-memory.ts'
 
 export const configFiles = defineFeature((node) => {
   const { options, setup, life, agent, waitingRoom } = node
   const { abilities } = node.features.named('abilities')
   const onFailure = (error: unknown) => databaseOf(node.datastore).gate.noteFailedWrite(error)
-  const processes = new ConfigurationProcesses(() => childSetupOf(node), abilities, onFailure)
+  const memory = new JobMemory(node.memory, node.services.clock)
+  const processes = new ConfigurationProcesses(() => childSetupOf(node), abilities, memory, onFailure)
   let applier: FileApplier | undefined
   return {
     processes,

@@ -51,7 +51,7 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   return serviceOf(new GatewayConfiguration({ ...options, abilities, scanCopy, spoolDir, beforeWrite }))
 }
 
-// The system would kill the larger process, which is the node.
+// If the memory budget is too late, the kernel would kill the larger process, which is the node.
 offerToOomKiller()
 
 // Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8

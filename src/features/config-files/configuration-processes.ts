@@ -9,6 +9,7 @@ import type { WriteText } from '../../admin/declarative/export/export.ts'
 import { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import { TroopError } from '../../base/errors.ts'
 import type { ClusterZones } from '../../base/net/zones.ts'
+import type { JobKind } from '../../base/threads/memory-ledger.ts'
 import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { ActivationProgress, ActivationRequest } from '../../datastore/keyring/keyring.ts'
 import type { Committed, DatabaseOptions } from '../../datastore/postgres/database.ts'
@@ -19,8 +20,8 @@ import type { ModelOptions } from '../../model/model.ts'
 import type { NodeAbilities } from '../../model/row-needs.ts'
 import { WorkerFailed } from '../../node/host/errors.ts'
 import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
-import { memoryLimit } from '../../settings/memory-plan.ts'
 import { decodeError, encodeError } from './child-errors.ts'
+import type { JobMemory, WatchedJob } from './job-memory.ts'
 
 export interface ConfigurationSetup extends Pick<ModelOptions, 'streamListeners'> {
   readonly database: DatabaseOptions
@@ -59,38 +60,13 @@ const flags = [
   '--heap-growing-percent=50',
 ]
 
-/**
- * The YAML library takes 1.4 GB for a file of 16 MB with an anchor. A reader must not use up the memory of a
- * node.
- */
-const heapMbMax = { writer: 4096, reader: 1024 }
-
-/** 20,000 entities that all change take this much, and little of it is garbage. */
-const initialHeapMb = 300
-
 const memoryHint =
   'retry on a node with more memory, or reduce the size of the job: split the files, filter them with --tags, or choose a more recent change'
-
-/** A smaller heap fails also for small files. */
-const heapMbMin = 64
-
-/**
- * Under a memory limit, the child must collect early, and fail by itself before the system kills the node.
- */
-function heapFlags(mbMax: number): string[] {
-  const freeMb = Math.floor((memoryLimit() - process.memoryUsage.rss()) / 2 ** 20)
-  const mb = Math.min(mbMax, Math.max(heapMbMin, freeMb))
-  return [
-    `--initial-old-space-size=${Math.min(initialHeapMb, Math.floor(mb / 3))}`,
-    `--max-old-space-size=${mb}`,
-    // New objects take three times this size, which a small container cannot spare.
-    `--max-semi-space-size=${mb < initialHeapMb ? 2 : 8}`,
-  ]
-}
 
 export class ConfigurationProcesses {
   readonly #setup: () => ConfigurationSetup
   readonly #abilities: NodeAbilities
+  readonly #memory: JobMemory
   readonly #onFailure: (error: unknown) => void
   /**
    * One at a time, as each takes much memory, and the datastore applies one at a time anyway. Readers have
@@ -106,11 +82,13 @@ export class ConfigurationProcesses {
   constructor(
     setup: () => ConfigurationSetup,
     abilities: NodeAbilities,
+    memory: JobMemory,
     onFailure = (_error: unknown) => {},
   ) {
     this.#onFailure = onFailure
     this.#setup = setup
     this.#abilities = abilities
+    this.#memory = memory
   }
 
   readonly run: RunApart = (ask, isForReader) =>
@@ -132,24 +110,26 @@ export class ConfigurationProcesses {
   }
 
   #run<T>(
-    asker: keyof typeof heapMbMax,
+    kind: JobKind,
     ask: (child: ConfigurationProcess) => Promise<T>,
     methods: Partial<ParentMethods>,
   ): Promise<T> {
-    return this.#limiters[asker].run(async () => {
-      const child = new ConfigurationProcess(this.#setup(), heapMbMax[asker], methods)
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const runJob = async () => {
+      const child = new ConfigurationProcess(this.#setup(), kind, this.#memory, methods)
       this.#children.add(child)
       try {
-        return await ask(child)
+        resolve(await ask(child))
       } catch (error) {
         this.#onFailure(error)
-        throw error
-      } finally {
-        this.#children.delete(child)
-        // Not awaited: the kernel takes a moment for the memory, and other nodes wait for the change.
-        void child.stop()
+        reject(error)
       }
-    })
+      // The kernel takes a moment to free the memory. The next job waits for that, but the caller does not.
+      await child.stop()
+      this.#children.delete(child)
+    }
+    this.#limiters[kind].run(runJob).catch(reject)
+    return promise
   }
 }
 
@@ -157,19 +137,22 @@ class ConfigurationProcess {
   readonly service: ConfigurationService
   readonly activateKey: ChildMethods['activateKey']
   readonly #process: ChildProcess
+  readonly #job: WatchedJob
   readonly #ended = Promise.withResolvers<unknown>()
   #writeText: WriteText | undefined
   #mayHaveWritten = false
+  #isStopped = false
 
-  constructor(setup: ConfigurationSetup, heapMb: number, methods: Partial<ParentMethods>) {
+  constructor(setup: ConfigurationSetup, kind: JobKind, memory: JobMemory, methods: Partial<ParentMethods>) {
     // The file is .ts in a checkout and .js in the package, like this one.
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     const child = fork(new URL(`./configuration-child.${extension}`, import.meta.url), {
-      execArgv: [...flags, ...heapFlags(heapMb)],
+      execArgv: [...flags, ...memory.heapFlags(kind)],
       serialization: 'advanced',
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })
     this.#process = child
+    this.#job = memory.watch(kind, child)
     child.on('error', this.#ended.resolve)
     child.on('close', (code, signal) => this.#ended.resolve(new Error(signal ?? `code ${code}`)))
     const beforeWrite = () => {
@@ -199,18 +182,22 @@ class ConfigurationProcess {
   }
 
   async stop(): Promise<void> {
-    this.#process.kill('SIGKILL')
+    this.#isStopped = true
+    this.#job.end()
     await this.#ended.promise
   }
 
-  /** V8 aborts when its heap is full, and the kernel kills a process when the container's memory is. */
+  /**
+   * V8 aborts when its heap is full. When the container is, the memory budget or the kernel kills the job.
+   */
   #explainEnd(cause: unknown): Error {
-    const { killed, signalCode } = this.#process
-    if (killed || (signalCode !== 'SIGABRT' && signalCode !== 'SIGKILL')) {
+    const { signalCode } = this.#process
+    if (this.#isStopped || (signalCode !== 'SIGABRT' && signalCode !== 'SIGKILL')) {
       const ended = new WorkerFailed('the configuration process exited', { cause })
       return this.#mayHaveWritten ? new OutcomeUnknown(ended) : ended
     }
-    const reason = `the job ${signalCode === 'SIGKILL' ? 'was killed, most likely because it ' : ''}ran out of memory`
+    const isCauseUnknown = signalCode === 'SIGKILL' && !this.#job.wasEnded
+    const reason = `the job ${isCauseUnknown ? 'was killed, most likely because it ' : ''}ran out of memory`
     if (this.#mayHaveWritten)
       return new OutcomeUnknown(cause, `${reason}: the change may or may not have happened`, memoryHint)
     return new TroopError('out-of-memory', `${reason}; nothing was changed`, { cause, hint: memoryHint })

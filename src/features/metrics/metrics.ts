@@ -93,7 +93,10 @@ function readNode(node: FeatureNode): Omit<MetricsSnapshot, 'heaps' | 'series' |
       pools: node.datastore.database?.pools() ?? {},
     },
     files: { open: openFiles(), max: openFilesMax() },
-    memoryBudget: { bytes: Math.floor(node.memory.stages.fullBytes), usedBytes: node.memory.measure() },
+    memoryBudget: {
+      usedBytes: node.memory.measure().usedBytes,
+      bytes: Math.floor(node.memory.thresholds.high),
+    },
     residentBytes: process.memoryUsage.rss(),
     cpuMicroseconds: process.cpuUsage(),
   }

@@ -1,7 +1,8 @@
 // The flags of V8 for the process of a node. A worker gets its sizes when it is created, but the main thread
 // has them before any JavaScript runs.
 import { constants, existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
-import { memoryLimit, semiSpaceMb } from '../../settings/memory-plan.ts'
+import { memoryLimit } from '../../base/os/container-memory.ts'
+import { semiSpaceMb } from '../../settings/memory-plan.ts'
 
 /** Up to this limit, V8 itself chooses small semi-spaces. On a large machine, they take up to 128 MB. */
 const smallLimitBytes = 512 * 2 ** 20

@@ -5,22 +5,20 @@ import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { saveMemory } from '../../base/node-internals/thread-heap.ts'
 import { loadTrim } from '../../base/os/allocator.ts'
-import { groupSocketBytes } from '../../base/os/group-limits.ts'
-import { anonymousBytes } from '../../base/os/process.ts'
+import { ContainerMemory, usableMemory } from '../../base/os/container-memory.ts'
 import { once } from '../../base/packages.ts'
 import { GarbageRelief } from '../../base/threads/garbage-relief.ts'
 import { MemoryBudget, type MemoryBudgetOptions, type MemoryUse } from '../../base/threads/memory-budget.ts'
+import type { MemoryLedger } from '../../base/threads/memory-ledger.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import { quietMs } from '../../base/threads/memory-release.ts'
 import type { ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
-import { memoryLimit, memoryStages } from '../../settings/memory-plan.ts'
+import { pressureThresholds } from '../../settings/memory-plan.ts'
 
 const warningEveryMs = 60_000
 
 /** What the kernel keeps for an idle TCP socket, with its inode and its entry in epoll. */
 const idleSocketBytes = 4096
-
-/** Reading the statistics of a control group takes a lock that the whole machine shares. */
-const groupReadEveryMs = 20
 
 /** Loads nothing in a process that lives for a few seconds, and keeps no process alive. */
 export function trimRegularly(clock: Clock, load = loadTrim): void {
@@ -35,6 +33,7 @@ export function trimRegularly(clock: Clock, load = loadTrim): void {
 
 export interface MemoryMeterOptions {
   readonly clock: Clock
+  readonly ledger: MemoryLedger
   /** Returns the counters of all workers. */
   readonly counters: () => readonly ProxyCounters[]
   /** True if the files of bodies are on a tmpfs. */
@@ -46,13 +45,15 @@ export function startMemoryBudget(
   onMeasured: (memory: MemoryBudget) => void,
   onTracked?: MemoryBudgetOptions['onTracked'],
 ): MemoryBudget {
-  const { clock } = options
+  const { clock, ledger } = options
   const relief = new GarbageRelief({ clock, transfers: () => memory.sockets.size })
   const memory: MemoryBudget = new MemoryBudget({
     measure: memoryMeter(options),
-    stages: memoryStages(),
+    thresholdsOf: pressureThresholds,
     clock,
-    relieve: () => relief.relieve(memory),
+    ledger,
+    collect: () => relief.collect(),
+    relieve: () => relief.relieve(memory.pressure, memory.use.ownBytes),
     onDropped: () => relief.noteGarbage(),
     onMeasured: () => onMeasured(memory),
     onTracked,
@@ -61,26 +62,22 @@ export function startMemoryBudget(
   return memory
 }
 
-/** Measures the memory that the kernel cannot take back from the node. Other processes are left out. */
-function memoryMeter({ clock, counters, hasFilesInMemory }: MemoryMeterOptions) {
-  const readGroup = memoryLimit() < Number.POSITIVE_INFINITY ? groupSocketBytes() : undefined
+function memoryMeter({ clock, ledger, counters, hasFilesInMemory }: MemoryMeterOptions) {
+  const container = new ContainerMemory(clock)
   const sum = (name: Parameters<ProxyCounters['get']>[0]) =>
     counters().reduce((total, worker) => total + worker.get(name), 0)
-  let group = { readAt: Number.NEGATIVE_INFINITY, bytes: 0 }
   return (): MemoryUse => {
-    const now = clock.monotonic()
-    if (readGroup && now >= group.readAt + groupReadEveryMs) group = { readAt: now, bytes: readGroup() }
-    const kernelBytes = group.bytes + (sum('active') + sum('upstreamOpen')) * idleSocketBytes
-    return {
-      usedBytes: anonymousBytes() + kernelBytes + (hasFilesInMemory ? sum('diskBodyBytes') : 0),
-      socketBytes: group.bytes,
-      transfers: Math.max(sum('open'), sum('active')),
-    }
+    const { writerBytes, ...jobs } = ledger.jobs()
+    const reading = container.read({
+      ...jobs,
+      kernelBytes: (sum('active') + sum('upstreamOpen')) * idleSocketBytes,
+      fileBytes: hasFilesInMemory ? sum('diskBodyBytes') : 0,
+    })
+    return { ...reading, writerBytes, transfers: Math.max(sum('open'), sum('active')) }
   }
 }
 
 export interface LimitWatchOptions {
-  readonly limitBytes: number
   readonly clock: Clock
   readonly logger: Logger
   readonly save?: (isOn: boolean) => void
@@ -91,20 +88,33 @@ export interface LimitWatchOptions {
  * must be told when the process comes near. The system ends a process at its limit without a word, so the
  * warning is all that tells the cause.
  */
-export function limitWatch({ limitBytes, clock, logger, save = saveMemory }: LimitWatchOptions) {
+export function limitWatch({ clock, logger, save = saveMemory }: LimitWatchOptions) {
   const throttle = new LogThrottle(clock, warningEveryMs)
   let isSaving = false
-  return ({ isTight, isFull, usedBytes }: Pick<MemoryBudget, 'isTight' | 'isFull' | 'usedBytes'>): void => {
-    if (isSaving !== isTight) save(isTight)
-    isSaving = isTight
-    if (isFull) throttle.log('memory', () => warn(logger, usedBytes, limitBytes))
+  return ({ pressure, use }: Pick<MemoryBudget, 'pressure' | 'use'>): void => {
+    const hasPressure = pressure > Pressure.none
+    if (isSaving !== hasPressure) save(hasPressure)
+    isSaving = hasPressure
+    if (pressure >= Pressure.high) throttle.log('memory', () => warn(logger, use))
   }
 }
 
-function warn(logger: Logger, usedBytes: number, limitBytes: number): void {
+function warn(logger: Logger, use: MemoryUse): void {
+  const { limitBytes, usedBytes, ownBytes, jobBytes, socketBytes, sharedBytes } = use
+  const inMb = (bytes: number) => Math.round(bytes / 2 ** 20)
+  const otherBytes = usedBytes - ownBytes - jobBytes - socketBytes - sharedBytes
+  const isNodeLargest = ownBytes + jobBytes + socketBytes > usedBytes / 2
+  const remedy = isNodeLargest
+    ? 'raise the limit or add nodes'
+    : 'raise the limit, or check the other processes and the tmpfs files in this container'
   logger.warn('the memory is nearly used up', {
-    usedMb: Math.round(usedBytes / 2 ** 20),
-    limitMb: Math.round(limitBytes / 2 ** 20),
-    remedy: 'raise the limit or add nodes; until then, requests for the busiest services get 503',
+    usedMb: inMb(usedBytes),
+    limitMb: inMb(usableMemory(limitBytes)),
+    nodeMb: inMb(ownBytes),
+    jobsMb: inMb(jobBytes),
+    socketBuffersMb: inMb(socketBytes),
+    sharedMemoryMb: inMb(sharedBytes),
+    otherMb: inMb(otherBytes),
+    remedy: `${remedy}; until then, requests for the busiest services get 503`,
   })
 }

@@ -6,9 +6,9 @@ import { type Address, formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
+import { MemoryLedger, memoryLedgerBuffer } from '../../base/threads/memory-ledger.ts'
 import { PluginCounters } from '../../plugins/api/plugin-counters.ts'
 import type { Config } from '../../settings/config.ts'
-import { usableMemory } from '../../settings/memory-plan.ts'
 import { makeToken } from '../control/token.ts'
 import type { SystemServices } from '../host/datastore.ts'
 import { limitWatch, startMemoryBudget } from '../host/memory-watch.ts'
@@ -18,7 +18,7 @@ import { requiredListeners, requireFreePorts } from '../host/ports.ts'
 import { handleSignals } from '../host/signals.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { prepareWorkingDir, type WorkingDir, workingDirAt } from '../host/working-dir.ts'
-import { fileSystemOf } from '../workers/body-room.ts'
+import { isInMemory } from '../workers/body-room.ts'
 import type { LaterParts } from './later-parts.ts'
 import type { NodeLife } from './node-life.ts'
 
@@ -77,10 +77,11 @@ export async function openHost(options: NodeOptions, life: NodeLife): Promise<Ho
   const memory = startMemoryBudget(
     {
       clock: systemClock,
+      ledger: new MemoryLedger(memoryLedgerBuffer(config.workers)),
       counters: () => later.workers?.workerCounters ?? [],
-      hasFilesInMemory: fileSystemOf(dir.path).isMemory,
+      hasFilesInMemory: isInMemory(dir.path),
     },
-    limitWatch({ limitBytes: usableMemory(), clock: systemClock, logger: logs.logger.scope('node') }),
+    limitWatch({ clock: systemClock, logger: logs.logger.scope('node') }),
   )
   logs.countAgainst(memory)
   const host: Host = {

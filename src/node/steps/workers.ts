@@ -21,7 +21,7 @@ export interface WithWorkers extends WithAgent {
 }
 
 export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
-  const { setup, services, agent, datastore } = node
+  const { setup, services, agent, datastore, memory } = node
   const { config } = setup
   const count = await listenersOnOnePort(config.workers)
   if (count < config.workers) node.options.report('ports cannot be shared on this platform: 1 worker')
@@ -50,6 +50,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     vaultFiles: () => node.vaultSources().files,
     setup: {
       cacheBytes: cacheBytesOf(config).workers / count,
+      memoryLedger: memory.ledger.buffer,
       nodeId,
       clusterId,
       reusePort: count > 1,
@@ -63,6 +64,9 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
   })
   node.life.resources.use('workers', workers).launch()
   node.later.workers = workers
-  node.memory.onTight(() => node.memory.isFull && workers.responseCache.releaseMemory())
+  // Cached responses also give way to a job.
+  memory.onPressure(
+    () => memory.use.usedBytes > memory.thresholds.high && workers.responseCache.releaseMemory(),
+  )
   return { ...node, workers, writer, counters, nodeId, clusterId }
 }

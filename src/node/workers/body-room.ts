@@ -2,14 +2,13 @@
 
 import { type StatsFs, statfsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
-import { freemem } from 'node:os'
 import { join } from 'node:path'
 import { admits } from '../../base/admission.ts'
 import { BlockFile } from '../../base/os/block-file.ts'
+import { freeMemory, type MemoryReading, usableMemory } from '../../base/os/container-memory.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { BodyBudgetOptions, DiskSpace } from '../../proxy/http/body-budget.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import { usableMemory } from '../../settings/memory-plan.ts'
 
 /** The types of tmpfs and ramfs, see statfs(2). */
 const memoryTypes: readonly number[] = [0x01021994, 0x858458f6]
@@ -19,20 +18,27 @@ const shareBytesDefault = 2 ** 30
 /** A quarter of the space, within these bounds, stays free for the local copy, logs and embedded Postgres. */
 const keptBytes = { min: 8 * 2 ** 20, max: 2 ** 30 }
 
-/** Files on a tmpfs leave the rest of the memory to sockets and to the program's own pages. */
-const usableMemoryPart = 0.8
+/** Files on a tmpfs leave this part of the memory to sockets and to the program's own pages. */
+const keptMemoryPart = 0.2
 
 export function bodyRoomOf(
   config: Pick<PublicConfig, 'working_dir' | 'workers' | 'proxy.body_budget' | 'proxy.body_disk_budget'>,
+  readMemory: () => MemoryReading,
 ): Required<Pick<BodyBudgetOptions, 'bytesMax' | 'file' | 'uploadBytesMax' | 'space'>> {
   const { working_dir: folder, workers } = config
   const { 'proxy.body_budget': bytesMax, 'proxy.body_disk_budget': given } = config
-  const { isMemory, freeBytes } = fileSystemOf(folder)
+  const isMemory = isInMemory(folder)
+  const stats = tryStatfs(folder)
+  const freeBytes = stats ? freeBytesOf(stats, readMemory) : Number.POSITIVE_INFINITY
   const shareBytes = isMemory
     ? Math.min(given ?? shareBytesDefault, bytesMax)
     : (given ?? Math.min(shareBytesDefault, Math.floor(freeBytes / 2 / workers)))
   const newFile = () => new BlockFile(() => join(folder, `bodies.${systemRandom.hex(8)}`))
-  const rule = spaceRule(async () => freeBytesOf(await statfs(folder)), freeBytes, shareBytes * workers)
+  const rule = spaceRule(
+    async () => freeBytesOf(await statfs(folder), readMemory),
+    freeBytes,
+    shareBytes * workers,
+  )
   const space = { shareBytes, isMemory, streamableFile: newFile(), admits: rule }
   const uploadBytesMax = given ?? Number.POSITIVE_INFINITY
   return { bytesMax, uploadBytesMax, file: newFile(), space }
@@ -63,28 +69,26 @@ export function spaceRule(
   }
 }
 
-export function fileSystemOf(folder: string): { isMemory: boolean; freeBytes: number } {
+/** True if the files in `folder` take memory rather than disk space. */
+export function isInMemory(folder: string): boolean {
+  return memoryTypes.includes(tryStatfs(folder)?.type ?? 0)
+}
+
+function tryStatfs(folder: string): StatsFs | undefined {
   try {
-    const stats = statfsSync(folder)
-    return { isMemory: memoryTypes.includes(stats.type), freeBytes: freeBytesOf(stats) }
+    return statfsSync(folder)
   } catch {
-    // The first write reports the fault.
-    return { isMemory: false, freeBytes: Number.POSITIVE_INFINITY }
+    // The first write reports the error.
+    return undefined
   }
 }
 
-function freeBytesOf({ type, blocks, bavail, bsize }: StatsFs): number {
+function freeBytesOf({ type, blocks, bavail, bsize }: StatsFs, readMemory: () => MemoryReading): number {
   // Some network file systems report no size.
   if (!memoryTypes.includes(type)) return blocks === 0 ? Number.MAX_SAFE_INTEGER : bavail * bsize
-  const memoryBytes = usableMemory() * usableMemoryPart - residentBytes() - (blocks - bavail) * bsize
-  return Math.min(bavail * bsize, memoryBytes, freemem())
-}
-
-function residentBytes(): number {
-  try {
-    return process.memoryUsage.rss()
-  } catch {
-    // The present size is read from a file, for which no descriptor may be left.
-    return process.resourceUsage().maxRSS * 1024
-  }
+  const reading = readMemory()
+  // A job is ended before a body is rejected, so its memory counts as free.
+  const memoryBytes =
+    freeMemory(reading) + reading.jobBytes - usableMemory(reading.limitBytes) * keptMemoryPart
+  return Math.min(bavail * bsize, memoryBytes)
 }

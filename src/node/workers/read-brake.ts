@@ -1,13 +1,15 @@
-// Slows all input of a worker whose memory is exhausted and still growing. Thousands of open connections can
-// each deliver a large read in one turn of the event loop, faster than stalled transfers can be ended.
+// Slows all input of a worker under critical memory pressure, while the node is still growing. Thousands of
+// open connections can each deliver a large read in one turn of the event loop, faster than stalled transfers
+// can be ended.
 
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { nextTurn } from '../../base/event-loop.ts'
 import { continueReads, suspendReads } from '../../base/node-internals/suspended-reads.ts'
-import { type MemoryBudget, sweepMs } from '../../base/threads/memory-budget.ts'
+import { type MemoryBudget, type MemoryUse, sweepMs } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 
-/** An exhausted node may grow by this much between two stops, so that transfers can still finish. */
+/** The node may grow by this much between two stops, so that transfers can still finish. */
 const stepBytes = 2 ** 20
 
 /**
@@ -31,14 +33,13 @@ export class ReadBrake {
   }
 
   /** Call it after each measurement. */
-  follow(
-    budget: Pick<MemoryBudget, 'isExhausted' | 'usedBytes' | 'socketBytes' | 'sockets' | 'stages'>,
-  ): void {
-    const { isExhausted, usedBytes, socketBytes, sockets, stages } = budget
-    const mayRebound = isExhausted && usedBytes - socketBytes < stages.fullBytes
-    const slackBytes = mayRebound ? Math.max(stepBytes, socketBytes * reboundPart) : stepBytes
-    this.#allowedBytes = Math.min(this.#allowedBytes, usedBytes + slackBytes)
-    if (this.#isHolding || !isExhausted || usedBytes <= this.#allowedBytes) return
+  follow(budget: Pick<MemoryBudget, 'pressure' | 'usedBytes' | 'use' | 'sockets' | 'thresholds'>): void {
+    const { pressure, usedBytes, use, sockets, thresholds } = budget
+    const isCritical = pressure === Pressure.critical
+    const mayRebound = isCritical && usedBytes - use.socketBytes < thresholds.high
+    const slackBytes = mayRebound ? Math.max(stepBytes, use.socketBytes * reboundPart) : stepBytes
+    this.#allowedBytes = Math.min(this.#allowedBytes, trafficBytesOf(use) + slackBytes)
+    if (this.#isHolding || !isCritical || trafficBytesOf(use) <= this.#allowedBytes) return
     for (const socket of sockets) {
       suspendReads(socket)
       this.#suspended.add(socket)
@@ -46,7 +47,7 @@ export class ReadBrake {
     this.#isHolding = true
     this.#clock.after(sweepMs, () => {
       this.#isHolding = false
-      this.#allowedBytes = Math.max(this.#allowedBytes, budget.usedBytes + stepBytes)
+      this.#allowedBytes = Math.max(this.#allowedBytes, trafficBytesOf(budget.use) + stepBytes)
       this.#release()
     })
   }
@@ -59,4 +60,9 @@ export class ReadBrake {
     }
     void nextTurn().then(() => this.#release())
   }
+}
+
+/** The memory that reading from sockets can add to. Another program's growth is no reason to stop reading. */
+function trafficBytesOf({ ownBytes, socketBytes, sharedBytes }: MemoryUse): number {
+  return ownBytes + socketBytes + sharedBytes
 }

@@ -15,8 +15,8 @@ export class SocketSqueeze {
   #isNarrow = false
 
   /** Call it after each measurement. */
-  follow({ socketBytes, stages, sockets }: Pick<MemoryBudget, 'socketBytes' | 'stages' | 'sockets'>): void {
-    const isNarrow = socketBytes > stages.fullBytes * (this.#isNarrow ? widenPart : narrowPart)
+  follow({ use, thresholds, sockets }: Pick<MemoryBudget, 'use' | 'thresholds' | 'sockets'>): void {
+    const isNarrow = use.socketBytes > thresholds.high * (this.#isNarrow ? widenPart : narrowPart)
     if (isNarrow === this.#isNarrow) return
     this.#isNarrow = isNarrow
     for (const socket of sockets) {

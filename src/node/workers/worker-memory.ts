@@ -1,12 +1,12 @@
 // Connects a worker's memory budget to the read brake, the socket buffers and the streams' high-water mark.
 
 import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream'
-import type { Memory, MemoryBudget } from '../../base/threads/memory-budget.ts'
+import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
 import { type MemoryMeterOptions, startMemoryBudget } from '../host/memory-watch.ts'
 import { ReadBrake } from './read-brake.ts'
 import { SocketSqueeze } from './socket-squeeze.ts'
 
-export function startWorkerMemory(options: MemoryMeterOptions): Memory {
+export function startWorkerMemory(options: MemoryMeterOptions): MemoryBudget {
   const brake = new ReadBrake(options.clock)
   const squeeze = new SocketSqueeze()
   const usualHighWaterMark = getDefaultHighWaterMark(false)

@@ -7,6 +7,7 @@ import { Histogram } from '../../base/histogram.ts'
 import type { WriteLines } from '../../base/logs/line-buffer.ts'
 import type { LogFields, Logger } from '../../base/logs/logger.ts'
 import { type Listener, nameListeners } from '../../base/net/listener.ts'
+import { MemoryLedger } from '../../base/threads/memory-ledger.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/threads/shared-cache.ts'
 import { SharedCounters, sumArrays } from '../../base/threads/shared-counters.ts'
 import { sharedDictionaryBuffer } from '../../base/threads/shared-dictionary.ts'
@@ -71,6 +72,7 @@ export interface WorkerPoolOptions {
     | 'ticketKeys'
     | 'freshness'
     | 'logThreshold'
+    | 'memoryLedger'
     | 'proxy'
     | 'version'
   >
@@ -436,6 +438,7 @@ export class WorkerPool {
     if (dropped > 0) this.#logger.error('log records dropped: their worker has ended', { dropped })
     plugins.resetGauges()
     releaseLocks(this.#localCounters, slot.number)
+    new MemoryLedger(this.#options.setup.memoryLedger, slot.number).clearReserved()
     this.#options.balancing.disconnect(slot.number)
     if (this.#closing) return
     this.#deaths++

@@ -72,6 +72,8 @@ export interface WorkerSetup {
   readonly stats: WorkerStats
   /** The `stats.proxy` of all workers. */
   readonly nodeStats: readonly SharedArrayBuffer[]
+  /** See base/threads/memory-ledger.ts. */
+  readonly memoryLedger: SharedArrayBuffer
   /** Assign subjects to their counters, see proxy/stats/subject-counters.ts. */
   readonly subjectSlots: Readonly<Record<SubjectKind, SharedArrayBuffer>>
   /** Request counts of all workers, see counters/local-counters.ts. */

@@ -10,11 +10,13 @@ import { LogThreshold } from '../../base/logs/log-threshold.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Listener } from '../../base/net/listener.ts'
 import { keepTickShape } from '../../base/node-internals/tick-shape.ts'
+import { memoryLimit } from '../../base/os/container-memory.ts'
 import { openFilesMax } from '../../base/os/open-files.ts'
 import { currentThread } from '../../base/os/process.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Deadline } from '../../base/threads/deadline.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
+import { MemoryLedger } from '../../base/threads/memory-ledger.ts'
 import { MemoryRelease } from '../../base/threads/memory-release.ts'
 import { SharedCache } from '../../base/threads/shared-cache.ts'
 import { sumArrays } from '../../base/threads/shared-counters.ts'
@@ -74,7 +76,7 @@ import type { RequestExplanation } from '../../reports/request-explanation.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
-import { cacheShare, memoryLimit } from '../../settings/memory-plan.ts'
+import { cacheShare } from '../../settings/memory-plan.ts'
 import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
 import {
   createResolver,
@@ -86,7 +88,7 @@ import {
 import { isForNamesake, routePlugins, shippedParts } from '../host/plugins.ts'
 import { unhandledErrorListener } from '../host/unhandled-errors.ts'
 import { type AgentClient, createAgentClient } from './agent-client.ts'
-import { bodyRoomOf } from './body-room.ts'
+import { bodyRoomOf, isInMemory } from './body-room.ts'
 import { lineRelay } from './line-relay.ts'
 import { LoopDelay, loopDelayBoundsMs } from './loop-delay.ts'
 import { type SeriesGrowth, SeriesTable } from './series-table.ts'
@@ -155,17 +157,17 @@ class ProxyWorker implements WorkerMethods {
     this.#counters = new Float64Array(stats.proxy)
     const counters = new ProxyCounters(this.#counters)
     this.#memoryRelease = new MemoryRelease({ clock: systemClock, connections: () => counters.get('active') })
-    const bodyRoom = bodyRoomOf(config)
     const allCounters = setup.nodeStats.map((buffer) => new ProxyCounters(new Float64Array(buffer)))
     const memory = startWorkerMemory({
       clock: systemClock,
+      ledger: new MemoryLedger(setup.memoryLedger, setup.number),
       counters: () => allCounters,
-      hasFilesInMemory: bodyRoom.space.isMemory,
+      hasFilesInMemory: isInMemory(config.working_dir),
     })
     this.#memory = memory
     this.#compressors = new Compressors(memory)
     this.#bodyBudget = new BodyBudget({
-      ...bodyRoom,
+      ...bodyRoomOf(config, () => memory.measure()),
       memory,
       onBurstEnd: () => this.#memoryRelease.noteBurst(),
       clock: systemClock,

@@ -11,6 +11,7 @@ import {
   zstdCompressSync,
 } from 'node:zlib'
 import { type Memory, unlimitedMemory } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import type { Coding } from '../../plugins/api/shipped.ts'
 
 /**
@@ -46,7 +47,10 @@ export class Compressors {
    * destroyed.
    */
   open(coding: Coding, level: number | undefined): Transform | undefined {
-    if (this.#open >= (this.#memory.isTight ? openCompressorsMaxWhenTight : openCompressorsMax))
+    if (
+      this.#open >=
+      (this.#memory.pressure >= Pressure.moderate ? openCompressorsMaxWhenTight : openCompressorsMax)
+    )
       return undefined
     const compressor = createCompressor(coding, level)
     this.#open++

@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { chunkBytesMax } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import { BodyBudgetSpent, type BodyHold, smallBodyBytes, uncountedHold } from '../../plugins/api/body-hold.ts'
 import type { Balance, BodyBudget, DiskSpace, Urgency } from './body-budget.ts'
 import { type BodyDisk, BodyFile } from './body-disk.ts'
@@ -106,7 +107,7 @@ class Hold implements UploadHold {
   get hasDisk(): boolean {
     const { disk, streamable, memory } = this.#account.budget
     // Pages that wait for the disk are charged to the node's memory limit too.
-    return disk !== undefined && !(memory.isTight && this.#balance === streamable)
+    return disk !== undefined && !(memory.pressure >= Pressure.moderate && this.#balance === streamable)
   }
 
   get chunkBytes(): number {

@@ -9,6 +9,7 @@
 import { admits, type Capacity, capacityOf } from '../../base/admission.ts'
 import type { Clock } from '../../base/clock.ts'
 import { type Memory, unlimitedMemory } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import { BodyDisk, type BodyDiskOptions, type DiskLack } from './body-disk.ts'
 import { BodyQueue } from './body-queue.ts'
 
@@ -111,7 +112,7 @@ export class BodyBudget {
     this.clock = clock
     this.counters = counters
     this.queue = new BodyQueue(clock, bytesMax)
-    memory.onTight(() => {
+    memory.onPressure(() => {
       if (memory.isFilledBy(counters.get('open'))) this.queue.refuseOverdue()
       this.queue.wake()
     })
@@ -140,7 +141,9 @@ export class BodyBudget {
   }
 
   get #pendingBytesMax(): number {
-    return this.memory.isTight ? this.#reducedCapacity.limit : this.#capacity.limit + diskBacklogBytes
+    return this.memory.pressure >= Pressure.moderate
+      ? this.#reducedCapacity.limit
+      : this.#capacity.limit + diskBacklogBytes
   }
 
   recordLack(lack: DiskLack): void {
@@ -150,7 +153,13 @@ export class BodyBudget {
   /** Adds `bytes` to `balance` if there is room for them. */
   tryAdd(balance: Balance, bytes: number, urgency: Urgency): boolean {
     this.memory.check()
-    if (this.memory.isTight && urgency !== 'needed' && bytes > 0 && this.#isBeyondShare(bytes)) return false
+    if (
+      this.memory.pressure >= Pressure.moderate &&
+      urgency !== 'needed' &&
+      bytes > 0 &&
+      this.#isBeyondShare(bytes)
+    )
+      return false
     if (balance === this.streamable) {
       const isOwned = this.#heldBytes + balance.bytes + bytes <= this.#capacity.limit / 4
       if (isOwned) this.add(balance, bytes)
@@ -185,7 +194,7 @@ export class BodyBudget {
   }
 
   #fits(destination: string, bytes: number): boolean {
-    const capacity = this.memory.isFull ? this.#reducedCapacity : this.#capacity
+    const capacity = this.memory.pressure >= Pressure.high ? this.#reducedCapacity : this.#capacity
     return admits(capacity, this.#sharedBytes, this.#bytesByDestination.get(destination) ?? 0, bytes)
   }
 

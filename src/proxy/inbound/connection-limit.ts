@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { type Memory, unlimitedMemory } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
 import { ConnectionSlot, type Occupant, SlotQueue, type Slots } from './connection-slot.ts'
 import { connectionsRemedy } from './limits.ts'
@@ -70,7 +71,7 @@ export class ConnectionLimit {
     this.#counters = new ProxyCounters(options.counters)
     this.#logThrottle = new LogThrottle(clock)
     this.memory = options.memory ?? unlimitedMemory
-    this.memory.onTight(() => this.#scheduleSweep())
+    this.memory.onPressure(() => this.#scheduleSweep())
   }
 
   /**
@@ -82,7 +83,7 @@ export class ConnectionLimit {
     const slot = new ConnectionSlot(this.#slots, occupant)
     while (this.#slots.taken > connectionsMax + reserve)
       if (!this.#evictUnused(clock.monotonic(), idleAfterMs)) this.#evictEarly(reserve)
-    if (this.memory.isShort && this.#slots.opening.size > openingKept) this.#evictEarly(0)
+    if (this.memory.pressure >= Pressure.severe && this.#slots.opening.size > openingKept) this.#evictEarly(0)
     this.#scheduleSweep()
     return slot
   }
@@ -115,7 +116,8 @@ export class ConnectionLimit {
     const { taken, opening, lingering } = this.#slots
     const { limit, reserve } = this.requestCapacity
     return (
-      taken - opening.size - lingering.size > limit + reserve || (this.memory.isShort && this.#lacksMemory)
+      taken - opening.size - lingering.size > limit + reserve ||
+      (this.memory.pressure >= Pressure.severe && this.#lacksMemory)
     )
   }
 
@@ -176,7 +178,7 @@ export class ConnectionLimit {
     const slot = queue.oldest as ConnectionSlot
     const activity = queue === this.#slots.idle ? slot.occupant.activity : undefined
     // Thousands of incomplete heads can exhaust the memory before their time as new connections is over.
-    if (activity === 'sends-head' && !this.memory.isExhausted) slot.markOpening()
+    if (activity === 'sends-head' && this.memory.pressure < Pressure.critical) slot.markOpening()
     // The end of the response is lost if the connection closes. Its timeouts bound it from now on.
     else if (activity === 'reads-response') slot.markBusy()
     else {

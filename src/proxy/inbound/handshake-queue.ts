@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { putBack } from '../../base/node-internals/unread-bytes.ts'
 import { ConnectionPacer } from '../../base/threads/connection-pacer.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 
 /** Enough to keep a worker busy with clients that are 200 ms away. */
 export const handshakesMax = 256
@@ -102,7 +103,9 @@ export class HandshakeQueue {
   #startNext(): void {
     if (!this.#hasRoom) return
     // A queue that memory has slowed can be minutes long, so the newest client goes first.
-    for (const [socket, begin] of this.#memory.isTight ? [...this.#ready].reverse() : this.#ready) {
+    for (const [socket, begin] of this.#memory.pressure >= Pressure.moderate
+      ? [...this.#ready].reverse()
+      : this.#ready) {
       if (!this.#hasRoom) return
       this.#ready.delete(socket)
       if (socket.destroyed) continue

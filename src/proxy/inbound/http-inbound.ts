@@ -1,6 +1,7 @@
 // The listener for clients, plain or TLS. It reads HTTP/1.1 in two ways: the fast lane (fast-lane.ts) serves
 // plain requests, and node:http with its strict parser all others. HTTP/2 has http2-connections.ts: TLS
 // clients negotiate it, others start with its preface.
+
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type https from 'node:https'
@@ -19,6 +20,7 @@ import { takeConnectionListeners } from '../../base/node-internals/server-listen
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
 import { parentOf } from '../../base/node-internals/tls-socket.ts'
 import { bindOptions, listen } from '../../base/os/port.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import { WriteBatch } from '../../base/write-batch.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
@@ -391,7 +393,7 @@ export class HttpInbound implements Inbound {
   get #queuedMax(): number {
     const { memory } = this.#connectionLimit
     memory.check()
-    return memory.isFull ? queuedMaxWhenFull : queuedMax
+    return memory.pressure >= Pressure.high ? queuedMaxWhenFull : queuedMax
   }
 
   #begin(connection: ClientConnection, request: IncomingMessage, response: ServerResponse): void {

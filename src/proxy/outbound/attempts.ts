@@ -1,10 +1,12 @@
 // Sends one request, or opens one connection of a stream route: chooses a target, sends, and after a failure
 // decides whether to try again (Kong 3's `retries`).
+
 import { isIP } from 'node:net'
 import type { Timer } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import { StatusRejected, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord, ServiceConnection, Upstream } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
@@ -256,7 +258,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       return
     }
     // An exhausted worker suspends its reads, so the target may have answered in time.
-    const isUnread = this.#context.memory?.isExhausted && error.reason.endsWith('-timeout')
+    const isUnread = this.#context.memory?.pressure === Pressure.critical && error.reason.endsWith('-timeout')
     if (!isHarmless && !isUnread) this.#balanced?.onFailure(error)
     this.failed ??= []
     this.failed.push({ ...this.#current, failure: { error, at: this.#balancing.clock.monotonic() } })

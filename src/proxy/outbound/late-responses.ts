@@ -1,7 +1,9 @@
 // Reads responses after their requests have ended, for plugins that need the result (api/late-reader.ts). No
 // client waits for this work, so it ends at a shutdown, and when memory or file descriptors run short.
+
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import type { LateReader } from '../../plugins/api/late-reader.ts'
 import type { Headers } from '../http/headers.ts'
 import type { Exchange, Outbound, OutboundRequest } from './outbound.ts'
@@ -34,7 +36,7 @@ export class LateResponses {
   adopt(request: OutboundRequest, reader: LateReader, connection?: UpstreamConnection): void {
     const late = new LateResponse(this.#deps, request, reader, this.#open)
     late.start(connection)
-    if (this.#open.size > openMax || this.#deps.memory.isTight) late.close()
+    if (this.#open.size > openMax || this.#deps.memory.pressure >= Pressure.moderate) late.close()
   }
 
   closeAll(): void {
@@ -67,7 +69,7 @@ class LateResponse {
     this.#open = open.add(this)
     this.#request = { upstream, target, headers, tlsHost }
     this.#deadline = deps.clock.after(readMsMax, () => this.close())
-    this.#stopWatchingMemory = deps.memory.onTight(() => this.close())
+    this.#stopWatchingMemory = deps.memory.onPressure(() => this.close())
   }
 
   start(connection: UpstreamConnection | undefined): void {

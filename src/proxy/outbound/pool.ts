@@ -10,6 +10,7 @@
 
 import type { Clock } from '../../base/clock.ts'
 import { ConnectionPacer } from '../../base/threads/connection-pacer.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import type { UpstreamFailureReason } from '../http/errors.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
@@ -156,7 +157,9 @@ export class Pool implements ConnectionOwner {
 
   #openForWaiters(): void {
     if (this.#waiters.size === 0 || !this.#mayOpen) return
-    for (const waiter of this.#options.memory.isTight ? this.#waitersOfSmallServicesFirst : this.#waiters) {
+    for (const waiter of this.#options.memory.pressure >= Pressure.moderate
+      ? this.#waitersOfSmallServicesFirst
+      : this.#waiters) {
       if (!this.#mayOpen) return
       if (this.#waiters.delete(waiter)) this.#acquireNew(waiter)
     }
@@ -289,7 +292,8 @@ export class Pool implements ConnectionOwner {
     const idle = connection.loginOwner ? this.#reserved : this.#idle
     // The client of the oldest login may have gone.
     if (idle === this.#reserved && idle.length >= idleSocketsMax) idle[0]?.destroy()
-    const idleMax = this.#options.memory.isTight ? idleSocketsMaxWhenTight : idleSocketsMax
+    const idleMax =
+      this.#options.memory.pressure >= Pressure.moderate ? idleSocketsMaxWhenTight : idleSocketsMax
     if (idle.length >= idleMax || connection.parser.idleMs <= 0 || !mayKeep()) {
       connection.destroy()
       return

@@ -1,8 +1,10 @@
 // Ends stalled uploads, downloads and tunnels when the memory budget is short. Backpressure bounds the memory
 // of one transfer, but not the sum: after a large read or write, node:tls keeps about 100 kB until the
 // connection closes.
+
 import type { Clock } from '../../base/clock.ts'
 import { type Memory, sweepMs } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 
 export interface Transfer {
   /**
@@ -39,14 +41,16 @@ export class StalledTransfers {
     this.#memory = memory
     this.#clock = clock
     this.#list = list
-    this.stop = memory.onTight(() => this.#sweep())
+    this.stop = memory.onPressure(() => this.#sweep())
   }
 
   #sweep(): void {
     const all = this.#list()
     const stalled = all.filter((transfer) => this.#countSilence(transfer) >= stalledSweeps)
     // Once it has begun, keep ending transfers until the budget's reserve is free for other services.
-    this.#isEnding = this.#isEnding ? this.#memory.isFull : this.#memory.isShort
+    this.#isEnding = this.#isEnding
+      ? this.#memory.pressure >= Pressure.high
+      : this.#memory.pressure >= Pressure.severe
     // A node with few transfers is short of memory for another reason, such as its configuration.
     if (!this.#isEnding || !this.#memory.isFilledBy(all.length)) return
     const silenceOf = (transfer: Transfer) => (this.#progress.get(transfer) as Progress).silentSweeps

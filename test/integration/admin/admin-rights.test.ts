@@ -18,6 +18,7 @@ import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { noActivity, standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { roomForJobs } from '../../support/node/job-memory.ts'
 import { plainDatabase } from '../../support/unguarded.ts'
 import { eventually, nextEvent } from '../../support/wait.ts'
 
@@ -158,7 +159,7 @@ describe('rights at the Admin API', () => {
         apiTimeouts,
         workingDir: '.',
       }
-      const children = new ConfigurationProcesses(() => setup, abilities)
+      const children = new ConfigurationProcesses(() => setup, abilities, roomForJobs())
       void children.run(() => new Promise(() => {}), true)
       expect(await children.run(async () => 'done').finally(() => children.stop())).to.equal('done')
     })

@@ -39,7 +39,7 @@ describe('the sockets of a worker without memory', () => {
     const brake = new ReadBrake(clock)
     memory.track(braked.accepted)
     const arrival = once(braked.accepted, 'data')
-    memory.enter('exhausted')
+    memory.enter('critical')
     brake.follow(memory)
     braked.client.write('first')
     free.client.write('second')
@@ -59,7 +59,7 @@ describe('the sockets of a worker without memory', () => {
     const brake = new ReadBrake(clock)
     memory.track(accepted)
     const followMb = (usedMb: number) => {
-      Object.assign(memory.use, { usedBytes: usedMb * 2 ** 20, socketBytes: 80 * 2 ** 20 })
+      Object.assign(memory.next, { usedBytes: usedMb * 2 ** 20, socketBytes: 80 * 2 ** 20 })
       memory.measure()
       brake.follow(memory)
     }
@@ -80,7 +80,7 @@ describe('the sockets of a worker without memory', () => {
     memory.track(accepted)
     squeeze.follow(memory)
     expect(receiveBytes()).to.be.above(65_536)
-    memory.use.socketBytes = 50 * 2 ** 20
+    memory.next.socketBytes = 50 * 2 ** 20
     memory.measure()
     squeeze.follow(memory)
     expect(receiveBytes()).to.equal(65_536)

@@ -1,7 +1,9 @@
 // Open connections that each hold a part of a head, on a node that runs out of memory.
+
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
+import { Pressure } from '../../../src/base/threads/memory-pressure.ts'
 import { evictionSweepMs, idleAfterMs } from '../../../src/proxy/inbound/connection-limit.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -33,18 +35,18 @@ describe('incomplete heads', () => {
 
   /** No timer measures meanwhile, so only the head can make the budget notice its use. */
   async function sendPartIn(stage: keyof typeof usedMbOf): Promise<void> {
-    memory.use.usedBytes = usedMbOf[stage] * 2 ** 20
+    memory.next.usedBytes = usedMbOf[stage] * 2 ** 20
     clock.advance(100)
     socket.write('GET / HTTP/1.1\r\nHost: te')
-    await until(() => memory.isFull)
+    await until(() => memory.pressure >= Pressure.high)
   }
 
   for (const [stage, evicted] of [
-    ['short', 0],
-    ['exhausted', 1],
+    ['severe', 0],
+    ['critical', 1],
   ] as const)
     it(`are measured, and ${evicted ? 'closed' : 'kept'} while memory is ${stage}`, async () => {
-      memory.isFilledBy = (taken) => memory.isFull && taken > 0
+      memory.isFilledBy = (taken) => memory.pressure >= Pressure.high && taken > 0
       await sendPartIn(stage)
       for (let ms = 0; ms < 2 * idleAfterMs; ms += evictionSweepMs) clock.advance(evictionSweepMs)
       expect(new ProxyCounters(gateway.counters).get('evicted')).to.equal(evicted)

@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
 import { continueReads, suspendReads } from '../../../src/base/node-internals/suspended-reads.ts'
 import { sweepMs } from '../../../src/base/threads/memory-budget.ts'
+import { Pressure } from '../../../src/base/threads/memory-pressure.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { stalledSweeps } from '../../../src/proxy/pipeline/stalled-transfers.ts'
 import { type Counter, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
@@ -33,8 +34,8 @@ forEachProtocol('stalled transfers', (way) => {
     clock = new ManualClock()
     memory = new ScriptedMemory(clock)
     // Two transfers count as the cause, so that no test needs dozens.
-    memory.isFilledBy = (taken) => memory.isFull && taken > 1
-    memory.enter('short')
+    memory.isFilledBy = (taken) => memory.pressure >= Pressure.high && taken > 1
+    memory.enter('severe')
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ lane: way.lane, clock, memory, plugins: [reads] }).start()
   })
@@ -70,16 +71,16 @@ forEachProtocol('stalled transfers', (way) => {
     it(`refuses the longest stalled upload once memory is short${hasPlugin ? ', in a plugin' : ''}`, async () => {
       const subject = forward()
       if (hasPlugin) subject.addPlugin('reads')
-      memory.enter('full')
+      memory.enter('high')
       const [older, silent] = [await begin(), await begin()]
       sweep(2 * stalledSweeps)
       await send(older)
       sweep(2 * stalledSweeps)
       expect(count('bodiesRefused')).equal(0)
-      memory.enter('short')
+      memory.enter('severe')
       sweep(1)
       expect(await answeredTo(silent)).include({ status: 503 })
-      memory.enter('tight')
+      memory.enter('moderate')
       sweep(1)
       expect(await complete(older)).equal(200)
     })

@@ -1,27 +1,41 @@
 // A real memory budget whose measurements a test sets.
 import type { Clock } from '../../../src/base/clock.ts'
-import { MemoryBudget, type MemoryBudgetOptions } from '../../../src/base/threads/memory-budget.ts'
-import { memoryStages } from '../../../src/settings/memory-plan.ts'
+import {
+  MemoryBudget,
+  type MemoryBudgetOptions,
+  type MemoryUse,
+} from '../../../src/base/threads/memory-budget.ts'
+import { pressureThresholds } from '../../../src/settings/memory-plan.ts'
 
 const mb = 2 ** 20
 
-/** The use in each stage of a node with 256 MB. */
-export const usedMbOf = { roomy: 100, tight: 180, full: 198, short: 210, exhausted: 220 }
+/** The use at each level of pressure, for a node with 256 MB. */
+export const usedMbOf = { none: 100, moderate: 180, high: 198, severe: 210, critical: 220 }
 
 export class ScriptedMemory extends MemoryBudget {
-  readonly use: { usedBytes: number; socketBytes: number; transfers: number }
+  /** The result of the next measurement. By default, the node itself holds all that has no other owner. */
+  readonly next: { -readonly [K in keyof Omit<MemoryUse, 'ownBytes'>]: MemoryUse[K] } & { ownBytes?: number }
 
   constructor(clock: Clock, options: Partial<MemoryBudgetOptions> = {}) {
-    const use = { usedBytes: usedMbOf.roomy * mb, socketBytes: 0, transfers: 0 }
-    super({ clock, stages: memoryStages(256 * mb), measure: () => use, ...options })
-    this.use = use
+    const next = {
+      limitBytes: 256 * mb,
+      usedBytes: usedMbOf.none * mb,
+      jobBytes: 0,
+      writerBytes: undefined,
+      socketBytes: 0,
+      sharedBytes: 0,
+      transfers: 0,
+    }
+    const measure = () => ({ ownBytes: next.usedBytes - next.jobBytes - next.socketBytes, ...next })
+    super({ clock, thresholdsOf: pressureThresholds, measure, ...options })
+    this.next = next
     this.start()
   }
 
   /** @param transfers  by default, enough to be the cause of the use */
-  enter(stage: keyof typeof usedMbOf, transfers = 64): void {
-    this.use.transfers = transfers
-    this.use.usedBytes = usedMbOf[stage] * mb
+  enter(level: keyof typeof usedMbOf, transfers = 64): void {
+    this.next.transfers = transfers
+    this.next.usedBytes = usedMbOf[level] * mb
     this.measure()
   }
 }

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
-import { memoryLimit } from '../../../src/settings/memory-plan.ts'
+import { memoryLimit } from '../../../src/base/os/container-memory.ts'
 import { CommandLine } from '../../support/cli/command-line.ts'
 import { kongProgram, troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'

@@ -1,6 +1,11 @@
 import { expect } from 'chai'
 import { loadConfig } from '../../../src/settings/config.ts'
-import { cacheShare, copyQueueBytes, memoryStages, semiSpaceMb } from '../../../src/settings/memory-plan.ts'
+import {
+  cacheShare,
+  copyQueueBytes,
+  pressureThresholds,
+  semiSpaceMb,
+} from '../../../src/settings/memory-plan.ts'
 
 const mb = 2 ** 20
 
@@ -33,11 +38,11 @@ describe('the settings under a memory limit', () => {
     expect([cacheShare(256 * mb), copyQueueBytes(256 * mb)]).to.deep.equal([10 / 128, 64 * mb])
   })
 
-  it('leave room for the program beyond the stages of the budget', () => {
-    const stagesMb = (limitMb: number) =>
-      Object.values(memoryStages(limitMb * mb)).map((bytes) => Math.round(bytes / mb))
-    expect(stagesMb(256)).to.deep.equal([168, 196, 206, 216])
-    expect(stagesMb(512)).to.deep.equal([408, 446, 459, 472])
+  it('leave room for the program beyond the thresholds of the budget', () => {
+    const thresholdsMb = (limitMb: number) =>
+      Object.values(pressureThresholds(limitMb * mb)).map((bytes) => Math.round(bytes / mb))
+    expect(thresholdsMb(256)).to.deep.equal([168, 196, 206, 216, 240])
+    expect(thresholdsMb(512)).to.deep.equal([408, 446, 459, 472, 496])
   })
 
   it('fit by default from 256 MB on, with the most workers that a machine could get', async () => {

@@ -171,9 +171,9 @@ describe('the usage of an abandoned request', () => {
     const memory = new ScriptedMemory(fairClock)
     await start({}, { memory })
     const provider = await leave(chat)
-    memory.enter('tight')
+    memory.enter('moderate')
     await once(provider, 'close')
-    memory.enter('roomy')
+    memory.enter('none')
     await at.expectUsed(promptTokens)
   })
 

@@ -543,10 +543,10 @@ describe('balancing', () => {
     const [first] = targets as [Target]
     configure([100], { healthchecks: { passive: passiveChecks(1) } })
     first.respond = () => {}
-    memory.enter('exhausted')
+    memory.enter('critical')
     expect((await send(post)).status).to.equal(504)
     expect(healths()).to.deep.equal(['HEALTHY'])
-    memory.enter('roomy')
+    memory.enter('none')
     expect((await send(post)).status).to.equal(504)
     await until(() => healths()[0] === 'UNHEALTHY')
   })

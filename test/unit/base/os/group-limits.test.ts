@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect } from 'chai'
-import { cpuLimit, groupMemoryBytes, groupSocketBytes } from '../../../../src/base/os/group-limits.ts'
+import { cpuLimit, groupUse, memoryGroups } from '../../../../src/base/os/group-limits.ts'
 
 describe('the CPU limit', () => {
   it('is read from control groups of version 2', async () => {
@@ -21,27 +21,37 @@ describe('the CPU limit', () => {
   })
 })
 
-describe('the socket buffers of a group', () => {
-  const bytesWith = (membership: string, files: Files) =>
-    withFiles(files, (root) => groupSocketBytes(root, membership)())
+describe('the use of a group', () => {
+  const useWith = (version: 1 | 2, files: Files) =>
+    withFiles(files, (dir) => groupUse({ dir, version, limitBytes: 1 }))
+  const common = 'anon 1000\nfile 90000\nshmem 200\nsock 30\nsock_throttled 7\nslab_reclaimable 5000\n'
 
-  it('are read from the statistics of version 2, also if the group is mounted as the root', async () => {
-    const stat = 'anon 5\nsock 4096\nsock_throttled 7'
-    expect(await bytesWith('0::/a', { 'a/memory.stat': stat, 'memory.stat': 'sock 1' })).to.equal(4096)
-    expect(await bytesWith('0::/kubepods/a', { 'memory.stat': stat })).to.equal(4096)
+  it('leaves out the page cache and the caches of the kernel in version 2', async () => {
+    const use = await useWith(2, { 'memory.stat': `${common}kernel 5004\nkernel_stack 1` })
+    expect(use).to.deep.equal({ bytes: 1234, sharedBytes: 200, socketBytes: 30 })
   })
 
-  it('are read from their own file in version 1, and are 0 without a group', async () => {
-    expect(await bytesWith('4:memory:/a', { 'memory/a/memory.kmem.tcp.usage_in_bytes': '8192' })).to.equal(
-      8192,
-    )
-    expect(await bytesWith('', {})).to.equal(0)
+  it('adds up the memory of the kernel before Linux 5.18', async () => {
+    const parts = 'kernel_stack 1\npagetables 1\npercpu 1\nslab_unreclaimable 1'
+    expect(await useWith(2, { 'memory.stat': common + parts })).to.include({ bytes: 1234 })
+  })
+
+  it('includes the groups below it in version 1', async () => {
+    const files = {
+      'memory.stat': 'rss 1\ntotal_cache 90000\ntotal_rss 1000\ntotal_rss_huge 500\ntotal_shmem 200',
+      'memory.kmem.tcp.usage_in_bytes': '30',
+    }
+    expect(await useWith(1, files)).to.deep.equal({ bytes: 1230, sharedBytes: 200, socketBytes: 30 })
+  })
+
+  it('is unknown without statistics', async () => {
+    expect([await useWith(1, {}), await useWith(2, {})]).to.deep.equal([undefined, undefined])
   })
 })
 
 describe('the memory limit', () => {
   const bytesWith = (membership: string, files: Files) =>
-    withFiles(files, (root) => groupMemoryBytes(root, membership))
+    withFiles(files, (root) => Math.min(...memoryGroups(root, membership).map((group) => group.limitBytes)))
 
   it('is the lowest one above the process in version 2', async () => {
     const own = '0::/a.slice/troop.service'

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { expect } from 'chai'
 import fc from 'fast-check'
+import { ContainerMemory } from '../../../../src/base/os/container-memory.ts'
 import { ExternalSort } from '../../../../src/base/os/external-sort.ts'
 import { Spool } from '../../../../src/base/os/spool.ts'
 
@@ -19,8 +20,9 @@ describe('a spool', () => {
   })
   afterEach(() => rm(dir, { recursive: true }))
 
-  async function filled(place = dir, memoryBytes?: number): Promise<Spool> {
-    const spool = new Spool(place, memoryBytes)
+  async function filled(place = dir, limitMb = 256, usedMb = 0): Promise<Spool> {
+    const sizes = { limitBytes: limitMb * 2 ** 20, usedBytes: usedMb * 2 ** 20 }
+    const spool = new Spool(place, { read: () => ({ ...new ContainerMemory().read(), ...sizes }) })
     for (const text of texts) await spool.add(text)
     return spool
   }
@@ -55,9 +57,14 @@ describe('a spool', () => {
   })
 
   it('names the directory that it cannot write to if memory is short, too', async () => {
-    const error = await filled(join(dir, 'absent'), 32 * 2 ** 20).catch((error) => error)
+    const error = await filled(join(dir, 'absent'), 32).catch((error) => error)
     expect(error).to.include({ code: 'spool-failed' })
     expect(error.message).to.include(join(dir, 'absent'))
+  })
+
+  it('keeps no texts in the memory of a container that is nearly full', async () => {
+    const error = await filled(join(dir, 'absent'), 256, 240).catch((error) => error)
+    expect(error).to.include({ code: 'spool-failed' })
   })
 
   it('lets a sort merge several runs, with duplicates and in the order of UTF-16', async () => {

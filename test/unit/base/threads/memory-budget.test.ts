@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { ConnectionPacer } from '../../../../src/base/threads/connection-pacer.ts'
 import { GarbageRelief } from '../../../../src/base/threads/garbage-relief.ts'
 import { graceMs, sweepMs } from '../../../../src/base/threads/memory-budget.ts'
+import { Pressure } from '../../../../src/base/threads/memory-pressure.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
 
@@ -17,49 +18,58 @@ describe('the memory budget', () => {
   })
 
   it('rejects nothing while it has room', () => {
-    memory.enter('tight')
+    memory.enter('moderate')
     clock.advance(60_000)
     expect(memory.admits(10_000, 10_000)).to.equal(true)
   })
 
   it('lets a burst use the reserve, and then admits only destinations with little', () => {
-    memory.enter('full')
+    memory.enter('high')
     expect(memory.admits(1000, 900)).to.equal(true)
     clock.advance(graceMs)
     expect([900, 100, 50].map((held) => memory.admits(1000, held))).to.deep.equal([false, false, true])
   })
 
   it('keeps a few requests for every destination when the reserve is gone', () => {
-    memory.enter('exhausted')
+    memory.enter('critical')
     expect([4, 3].map((held) => memory.admits(1000, held))).to.deep.equal([false, true])
   })
 
   it('rejects nothing if the traffic is too light to be the cause', () => {
-    memory.enter('exhausted')
+    memory.enter('critical')
     expect(memory.admits(63, 63)).to.equal(true)
   })
 
   it('lets traffic use the reserves if the node is full without it', () => {
-    memory.enter('full', 0)
+    memory.enter('high', 0)
     clock.advance(graceMs)
-    memory.enter('short')
+    memory.enter('severe')
     expect(memory.admits(150, 150)).to.equal(true)
-    memory.enter('exhausted')
+    memory.enter('critical')
     expect(memory.admits(150, 150)).to.equal(false)
   })
 
   it('measures again before traffic can have used up the room', () => {
-    memory.use.usedBytes = 230 * mb
+    memory.next.usedBytes = 230 * mb
     memory.check()
-    expect(memory.isTight).to.equal(false)
+    expect(memory.pressure).to.equal(Pressure.none)
     clock.advance(34)
     memory.check()
-    expect(memory.isExhausted).to.equal(true)
+    expect(memory.pressure).to.equal(Pressure.critical)
+  })
+
+  it('follows a lower limit within seconds, also while it is idle', () => {
+    memory.next.limitBytes = 64 * 1024 * mb
+    memory.enter('high')
+    clock.advance(sweepMs)
+    memory.next.limitBytes = 256 * mb
+    clock.advance(2000)
+    expect([memory.thresholds.high / mb, memory.pressure]).to.deep.equal([196, Pressure.high])
   })
 
   it('shrinks chunks as transfers crowd the room that is left', () => {
     const chunkKbOf = (transfers: number) => {
-      memory.use.transfers = transfers
+      memory.next.transfers = transfers
       memory.measure()
       return memory.chunkBytes / 1024
     }
@@ -80,24 +90,24 @@ describe('the memory budget', () => {
 
     it('drops no records if a collection makes enough room', () => {
       const relieved = new ScriptedMemory(clock, {
-        measure: () => memory.use,
+        measure: () => memory.measure(),
         relieve() {
-          memory.enter('roomy')
+          memory.enter('none')
           return true
         },
       })
       const sizesMb = backlogsOf(relieved, [16, 16])
-      memory.enter('tight')
+      memory.enter('moderate')
       relieved.measure()
       expect(sizesMb).to.deep.equal([16, 16])
     })
 
-    it('halves the long ones while it is tight, and leaves them their share when it is full', () => {
+    it('halves the long ones under moderate pressure, and leaves them their share when it is full', () => {
       const memory = new ScriptedMemory(clock, { relieve: () => true })
       const sizesMb = backlogsOf(memory, [16, 1, 0])
-      memory.enter('tight')
+      memory.enter('moderate')
       expect(sizesMb).to.deep.equal([8, 1, 0])
-      memory.enter('full')
+      memory.enter('high')
       expect(sizesMb).to.deep.equal([2, 1, 0])
     })
   })
@@ -127,7 +137,7 @@ describe('the memory budget', () => {
     })
 
     it('does not slow short connections, even without room', () => {
-      memory.enter('exhausted')
+      memory.enter('critical')
       for (const connection of openAll()) pacer.remove(connection)
       expect(openAll()).to.have.length(8)
     })
@@ -135,8 +145,6 @@ describe('the memory budget', () => {
 })
 
 describe('the relief of garbage', () => {
-  const tight = { isTight: true, isFull: false, usedBytes: 180 * mb }
-
   function start() {
     const clock = new ManualClock()
     const state = { heldMb: 20, transfers: 100, calls: [] as string[] }
@@ -149,8 +157,8 @@ describe('the relief of garbage', () => {
       trim: () => void state.calls.push('trim'),
     }
     const relief = new GarbageRelief({ clock, heap, transfers: () => state.transfers })
-    const relieve = (memory = tight) => {
-      relief.relieve(memory)
+    const relieve = (pressure: Pressure = Pressure.moderate, ownMb = 180) => {
+      relief.relieve(pressure, ownMb * mb)
       return state.calls.splice(0).join()
     }
     return { clock, state, relieve }
@@ -158,16 +166,16 @@ describe('the relief of garbage', () => {
 
   it('does nothing while there is room, or while nothing changes', () => {
     const { clock, relieve } = start()
-    expect([relieve({ ...tight, isTight: false }), relieve()]).to.deep.equal(['', 'collect,trim'])
+    expect([relieve(Pressure.none), relieve()]).to.deep.equal(['', 'collect,trim'])
     clock.advance(60_000)
-    expect(relieve({ ...tight, isFull: true })).to.equal('')
+    expect(relieve(Pressure.high)).to.equal('')
   })
 
   it('pauses after a collection, unless the budget is full', () => {
     const { state, relieve } = start()
     relieve()
     state.heldMb += 10
-    expect([relieve(), relieve({ ...tight, isFull: true })]).to.deep.equal(['', 'collect,trim'])
+    expect([relieve(), relieve(Pressure.high)]).to.deep.equal(['', 'collect,trim'])
   })
 
   it('collects after many transfers have ended, and only trims after growth outside the heap', () => {
@@ -177,6 +185,6 @@ describe('the relief of garbage', () => {
     state.transfers = 10
     expect(relieve()).to.equal('collect,trim')
     clock.advance(1000)
-    expect([relieve(), relieve({ ...tight, usedBytes: 190 * mb })]).to.deep.equal(['', 'trim'])
+    expect([relieve(), relieve(Pressure.moderate, 190)]).to.deep.equal(['', 'trim'])
   })
 })

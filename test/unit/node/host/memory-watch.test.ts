@@ -15,13 +15,12 @@ describe('the memory of a process', () => {
     const saving: string[] = []
     const memory = new ScriptedMemory(clock)
     const onMeasured = limitWatch({
-      limitBytes: 256 * mb,
       clock,
       logger: collect(lines),
       save: (isOn) => saving.push(`${isOn ? 'on' : 'off'} at ${memory.usedBytes / mb}`),
     })
     for (const usedMb of sizesMb) {
-      memory.use.usedBytes = usedMb * mb
+      memory.next.usedBytes = usedMb * mb
       clock.advance(1000)
       onMeasured(memory)
     }
@@ -40,6 +39,17 @@ describe('the memory of a process', () => {
       [220, 256],
       [230, 256],
     ])
+  })
+
+  it('is blamed on other programs if they hold most of it', () => {
+    const clock = new ManualClock()
+    const lines: Parameters<typeof collect>[0] = []
+    const memory = new ScriptedMemory(clock)
+    Object.assign(memory.next, { ownBytes: 90 * mb, sharedBytes: 30 * mb })
+    memory.enter('critical')
+    limitWatch({ clock, logger: collect(lines), save() {} })(memory)
+    expect(lines[0]?.fields).to.include({ usedMb: 220, nodeMb: 90, sharedMemoryMb: 30, otherMb: 100 })
+    expect(lines[0]?.fields.remedy).to.include('other processes')
   })
 
   it('is trimmed regularly, by a function that is loaded once and late', () => {

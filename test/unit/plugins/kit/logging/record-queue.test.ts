@@ -125,7 +125,7 @@ describe('RecordQueue', () => {
       }
       start({ policy, ...(charsKept && { charsKept }) }, memory)
       append(...[...'abcdefgh'].map((letter) => letter.repeat(2 ** 20)))
-      memory.enter('full')
+      memory.enter('high')
       while (carrier.underWay > 0) await carrier.settle()
       expect(carrier.carried.map(([record]) => record?.[0]).join('')).to.equal(
         charsKept ? 'abcdefgh' : 'afgh',

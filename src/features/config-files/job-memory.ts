@@ -1,0 +1,73 @@
+// Connects the process of a job to the memory budget, which ends the job if the container runs out of memory.
+import type { ChildProcess } from 'node:child_process'
+import type { Clock } from '../../base/clock.ts'
+import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
+import type { JobKind } from '../../base/threads/memory-ledger.ts'
+
+/**
+ * The YAML library takes 1.4 GB for a file of 16 MB with an anchor. A reader must not use up the memory of a
+ * node.
+ */
+const heapMbMax = { writer: 4096, reader: 1024 }
+
+/** 20,000 entities that all change take this much, and little of it is garbage. */
+const initialHeapMb = 300
+
+/** A smaller heap fails also for small files. */
+const heapMbMin = 64
+
+/** The memory of a job's process outside of its old generation. */
+const overheadMb = 24
+
+/** A job grows by a few megabytes at most in this time. An idle node would not measure so often. */
+const checkEveryMs = 5
+
+export interface WatchedJob {
+  /** True once the process has exited because of `end` or the memory budget. */
+  readonly wasEnded: boolean
+  /** Kills the process. */
+  end(): void
+}
+
+export class JobMemory {
+  readonly #memory: MemoryBudget
+  readonly #clock: Clock
+
+  constructor(memory: MemoryBudget, clock: Clock) {
+    this.#memory = memory
+    this.#clock = clock
+  }
+
+  /** Returns flags that make V8 collect garbage before the job reaches the end of the free memory. */
+  heapFlags(kind: JobKind): string[] {
+    const { usedBytes } = this.#memory.measure()
+    const freeMb = Math.floor((this.#memory.thresholds.ceiling - usedBytes) / 2 ** 20) - overheadMb
+    const mb = Math.min(heapMbMax[kind], Math.max(heapMbMin, freeMb))
+    return [
+      `--initial-old-space-size=${Math.min(initialHeapMb, Math.floor(mb / 3))}`,
+      `--max-old-space-size=${mb}`,
+      // New objects take three times this size, which a small container cannot spare.
+      `--max-semi-space-size=${mb < initialHeapMb ? 2 : 8}`,
+    ]
+  }
+
+  /** The previous process of this kind must have exited. */
+  watch(kind: JobKind, child: ChildProcess): WatchedJob {
+    const { ledger } = this.#memory
+    const job = { wasEnded: false, end: () => void ledger.endJob(kind) }
+    // A process that could not be started has no id, and does not exit.
+    if (child.pid === undefined) return job
+    ledger.addJob(kind, child.pid)
+    const check = () => {
+      this.#memory.check()
+      timer = this.#clock.after(checkEveryMs, check)
+    }
+    let timer = this.#clock.after(checkEveryMs, check)
+    child.once('exit', () => {
+      timer.cancel()
+      job.wasEnded = ledger.hasEnded(kind)
+      ledger.removeJob(kind)
+    })
+    return job
+  }
+}

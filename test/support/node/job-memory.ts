@@ -1,0 +1,11 @@
+// The memory of jobs, in a node that has room for them.
+import { systemClock } from '../../../src/base/clock.ts'
+import { JobMemory } from '../../../src/features/config-files/job-memory.ts'
+import { ManualClock } from '../base/manual-clock.ts'
+import { ScriptedMemory } from '../base/scripted-memory.ts'
+
+export function roomForJobs(): JobMemory {
+  const memory = new ScriptedMemory(new ManualClock())
+  memory.next.limitBytes = Number.POSITIVE_INFINITY
+  return new JobMemory(memory, systemClock)
+}
