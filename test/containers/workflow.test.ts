@@ -3,6 +3,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { parse } from 'yaml'
+import { partNames } from '../runner/release-parts.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { readSources, root } from '../support/sources.ts'
@@ -25,10 +26,9 @@ describe('each workflow for GitHub', () => {
         const [name, ...words] = command.split(' ')
         return name === script ? words : []
       })
-    const parts = /^all=\((.*)\)$/m.exec(readFileSync(join(root, '.ci/release'), 'utf8'))?.[1]?.split(' ')
     expect(steps.at(-1).run).to.match(/^\.ci\/\$\{\{ matrix\.command \}\}$/)
     expect(argumentsOf('run').join(' ')).to.equal('--shard 1/3 --shard 2/3 --shard 3/3')
-    expect(argumentsOf('release')).to.have.members(parts ?? [])
+    expect(argumentsOf('release')).to.have.members(partNames)
   })
 
   it('builds a release only after all tests have passed', () => {

@@ -1,5 +1,4 @@
-import { globSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { globSync } from 'node:fs'
 import { expect } from 'chai'
 import { lastRelease, releases } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
@@ -29,12 +28,14 @@ describe('the suites', () => {
     }
   })
 
-  it('of the release are those that .ci/release knows, beside the runs on other versions of Node', () => {
-    const script = readFileSync(join(root, '.ci', 'release'), 'utf8')
-    expect(/^all=\((.*)\)$/m.exec(script)?.[1]?.split(' ')).to.have.members([
-      ...parts,
-      'node-24.9',
-      'node-26',
+  it('for other versions of Node have the tests of its private APIs and of SQLite', () => {
+    expect(jobsOf('node-26').flatMap(({ files }) => files)).to.include.members([
+      'test/integration/base/socket-memory.test.ts',
+      'test/integration/catalog/sqlite-storage.test.ts',
+      'test/integration/proxy/route-certificates.test.ts',
+      'test/unit/base/node-internals/thread-heap.test.ts',
+      'test/unit/catalog/local-copy/reader-threads.test.ts',
+      'test/unit/catalog/local-copy/sqlite-file.test.ts',
     ])
   })
 

@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { lastRelease, releases } from '../support/node/released-checkout.ts'
 import { root } from '../support/sources.ts'
 import { jobTimes } from './job-times.ts'
-import { releaseParts } from './release-parts.ts'
+import { nodeParts, releaseParts } from './release-parts.ts'
 
 /** One mocha process. */
 export interface Job {
@@ -43,8 +43,7 @@ const suites: Readonly<Record<string, () => Job[]>> = {
   ci: () => otherJobs().filter(({ files }) => !files.some((file) => releaseFiles.includes(file))),
   ...Object.fromEntries(Object.entries(releaseParts).map(([name, files]) => [name, () => eachAlone(files)])),
   protocols: protocolJobs,
-  'node-24.9': () => protocolJobsOn('node-24.9'),
-  'node-26': () => protocolJobsOn('node-26'),
+  ...Object.fromEntries(nodeParts.map((name) => [name, () => protocolJobsOn(name)])),
   full: () => [...otherJobs(), ...everydayJobs()],
   slow: slowJobs,
   clients: () => eachAlone(testsIn('clients')),
@@ -127,17 +126,22 @@ function usesSharedGroup(file: string): boolean {
 }
 
 /**
- * Returns the tests that `.ci/release` repeats on a newer Node, whose parser and private parts may
- * differ (src/base/node-internals/DESIGN.md).
+ * Returns the tests that `.ci/release` repeats on other versions of Node, whose HTTP parser, private APIs and
+ * SQLite module may differ.
  */
 function protocolJobs(): Job[] {
+  const cited =
+    textOf('src/base/node-internals/DESIGN.md').match(/(?<=`)(unit|integration|system)\/\S+\.test\.ts/g) ?? []
   const files = [
-    'test/integration/proxy/{protocols/*,route-certificates}.test.ts',
+    ...cited.map((path) => `test/${path}`),
+    'test/integration/proxy/protocols/*.test.ts',
     'test/integration/plugins/shipped/mtls-auth.test.ts',
-    'test/integration/base/{node-internals,standard-stream}.test.ts',
+    'test/integration/base/standard-stream.test.ts',
     'test/unit/base/node-internals/*.test.ts',
+    'test/unit/catalog/local-copy/{sqlite-file,reader-threads,copy-sealing}.test.ts',
+    'test/integration/catalog/sqlite-storage.test.ts',
   ].flatMap(testsOf)
-  return deal(files, 3).map((files) => ({ files, tests: 'all' }))
+  return deal([...new Set(files)], 3).map((files) => ({ files, tests: 'all' }))
 }
 
 /** @param part  of `.ci/release`, which installs that version of Node */

@@ -1,13 +1,20 @@
 // Mocha loads this file with every run (.mocharc.json).
 import fc from 'fast-check'
+import { restrictPrograms } from '../runner/program-restriction.ts'
 import { fairClock } from './base/fair-clock.ts'
 import { removeServers } from './datastore/postgres.ts'
 import { tieWaitsTo } from './wait.ts'
 
 export function mochaGlobalSetup(this: Mocha.Runner): void {
   tieWaitsTo(this)
+  let restriction: Disposable | undefined
+  this.on('suite', (suite) => {
+    if (suite.parent?.root && suite.file) restriction = restrictPrograms(suite.file)
+  })
   this.on('suite end', (suite) => {
-    if (suite.parent?.root) fairClock.stopTicking()
+    if (!suite.parent?.root) return
+    fairClock.stopTicking()
+    restriction?.[Symbol.dispose]()
   })
   // Fixed seeds: a failure comes from the change at hand. `npm run fuzz` tries new cases.
   if (process.env.FUZZ === undefined) fc.configureGlobal({ seed: 1 })

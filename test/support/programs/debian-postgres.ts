@@ -8,13 +8,14 @@ import pg from 'pg'
 import { type ServerPlace, serverPlace } from '../datastore/postgres.ts'
 import { chain, chainKey, rootCertificate } from '../network/certificate.ts'
 import { freePort } from '../network/free-port.ts'
-import { requireProgram } from './program.ts'
+import { assertDeclared, requireProgram } from './program.ts'
 
 const run = promisify(execFile)
 const versionsDir = '/usr/lib/postgresql'
 
 /** Skips the tests of `context` without Debian's package. Returns the directory of its programs. */
 export function requirePostgres(context: Mocha.Context): string {
+  assertDeclared('initdb')
   const versions = existsSync(versionsDir) ? readdirSync(versionsDir) : []
   const bin = versions
     .map((version) => join(versionsDir, version, 'bin'))

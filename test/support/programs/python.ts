@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { assertDeclared } from './program.ts'
 
 /** Debian's packages belong to /usr/bin/python3, which need not be the first in PATH. */
 const pythons = ['python3', '/usr/bin/python3']
@@ -8,6 +9,7 @@ const pythons = ['python3', '/usr/bin/python3']
  * `none`.
  */
 export function requirePython(context: Mocha.Context, module: string): string {
+  for (const name of module.split(', ')) assertDeclared(`python:${name.split('.')[0]}`)
   for (const python of pythons) {
     try {
       execFileSync(python, ['-c', `import ${module}`], { stdio: 'ignore' })
