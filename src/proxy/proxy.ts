@@ -321,6 +321,8 @@ export function createProxy(options: ProxyOptions): Gateway {
     takeShadow: () => shadow?.take() ?? 'failed',
     async stop() {
       shadow?.stop()
+      // The routes outlive a reload. Until its next request, each would keep these plugins and their Lua.
+      options.routes.routes.dropPlans()
       retire()
       await openRequests.waitUntilEmpty()
       stalledTransfers.stop()

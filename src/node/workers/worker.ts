@@ -132,7 +132,8 @@ class ProxyWorker implements WorkerMethods {
   readonly #balancing: Balancing
   readonly #pluginActivity: PluginActivityTracker
   #upstreamTls = new UpstreamTlsContext({ verify: true })
-  #first: Promise<Gateway> | undefined
+  /** Resolves once the first gateway is set. A promise of the gateway would keep it after a reload. */
+  #prepared: Promise<void> | undefined
   #gateway: Gateway | undefined
   /** Gateways that a reload has replaced, until their last requests finish. */
   readonly #replaced = new Map<Gateway, Promise<void>>()
@@ -247,8 +248,10 @@ class ProxyWorker implements WorkerMethods {
   }
 
   async prepare(): Promise<string | undefined> {
-    this.#first = this.#makeGateway(this.#setup.proxy)
-    this.#gateway = await this.#first
+    this.#prepared = this.#makeGateway(this.#setup.proxy).then((gateway) => {
+      this.#gateway = gateway
+    })
+    await this.#prepared
     await this.#catalog.ready
     this.#memoryRelease.noteBurst()
     return currentThread()
@@ -272,7 +275,7 @@ class ProxyWorker implements WorkerMethods {
   }
 
   async reload(setup: ProxySetup): Promise<void> {
-    await this.#first
+    await this.#prepared
     const before = this.#gateway
     for (const inbound of this.#inbounds) inbound.present(setup.pair)
     this.#pair = setup.pair

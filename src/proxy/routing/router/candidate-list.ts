@@ -12,6 +12,8 @@ export interface CandidateTable {
   remove(candidate: Candidate): void
   /** Offers the search all candidates that could match, perhaps some more. */
   search(search: RouteSearch): void
+  /** A candidate can be in several lists. */
+  lists(): Iterable<CandidateList>
 }
 
 export interface Growth {
@@ -55,6 +57,17 @@ export function searchList(list: CandidateList, search: RouteSearch): void {
     for (let i = 0; i < list.length; i++) if (search.offer(list[i] as Candidate)) return
   } else if (isTable(list)) list.search(search)
   else search.offer(list)
+}
+
+export function forEachCandidate(
+  lists: Iterable<CandidateList>,
+  visit: (candidate: Candidate) => void,
+): void {
+  for (const list of lists) {
+    if (isArray(list)) list.forEach(visit)
+    else if (isTable(list)) forEachCandidate(list.lists(), visit)
+    else visit(list)
+  }
 }
 
 function isArray(list: CandidateList): list is readonly Candidate[] {

@@ -69,6 +69,11 @@ export class HeaderTable implements CandidateTable {
     if (this.#others) searchList(this.#others, search)
   }
 
+  *lists(): Generator<CandidateList> {
+    for (const { byValue } of this.#headers) yield* byValue.values()
+    if (this.#others) yield this.#others
+  }
+
   #add(key: string): HeaderLists {
     const header = { key, byValue: new ShardedMap<string, CandidateList>(this.#limits.mapMax) }
     this.#headers.push(header)

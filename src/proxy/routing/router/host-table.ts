@@ -64,6 +64,11 @@ export class HostTable {
     if (this.#hostless) searchList(this.#hostless, search)
   }
 
+  *lists(): Generator<CandidateList> {
+    for (const lists of Object.values(this.#lists)) yield* lists.values()
+    if (this.#hostless) yield this.#hostless
+  }
+
   /** Values that differ only in their port are one place. */
   #placesOf(candidate: Candidate): { lists: Lists; text: string }[] {
     const places: { lists: Lists; text: string }[] = []

@@ -64,6 +64,10 @@ export class PathTable implements CandidateTable {
       hash = mixHash(hash, path.charCodeAt(i))
     }
   }
+
+  lists(): Iterable<CandidateList> {
+    return this.#lists.values()
+  }
 }
 
 function hashOf(path: string): number {

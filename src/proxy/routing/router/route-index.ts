@@ -9,6 +9,7 @@
 import type { Captures } from '../../../model/regex/path-regex.ts'
 import type { Exactness } from '../../pipeline/match.ts'
 import { type Candidate, candidatesOf } from './candidate.ts'
+import { forEachCandidate } from './candidate-list.ts'
 import { matchedHost } from './conditions.ts'
 import { expressionMatch } from './expression-evaluation.ts'
 import { HostTable } from './host-table.ts'
@@ -89,6 +90,13 @@ export class RouteIndex {
     if (comparesServerName(route)) this.#withServerNames--
     this.streams.remove(route)
     for (const candidate of candidatesOf(route)) this.#table.remove(candidate)
+  }
+
+  /** Each route gets a new plan at its next request. */
+  dropPlans(): void {
+    forEachCandidate(this.#table.lists(), (candidate) => {
+      candidate.plan = undefined
+    })
   }
 
   /** @param kong08  the exactness of another router's match: only routes that are more exact compete */

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { loadRe2 } from '../../../../../src/base/packages.ts'
+import type { CachedPlan } from '../../../../../src/proxy/routing/plans/route-plan.ts'
 import type { Route } from '../../../../../src/proxy/routing/router/route.ts'
 import { RouteIndex, type RouteMatch } from '../../../../../src/proxy/routing/router/route-index.ts'
 import { makeRoute, type RequestText, requestOf } from '../../../../support/proxy/routing.ts'
@@ -208,6 +209,33 @@ describe('RouteIndex', () => {
     const dead = makeRoute('1', { paths: ['/'], headers: { v: ['~*^(?:.{1,300}){1,300}$'] } })
     expect(match([dead, open])?.route).equal(dead)
     expect(match([dead, open], { headers: {} })?.route).equal(open)
+  })
+
+  it('drops the plans of routes in every kind of list and table', () => {
+    const index = new RouteIndex({ limits: { listMax: 2, samePathMax: 2, mapMax: 2 } })
+    const cases = ['a', 'b', 'c', 'd'].flatMap((name): [Fields, RequestText][] => [
+      [{ hosts: [`${name}.test`] }, { host: `${name}.test` }],
+      [{ hosts: [`*.${name}.test`] }, { host: `www.${name}.test` }],
+      [
+        { hosts: [`${name}.test`], paths: ['/second'] },
+        { host: `${name}.test`, uri: '/second' },
+      ],
+      [{ paths: [`/${name}`] }, { uri: `/${name}` }],
+      [
+        { paths: ['/same'], headers: { tenant: [name] } },
+        { uri: '/same', headers: { tenant: name } },
+      ],
+      [
+        { paths: ['/same'], methods: [name.toUpperCase()] },
+        { uri: '/same', method: name.toUpperCase() },
+      ],
+    ])
+    for (const [i, [fields]] of cases.entries()) index.insert(makeRoute(String(i), fields))
+    const candidates = cases.map(([, request]) => (index.match(requestOf(request)) as RouteMatch).candidate)
+    expect(new Set(candidates).size).to.equal(cases.length)
+    for (const candidate of candidates) candidate.plan = {} as CachedPlan
+    index.dropPlans()
+    expect(candidates.filter(({ plan }) => plan)).to.deep.equal([])
   })
 
   it('replaces a route with the same id', () => {
