@@ -43,6 +43,8 @@ export class UpgradeReply extends FastReply {
     sent.append('Upgrade', protocol)
     this.state = 'ended'
     this.isUpgraded = true
+    // node:http allows this on all its sockets, but node:https ends a socket as soon as the client has.
+    this.socket.allowHalfOpen = true
     this.socket.write(headText(101, undefined, sent), 'latin1')
     return this.socket
   }

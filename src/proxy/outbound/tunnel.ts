@@ -23,7 +23,7 @@ export class Tunnel {
   }
 
   /**
-   * Connects both sides. A side that has ended can still receive. When the upstream closes, the client is
+   * Connects both sides. A client that has ended can still receive. When the upstream closes, the client is
    * closed once it has all data. When the client disconnects, its reply calls `close`.
    */
   join(client: Socket, deps: PipeDeps): void {

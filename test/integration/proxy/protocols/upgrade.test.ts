@@ -2,6 +2,7 @@
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import net, { type AddressInfo, type Socket } from 'node:net'
+import tls from 'node:tls'
 import { expect } from 'chai'
 import { WebSocket, WebSocketServer } from 'ws'
 import type { Row } from '../../../../src/base/json.ts'
@@ -182,22 +183,32 @@ inEachLaneAndModel('WebSocket', (lane, model) => {
       upstream.close()
     })
 
-    it('delivers the rest after the client has half-closed the connection', async () => {
-      const upstream = await rawUpstream((socket) => {
-        socket.once('end', () => socket.end('the rest'))
-      })
-      forward({ url: upstream.url })
-      const socket = await connect(gateway.port)
-      socket.write(handshake())
-      let told = ''
-      socket.on('data', (chunk) => {
-        if (told === '') socket.end()
-        told += String(chunk)
-      })
-      await nextEvent(socket, 'close')
-      expect(told).match(/\r\n\r\nthe rest$/)
-      upstream.close()
-    })
+    const clients = {
+      plain: () => connect(gateway.port),
+      TLS: () => connectTls(gateway.tlsPort),
+    }
+    for (const [kind, connectClient] of Object.entries(clients)) {
+      for (const scheme of ['http', 'https'] as const) {
+        it(`delivers the rest from an ${scheme} service after a ${kind} client has half-closed`, async () => {
+          const tlsContext = new UpstreamTlsContext({ authorities: certificate, verify: true })
+          if (scheme === 'https') await restart({ outbound: { tlsContext } })
+          const sendRest = (socket: Socket) => socket.once('end', () => socket.end('the rest'))
+          const upstream = await rawUpstream(sendRest, undefined, undefined, scheme)
+          forward({ url: upstream.url })
+          const socket = await connectClient()
+          socket.write(handshake())
+          let told = ''
+          socket.on('data', (chunk) => {
+            if (told === '') socket.end()
+            told += String(chunk)
+          })
+          await nextEvent(socket, 'close')
+          upstream.close()
+          expect(told).match(/\r\n\r\nthe rest$/)
+          await eventually(() => expect(count('active')).equal(0))
+        })
+      }
+    }
 
     it('pauses the sender for a slow reader @slow', async () => {
       let written = 0
@@ -466,8 +477,9 @@ async function rawUpstream(
   go: (socket: Socket) => void,
   agreed: (socket: Socket) => Promise<void> = () => Promise.resolve(),
   protocol = 'websocket',
+  scheme: 'http' | 'https' = 'http',
 ) {
-  const server = net.createServer({ allowHalfOpen: true }, (socket) => {
+  const accept = (socket: Socket) => {
     socket.on('error', () => {})
     socket.once('data', async () => {
       await agreed(socket)
@@ -475,10 +487,12 @@ async function rawUpstream(
       socket.resume()
       go(socket)
     })
-  })
+  }
+  const options = { allowHalfOpen: true, cert: certificate, key: certificateKey }
+  const server = scheme === 'https' ? tls.createServer(options, accept) : net.createServer(options, accept)
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `${scheme}://${scheme === 'https' ? 'localhost' : '127.0.0.1'}:${(server.address() as AddressInfo).port}`,
     close: () => void server.close(),
   }
 }
