@@ -67,7 +67,9 @@ export function startCopyThread(entry: 'sqlite-thread' | 'reader-thread', worker
     name: 'troop local copy',
     // Node 24.9 calls its SQLite experimental.
     execArgv: ['--disable-warning=ExperimentalWarning'],
-    // The thread keeps little between calls, so a larger heap would hold only garbage.
+    // The thread keeps little between calls, so a larger heap would hold only garbage. This applies only
+    // under a memory limit of 512 MB or less. Other nodes run with `--max-semi-space-size`, which overrides
+    // it in every thread (node/host/heap-flags.ts).
     resourceLimits: { maxYoungGenerationSizeMb: 4 },
   })
 }
