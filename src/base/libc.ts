@@ -12,6 +12,7 @@ export const loadLibc = once(() => {
       // Setting no bytes only returns their address.
       memset: libc.func('uintptr_t memset(void *bytes, int value, size_t length)'),
       setSocketOption: libc.func('int setsockopt(int fd, int level, int name, int *value, uint32_t length)'),
+      control: libc.func('int ioctl(int fd, unsigned long request, _Out_ int *value)'),
       pageBytes: libc.func('int getpagesize()')() as number,
     }
   } catch {

@@ -2,6 +2,7 @@
 // minutes for a large one.
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
+import { unsentBytes } from './socket-buffers.ts'
 import { parentOf } from './tls-socket.ts'
 
 /** Undocumented members of a socket. node:net's own timeouts go by them. */
@@ -17,8 +18,16 @@ export function acceptedBytes(socket: Socket): number {
   return bytesWritten - writeQueueSize
 }
 
+/**
+ * Returns the bytes that the client has acknowledged. `acceptedBytes` grows only once a large part of the
+ * send buffer is free, which can take a slow client minutes. This costs a system call.
+ */
+export function deliveredBytes(socket: Socket): number {
+  return acceptedBytes(socket) - unsentBytes(socket)
+}
+
 /** Returns the bytes that a piped socket has moved in both directions, or undefined if no data waits. */
 export function tunnelledBytes(socket: Socket): number | undefined {
   const isWaiting = socket.writableLength > 0 || socket.isPaused()
-  return isWaiting ? acceptedBytes(socket) + socket.bytesRead : undefined
+  return isWaiting ? deliveredBytes(socket) + socket.bytesRead : undefined
 }

@@ -1,5 +1,5 @@
-// Bounds the kernel's buffers for a TCP socket. Node has such calls only for UDP, and does not expose a
-// socket's file descriptor. The numbers are those of Linux: see socket(7) and tcp(7).
+// Measures and bounds the kernel's buffers for a TCP socket. Node has such calls only for UDP, and does not
+// expose a socket's file descriptor. The numbers are those of Linux: see socket(7) and tcp(7).
 import type { Socket } from 'node:net'
 import { loadLibc } from '../libc.ts'
 
@@ -12,6 +12,20 @@ interface SocketInternals {
 const receiveBuffer = [1, 8] as const
 const bufferLocks = [1, 72] as const
 const unsentBytesMax = [6, 25] as const
+
+/** The requests SIOCINQ and SIOCOUTQ. */
+const inputQueue = 0x541b
+const outputQueue = 0x5411
+
+/** Returns the bytes that have arrived, and that the node has not read. Without glibc, it returns 0. */
+export function unreadBytes(socket: Socket): number {
+  return queueLength(socket, inputQueue)
+}
+
+/** Returns the bytes that the node has written, and that the peer has not acknowledged. */
+export function unsentBytes(socket: Socket): number {
+  return queueLength(socket, outputQueue)
+}
 
 /** The kernel doubles this size for its own bookkeeping. */
 export function narrowBuffers(socket: Socket, bytes: number): void {
@@ -26,6 +40,17 @@ export function widenBuffers(socket: Socket): void {
 }
 
 function setOption(socket: Socket, [level, name]: readonly [number, number], value: number): void {
-  const fd = (socket as unknown as SocketInternals)._handle?.fd ?? -1
+  const fd = descriptorOf(socket)
   if (fd >= 0) loadLibc()?.setSocketOption(fd, level, name, [value], 4)
+}
+
+function queueLength(socket: Socket, request: number): number {
+  const fd = descriptorOf(socket)
+  const length: [number] = [0]
+  if (fd >= 0) loadLibc()?.control(fd, request, length)
+  return length[0]
+}
+
+function descriptorOf(socket: Socket): number {
+  return (socket as unknown as SocketInternals)._handle?.fd ?? -1
 }

@@ -1,33 +1,86 @@
-// Narrows the kernel's buffers of a worker's sockets while these buffers take much of the memory budget. The
-// kernel lets each grow to megabytes, and a paused transfer keeps all of that.
+// Narrows the kernel's buffers of a worker's sockets under memory pressure. The kernel lets each grow to
+// megabytes, and a paused transfer keeps all of that. Narrowing slows a connection down, so it begins with
+// the connections that hold the most, and reaches all of them only once the budget is full.
 import type { Socket } from 'node:net'
-import { narrowBuffers, widenBuffers } from '../../base/node-internals/socket-buffers.ts'
-import type { MemoryBudget } from '../../base/threads/memory-budget.ts'
+import type { Clock } from '../../base/clock.ts'
+import {
+  narrowBuffers,
+  unreadBytes,
+  unsentBytes,
+  widenBuffers,
+} from '../../base/node-internals/socket-buffers.ts'
+import { type MemoryBudget, sweepMs } from '../../base/threads/memory-budget.ts'
 
-/** The parts of the budget at which sockets are narrowed, and widened again. */
+/** Sockets are narrowed if their buffers take this part of the budget, and widened again below the second. */
 const narrowPart = 1 / 10
 const widenPart = 1 / 100
+
+/** The use has to fall this far below the start of pressure, or sockets would change back and forth. */
+const hysteresisBytes = 8 * 2 ** 20
 
 /** Allows about 50 MB/s within a datacenter, and 1 MB/s at a round-trip time of 50 ms. */
 const narrowBytes = 32 * 1024
 
 export class SocketSqueeze {
-  #isNarrow = false
+  readonly #clock: Clock
+  #narrowed = new WeakSet<Socket>()
+  #scope: 'none' | 'largest' | 'all' = 'none'
+  #nextScanAt = 0
 
-  /** Call it after each measurement. */
-  follow({ use, thresholds, sockets }: Pick<MemoryBudget, 'use' | 'thresholds' | 'sockets'>): void {
-    const isNarrow = use.socketBytes > thresholds.high * (this.#isNarrow ? widenPart : narrowPart)
-    if (isNarrow === this.#isNarrow) return
-    this.#isNarrow = isNarrow
-    for (const socket of sockets) {
-      if (isNarrow) this.add(socket)
-      else widenBuffers(socket)
-    }
+  constructor(clock: Clock) {
+    this.#clock = clock
   }
 
+  /** Call it after each measurement. */
+  follow({
+    usedBytes,
+    use,
+    thresholds,
+    sockets,
+  }: Pick<MemoryBudget, 'usedBytes' | 'use' | 'thresholds' | 'sockets'>): void {
+    const isActive = this.#scope !== 'none'
+    const isNeeded =
+      usedBytes > thresholds.moderate - (isActive ? hysteresisBytes : 0) &&
+      use.socketBytes > thresholds.high * (isActive ? widenPart : narrowPart)
+    if (!isNeeded) this.#widen(sockets)
+    else if (usedBytes > thresholds.high) this.#narrowAll(sockets)
+    else this.#narrowLargest(sockets, (thresholds.high - usedBytes) / Math.max(sockets.size, use.transfers))
+  }
+
+  /** For a new socket. */
   add(socket: Socket): void {
-    if (!this.#isNarrow) return
+    if (this.#scope === 'all') this.#narrow(socket)
+  }
+
+  #widen(sockets: ReadonlySet<Socket>): void {
+    if (this.#scope === 'none') return
+    for (const socket of sockets) if (this.#narrowed.has(socket)) widenBuffers(socket)
+    this.#narrowed = new WeakSet()
+    this.#scope = 'none'
+  }
+
+  #narrowAll(sockets: ReadonlySet<Socket>): void {
+    if (this.#scope === 'all') return
+    this.#scope = 'all'
+    for (const socket of sockets) this.#narrow(socket)
+  }
+
+  /** @param shareBytes  each connection's share of the room that is left */
+  #narrowLargest(sockets: ReadonlySet<Socket>, shareBytes: number): void {
+    // Each socket costs two system calls.
+    if (this.#clock.monotonic() < this.#nextScanAt) return
+    this.#nextScanAt = this.#clock.monotonic() + sweepMs
+    this.#scope = 'largest'
+    for (const socket of sockets)
+      if (!this.#narrowed.has(socket) && unreadBytes(socket) + unsentBytes(socket) > shareBytes)
+        this.#narrow(socket)
+  }
+
+  #narrow(socket: Socket): void {
     if (socket.connecting) socket.once('connect', () => this.add(socket))
-    else narrowBuffers(socket, narrowBytes)
+    else if (!this.#narrowed.has(socket)) {
+      this.#narrowed.add(socket)
+      narrowBuffers(socket, narrowBytes)
+    }
   }
 }

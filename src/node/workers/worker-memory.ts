@@ -8,7 +8,7 @@ import { SocketSqueeze } from './socket-squeeze.ts'
 
 export function startWorkerMemory(options: MemoryMeterOptions): MemoryBudget {
   const brake = new ReadBrake(options.clock)
-  const squeeze = new SocketSqueeze()
+  const squeeze = new SocketSqueeze(options.clock)
   const usualHighWaterMark = getDefaultHighWaterMark(false)
   const onMeasured = (memory: MemoryBudget) => {
     // New sockets and streams then ask for a pause after one chunk.

@@ -19,7 +19,7 @@ import type { Coding } from '../../plugins/api/shipped.ts'
  * lookups also use.
  */
 export const openCompressorsMax = 64
-const openCompressorsMaxWhenTight = 8
+const openCompressorsMaxUnderPressure = 8
 
 /** Each full buffer of output costs a further trip to the thread pool. */
 const chunkSize = 64 * 1024
@@ -49,7 +49,7 @@ export class Compressors {
   open(coding: Coding, level: number | undefined): Transform | undefined {
     if (
       this.#open >=
-      (this.#memory.pressure >= Pressure.moderate ? openCompressorsMaxWhenTight : openCompressorsMax)
+      (this.#memory.pressure >= Pressure.moderate ? openCompressorsMaxUnderPressure : openCompressorsMax)
     )
       return undefined
     const compressor = createCompressor(coding, level)

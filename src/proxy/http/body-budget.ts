@@ -204,7 +204,7 @@ export class BodyBudget {
     )
   }
 
-  /** While memory is tight, a few optional bodies still stay in it, so that light traffic avoids the disk. */
+  /** Under memory pressure, a few optional bodies still stay in it, so that light traffic avoids the disk. */
   #isBeyondShare(bytes: number): boolean {
     return this.#heldBytes + this.streamable.bytes + bytes > this.#capacity.limit / 16
   }

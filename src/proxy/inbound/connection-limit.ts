@@ -43,7 +43,7 @@ export const patientIdleAfterMs = 10_000
  */
 export const evictionSweepMs = 50
 
-/** New connections that may wait while memory is short. Each further one displaces the oldest. */
+/** New connections that may wait under severe memory pressure. Each further one displaces the oldest. */
 const openingKept = 256
 
 export class ConnectionLimit {

@@ -3,7 +3,7 @@
 
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { acceptedBytes } from '../../base/node-internals/accepted-bytes.ts'
+import { acceptedBytes, deliveredBytes } from '../../base/node-internals/accepted-bytes.ts'
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
 import { freeBytes } from '../../base/spare-bytes.ts'
 import type { WriteBatch } from '../../base/write-batch.ts'
@@ -106,6 +106,7 @@ export class Http2Connection implements SessionOwner, Occupant {
       clock,
       date,
       session: this.#session,
+      deliveredBytes: () => deliveredBytes(socket),
       onFinish: (reply) => this.#onReplyFinish(reply),
     }
     this.#slot = deps.connectionLimit.admit(this)

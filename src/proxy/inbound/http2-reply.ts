@@ -28,6 +28,8 @@ export interface Http2ReplyContext {
   readonly clock: Clock
   readonly date: DateLine
   readonly session: Pick<Session, 'peerHeaderBytesMax'>
+  /** Returns the bytes of all streams that the client has acknowledged. */
+  deliveredBytes(): number
   /** Called once, when the stream has closed and the work for its request has ended. */
   onFinish(reply: Http2Reply): void
 }
@@ -101,7 +103,8 @@ export class Http2Reply implements Reply, StreamObserver {
   }
 
   get movedBytes(): number | undefined {
-    return this.#stream.movedBytes
+    const { movedBytes, lacksWindow } = this.#stream
+    return movedBytes === undefined || lacksWindow ? movedBytes : movedBytes + this.#context.deliveredBytes()
   }
 
   writeInformational(status: number, headers: Headers): void {

@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
-import { acceptedBytes } from '../../base/node-internals/accepted-bytes.ts'
+import { deliveredBytes } from '../../base/node-internals/accepted-bytes.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
 import type { Flushable, WriteBatch } from '../../base/write-batch.ts'
 import type { Headers } from '../http/headers.ts'
@@ -45,7 +45,7 @@ export abstract class SocketReply implements Flushable {
   abstract get isOpen(): boolean
 
   get movedBytes(): number | undefined {
-    return this.socket.writableLength > 0 ? acceptedBytes(this.socket) : undefined
+    return this.socket.writableLength > 0 ? deliveredBytes(this.socket) : undefined
   }
 
   /** True if writes may wait for the end of this iteration of the event loop. */

@@ -257,7 +257,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       this.body.discard()
       return
     }
-    // An exhausted worker suspends its reads, so the target may have answered in time.
+    // Under critical memory pressure a worker suspends its reads, so the target may have answered in time.
     const isUnread = this.#context.memory?.pressure === Pressure.critical && error.reason.endsWith('-timeout')
     if (!isHarmless && !isUnread) this.#balanced?.onFailure(error)
     this.failed ??= []

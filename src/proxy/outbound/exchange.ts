@@ -5,6 +5,7 @@ import { describeError } from '../../base/errors.ts'
 import { copyBytes } from '../../base/spare-bytes.ts'
 import type { Flushable, WriteBatch } from '../../base/write-batch.ts'
 import { roomWaitMs } from '../http/body-account.ts'
+import { standstillMs } from '../http/body-queue.ts'
 import { type StatusRejected, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
@@ -237,10 +238,9 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#since ??= now
     const { connectMs, sendMs, readMs } = this.#owner.timeouts
     const waited = now - this.#since
-    // A short connect timeout is meant for a dead service, not for a burst that waits for memory.
-    const poolMs = this.#pool.isAtLimit ? connectMs : Math.max(connectMs, roomWaitMs)
-    if (this.#waiting === 'pool' && waited >= poolMs) {
-      this.#fail('busy', `no connection to the upstream became free within ${poolMs} ms`)
+    if (this.#waiting === 'pool' && waited >= this.#poolWaitMs) {
+      const cause = this.#pool.isAtLimit ? '' : ', because the node is low on memory'
+      this.#fail('busy', `no connection to the upstream became free within ${this.#poolWaitMs} ms${cause}`)
     } else if (this.#waiting === 'connect' && waited >= connectMs) {
       this.#fail('connect-timeout', `the upstream did not accept a connection within ${connectMs} ms`, 'all')
     } else if (this.#waiting === 'connect' && this.#request.upstream.target?.memory.isGone) {
@@ -256,6 +256,13 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     } else if (this.#waiting === 'tunnel' && waited >= readMs) {
       this.abort()
     }
+  }
+
+  /** A short connect timeout is meant for a dead service, not for a burst that waits for memory. */
+  get #poolWaitMs(): number {
+    const { connectMs } = this.#owner.timeouts
+    if (this.#pool.isAtLimit) return connectMs
+    return this.#pool.lacksMemory ? standstillMs : Math.max(connectMs, roomWaitMs)
   }
 
   onConnect(): void {

@@ -55,7 +55,7 @@ export interface PoolOptions extends Endpoint {
 }
 
 const idleSocketsMax = 256
-const idleSocketsMaxWhenTight = 32
+const idleSocketsMaxUnderPressure = 32
 
 /** Time for a spare connection to open. */
 const spareConnectMs = 5000
@@ -151,6 +151,12 @@ export class Pool implements ConnectionOwner {
     return this.#connections.size >= this.#options.socketsMax
   }
 
+  /** True if new connections would take the memory that running transfers need. */
+  get lacksMemory(): boolean {
+    const { memory } = this.#options
+    return memory.pressure >= Pressure.severe && memory.isFilledBy(this.openRequests)
+  }
+
   get #mayOpen(): boolean {
     return !this.isAtLimit && this.#pacer.hasRoom
   }
@@ -165,10 +171,16 @@ export class Pool implements ConnectionOwner {
     }
   }
 
-  /** While few connections open, one service's backlog must not hold up the others at the same address. */
+  /**
+   * While few connections open, one service's backlog must not hold up the others at the same address.
+   * Without memory, a long backlog gets no connections at all.
+   */
   get #waitersOfSmallServicesFirst(): ConnectionWaiter[] {
-    const byService = Map.groupBy(this.#waiters, ({ service }) => service)
-    return [...byService.values()].sort((a, b) => a.length - b.length).flat()
+    const backlogs = [...Map.groupBy(this.#waiters, ({ service }) => service).values()]
+    return backlogs
+      .filter(({ length }) => !this.lacksMemory || this.#options.memory.admits(this.openRequests, length))
+      .sort((a, b) => a.length - b.length)
+      .flat()
   }
 
   /** Ends the wait of a request that no longer needs a connection. */
@@ -293,7 +305,7 @@ export class Pool implements ConnectionOwner {
     // The client of the oldest login may have gone.
     if (idle === this.#reserved && idle.length >= idleSocketsMax) idle[0]?.destroy()
     const idleMax =
-      this.#options.memory.pressure >= Pressure.moderate ? idleSocketsMaxWhenTight : idleSocketsMax
+      this.#options.memory.pressure >= Pressure.moderate ? idleSocketsMaxUnderPressure : idleSocketsMax
     if (idle.length >= idleMax || connection.parser.idleMs <= 0 || !mayKeep()) {
       connection.destroy()
       return

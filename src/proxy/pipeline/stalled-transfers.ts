@@ -1,4 +1,4 @@
-// Ends stalled uploads, downloads and tunnels when the memory budget is short. Backpressure bounds the memory
+// Ends stalled uploads, downloads and tunnels under severe memory pressure. Backpressure bounds the memory
 // of one transfer, but not the sum: after a large read or write, node:tls keeps about 100 kB until the
 // connection closes.
 
@@ -12,6 +12,8 @@ export interface Transfer {
    * request that waits for its service.
    */
   readonly movedBytes: number | undefined
+  /** True if it waits for a client to send. Otherwise it waits for a peer to read. */
+  readonly awaitsUpload?: boolean
   /** True while the transfer may wait for input that the worker has stopped reading. */
   readonly isBraked?: boolean
   /** Responds with 503 if it still can, and returns a function that closes the connection or stream. */
@@ -20,6 +22,12 @@ export interface Transfer {
 
 /** A transfer has stalled after this many sweeps without a byte. A busy worker sweeps, and judges, later. */
 export const stalledSweeps = 12
+
+/**
+ * A reader's progress shows only when it reopens its window. At 10 kB/s, it needs up to half a minute to
+ * drain its buffers that far. Under critical pressure, the node cannot wait so long.
+ */
+export const stalledReaderSweeps = 120
 
 /** The fraction of open transfers that one sweep may end. The next measurement shows if more must go. */
 const endedPart = 1 / 16
@@ -46,7 +54,7 @@ export class StalledTransfers {
 
   #sweep(): void {
     const all = this.#list()
-    const stalled = all.filter((transfer) => this.#countSilence(transfer) >= stalledSweeps)
+    const stalled = all.filter((transfer) => this.#countSilence(transfer) >= this.#patienceFor(transfer))
     // Once it has begun, keep ending transfers until the budget's reserve is free for other services.
     this.#isEnding = this.#isEnding
       ? this.#memory.pressure >= Pressure.high
@@ -62,6 +70,12 @@ export class StalledTransfers {
     this.#clock.after(sweepMs, () => {
       for (const close of closers) close()
     })
+  }
+
+  #patienceFor(transfer: Transfer): number {
+    return this.#memory.pressure === Pressure.critical || transfer.awaitsUpload
+      ? stalledSweeps
+      : stalledReaderSweeps
   }
 
   #countSilence(transfer: Transfer): number {

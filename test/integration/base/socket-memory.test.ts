@@ -4,13 +4,16 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect } from 'chai'
 import { loadLibc } from '../../../src/base/libc.ts'
+import { acceptedBytes, deliveredBytes } from '../../../src/base/node-internals/accepted-bytes.ts'
+import { unsentBytes } from '../../../src/base/node-internals/socket-buffers.ts'
 import { sweepMs } from '../../../src/base/threads/memory-budget.ts'
 import { SharedCache, sharedCacheBuffer } from '../../../src/base/threads/shared-cache.ts'
 import { ReadBrake } from '../../../src/node/workers/read-brake.ts'
 import { SocketSqueeze } from '../../../src/node/workers/socket-squeeze.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
-import { ScriptedMemory } from '../../support/base/scripted-memory.ts'
+import { ScriptedMemory, type usedMbOf } from '../../support/base/scripted-memory.ts'
 import { skipWithout } from '../../support/programs/program.ts'
+import { until } from '../../support/wait.ts'
 
 describe('the sockets of a worker without memory', () => {
   let releases: DisposableStack
@@ -54,6 +57,21 @@ describe('the sockets of a worker without memory', () => {
     expect(String(await once(braked.accepted, 'data'))).to.equal('third')
   })
 
+  it('are read on while another program grows', async () => {
+    const { client, accepted } = await connectPair()
+    const brake = new ReadBrake(clock)
+    memory.track(accepted)
+    memory.next.ownBytes = 90 * 2 ** 20
+    for (const usedMb of [220, 230]) {
+      clock.advance(sweepMs)
+      memory.next.usedBytes = usedMb * 2 ** 20
+      memory.measure()
+      brake.follow(memory)
+    }
+    client.write('first')
+    expect(String(await once(accepted, 'data'))).to.equal('first')
+  })
+
   it('are read on while the use rebounds from draining socket buffers', async () => {
     const { client, accepted } = await connectPair()
     const brake = new ReadBrake(clock)
@@ -70,20 +88,54 @@ describe('the sockets of a worker without memory', () => {
     expect(String(await once(accepted, 'data'))).to.equal('first')
   })
 
-  it('get narrow buffers while the buffers of all take much of the budget', async function () {
-    if (!loadLibc() || !execFileSync('sh', ['-c', 'command -v ss || true']).length)
-      skipWithout(this, 'glibc and ss')
-    const { accepted } = await connectPair()
-    const filter = ['sport', '=', String(accepted.localPort)]
-    const receiveBytes = () => Number(/\brb(\d+)/.exec(String(execFileSync('ss', ['-tm', ...filter])))?.[1])
-    const squeeze = new SocketSqueeze()
-    memory.track(accepted)
-    squeeze.follow(memory)
-    expect(receiveBytes()).to.be.above(65_536)
-    memory.next.socketBytes = 50 * 2 ** 20
-    memory.measure()
-    squeeze.follow(memory)
-    expect(receiveBytes()).to.equal(65_536)
+  describe('with the buffers of the kernel', () => {
+    before(function () {
+      if (!loadLibc() || !execFileSync('sh', ['-c', 'command -v ss || true']).length)
+        skipWithout(this, 'glibc and ss')
+    })
+
+    function isNarrow({ localPort }: Socket): boolean {
+      const listing = String(execFileSync('ss', ['-tm', 'sport', '=', String(localPort)]))
+      return Number(/\brb(\d+)/.exec(listing)?.[1]) === 65_536
+    }
+
+    it('get narrow buffers only under pressure, beginning with those that hold the most', async () => {
+      const [paused, quiet, later] = [await connectPair(), await connectPair(), await connectPair()]
+      const sockets = [paused.accepted, quiet.accepted]
+      const squeeze = new SocketSqueeze(clock)
+      const narrowAt = (level: keyof typeof usedMbOf) => {
+        memory.enter(level, 1000)
+        squeeze.follow(memory)
+        return sockets.map(isNarrow)
+      }
+      for (const socket of sockets) memory.track(socket)
+      paused.accepted.write(Buffer.alloc(32 * 2 ** 20))
+      paused.accepted.on('error', () => {})
+      await until(() => unsentBytes(paused.accepted) > 100_000)
+      memory.next.socketBytes = 50 * 2 ** 20
+      expect(narrowAt('none')).to.deep.equal([false, false])
+      expect(narrowAt('moderate')).to.deep.equal([true, false])
+      expect(narrowAt('high')).to.deep.equal([true, true])
+      squeeze.add(later.accepted)
+      expect(isNarrow(later.accepted)).to.equal(true)
+    })
+
+    it('keep their buffers if those are not what fills the budget', async () => {
+      const { accepted } = await connectPair()
+      memory.track(accepted)
+      memory.enter('critical')
+      new SocketSqueeze(clock).follow(memory)
+      expect(isNarrow(accepted)).to.equal(false)
+    })
+
+    it("show a slow reader's progress before the kernel accepts more", async () => {
+      const { client, accepted } = await connectPair()
+      accepted.on('error', () => {}).write(Buffer.alloc(32 * 2 ** 20))
+      await until(() => unsentBytes(accepted) > 1_000_000)
+      const before = deliveredBytes(accepted)
+      expect(before).to.be.below(acceptedBytes(accepted) - 1_000_000)
+      await until(() => client.read() && deliveredBytes(accepted) > before)
+    })
   })
 })
 

@@ -7,7 +7,7 @@ import { continueReads, suspendReads } from '../../../src/base/node-internals/su
 import { sweepMs } from '../../../src/base/threads/memory-budget.ts'
 import { Pressure } from '../../../src/base/threads/memory-pressure.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
-import { stalledSweeps } from '../../../src/proxy/pipeline/stalled-transfers.ts'
+import { stalledReaderSweeps, stalledSweeps } from '../../../src/proxy/pipeline/stalled-transfers.ts'
 import { type Counter, ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -109,23 +109,30 @@ forEachProtocol('stalled transfers', (way) => {
     for (let turn = 0; turn < 2000; turn++) await setImmediate()
   }
 
-  it('ends a download that its client does not read, and spares an idle stream @slow', async () => {
-    forward()
-    const responses: ServerResponse[] = []
-    upstream.answer = ({ url }, response) => {
-      responses.push(response)
-      response.write(url === '/large' ? Buffer.alloc(64_000_000) : 'first')
-    }
-    const idle = await way.begin(gateway, '/idle').answer
-    const stalled = await way.begin(gateway, '/large').answer
-    const rest = stalled.body.on('error', () => {})
-    await fillBuffers()
-    sweep(stalledSweeps + 2)
-    expect(count('bodiesRefused')).equal(1)
-    for (const response of responses) response.end()
-    expect((await idle.body.toArray()).join('')).equal('first')
-    expect(await rest.toArray().catch(() => 'cut')).equal('cut')
-  })
+  for (const [level, sweeps] of [
+    ['severe', stalledReaderSweeps],
+    ['critical', stalledSweeps],
+  ] as const)
+    it(`ends an unread download under ${level} pressure, and spares an idle stream @slow`, async () => {
+      forward()
+      const responses: ServerResponse[] = []
+      upstream.answer = ({ url }, response) => {
+        responses.push(response)
+        response.write(url === '/large' ? Buffer.alloc(64_000_000) : 'first')
+      }
+      const idle = await way.begin(gateway, '/idle').answer
+      const stalled = await way.begin(gateway, '/large').answer
+      const rest = stalled.body.on('error', () => {})
+      await fillBuffers()
+      memory.enter(level)
+      sweep(sweeps - 2)
+      expect(count('bodiesRefused')).equal(0)
+      sweep(4)
+      expect(count('bodiesRefused')).equal(1)
+      for (const response of responses) response.end()
+      expect((await idle.body.toArray()).join('')).equal('first')
+      expect(await rest.toArray().catch(() => 'cut')).equal('cut')
+    })
 
   it('spares complete requests that wait for their service', async () => {
     forward()

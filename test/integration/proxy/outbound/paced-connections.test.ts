@@ -1,0 +1,43 @@
+// Requests that wait for a connection to their service while the node is low on memory.
+import type { ServerResponse } from 'node:http'
+import { expect } from 'chai'
+import { sweepMs } from '../../../../src/base/threads/memory-budget.ts'
+import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
+import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
+import { Upstream } from '../../../../src/testing/upstream.ts'
+import { ManualClock } from '../../../support/base/manual-clock.ts'
+import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
+import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { route } from '../../../support/proxy/models.ts'
+import { forEachProtocol } from '../../../support/proxy/protocol-variants.ts'
+import { until } from '../../../support/wait.ts'
+
+forEachProtocol('a backlog of requests under severe memory pressure', (way) => {
+  it('gets 503 instead of connections, while the running requests finish', async () => {
+    const clock = new ManualClock()
+    const memory = new ScriptedMemory(clock)
+    await using releases = new AsyncDisposableStack()
+    const upstream = releases.adopt(await new Upstream().start(), (one) => one.stop())
+    const gateway = await new TestGateway({ lane: way.lane, clock, memory }).start()
+    releases.defer(async () => void (await Promise.all([gateway.stop(), clock.advance(1000)])))
+    const running: ServerResponse[] = []
+    upstream.answer = (_request, response) => void running.push(response)
+    route.forward(gateway, { host: 'test', url: upstream.url })
+
+    // The budget has just become full, so all requests are admitted, but only eight connections open.
+    memory.enter('high')
+    const statuses: number[] = []
+    const asked = Array.from({ length: 80 }, async () => statuses.push((await way.ask(gateway, '/')).status))
+    await until(() => new ProxyCounters(gateway.counters).get('open') === 80 && running.length === 8)
+    memory.enter('severe')
+    for (let ms = 0; ms < 1.5 * standstillMs; ms += sweepMs) clock.advance(sweepMs)
+    await until(() => statuses.length > 0)
+    expect([running.length, [...new Set(statuses)]]).to.deep.equal([8, [503]])
+
+    memory.enter('none')
+    upstream.answer = (_request, response) => response.end()
+    for (const response of running) response.end()
+    await Promise.all(asked)
+    expect(statuses.filter((status) => status === 200).length).to.be.at.least(8)
+  })
+})
