@@ -56,6 +56,11 @@ export function collectNow(): void {
   collect({ type: 'minor' })
 }
 
+/** Like `collectNow`, but also compacts the heap and shrinks its young generation. It takes twice as long. */
+export function shrinkNow(): void {
+  loadCollector()({ type: 'major', execution: 'sync', flavor: 'last-resort' })
+}
+
 /**
  * Makes all threads collect earlier, which saves a fifth of their heaps and costs CPU time. The user's flags
  * win.

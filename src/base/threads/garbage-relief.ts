@@ -1,7 +1,7 @@
 // Returns dead memory to the system under memory pressure. V8 and the allocator do not know how close the
 // process is to its limit, and each keeps tens of megabytes that nothing uses.
 import type { Clock } from '../clock.ts'
-import { collectNow, heldBytes } from '../node-internals/thread-heap.ts'
+import { collectNow, heldBytes, shrinkNow } from '../node-internals/thread-heap.ts'
 import { loadTrim } from '../os/allocator.ts'
 import { Pressure } from './memory-pressure.ts'
 
@@ -18,10 +18,10 @@ export interface GarbageReliefOptions {
   readonly clock: Clock
   /** Returns the open sockets of this thread. */
   readonly transfers: () => number
-  readonly heap?: { heldBytes(): number; collectNow(): void; trim(): void }
+  readonly heap?: { heldBytes(): number; collectNow(): void; shrinkNow(): void; trim(): void }
 }
 
-const ownHeap = { heldBytes, collectNow, trim: () => loadTrim()?.() }
+const ownHeap = { heldBytes, collectNow, shrinkNow, trim: () => loadTrim()?.() }
 
 export class GarbageRelief {
   readonly #options: Required<GarbageReliefOptions>
@@ -31,6 +31,7 @@ export class GarbageRelief {
   #heldBytesLeast = 0
   #transfersMost = 0
   #pausedUntil = Number.NEGATIVE_INFINITY
+  #hasShrunkForJob = false
 
   constructor(options: GarbageReliefOptions) {
     this.#options = { heap: ownHeap, ...options }
@@ -56,6 +57,19 @@ export class GarbageRelief {
     else if (ownBytes - this.#ownBytesLeast >= growthBytesMin) this.#trim()
     else return false
     this.#pausedUntil = startedAt + (clock.monotonic() - startedAt) * pauseFactor
+    return true
+  }
+
+  /**
+   * Returns all spare pages once for each job that runs short of memory, and then returns true.
+   * @param isShort  true if the container's use exceeds the budget
+   */
+  makeRoomForJob(isJobRunning: boolean, isShort: boolean): boolean {
+    this.#hasShrunkForJob &&= isJobRunning
+    if (!isJobRunning || !isShort || this.#hasShrunkForJob) return false
+    this.#hasShrunkForJob = true
+    this.#options.heap.shrinkNow()
+    this.#trim()
     return true
   }
 

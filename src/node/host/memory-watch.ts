@@ -53,7 +53,13 @@ export function startMemoryBudget(
     clock,
     ledger,
     collect: () => relief.collect(),
-    relieve: () => relief.relieve(memory.pressure, memory.use.ownBytes),
+    relieve() {
+      const { pressure, use, thresholds } = memory
+      return (
+        relief.makeRoomForJob(use.jobBytes > 0, use.usedBytes > thresholds.high) ||
+        relief.relieve(pressure, use.ownBytes)
+      )
+    },
     onDropped: () => relief.noteGarbage(),
     onMeasured: () => onMeasured(memory),
     onTracked,

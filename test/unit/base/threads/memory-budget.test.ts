@@ -154,6 +154,7 @@ describe('the relief of garbage', () => {
         state.calls.push('collect')
         clock.advance(50)
       },
+      shrinkNow: () => void state.calls.push('shrink'),
       trim: () => void state.calls.push('trim'),
     }
     const relief = new GarbageRelief({ clock, heap, transfers: () => state.transfers })
@@ -161,7 +162,7 @@ describe('the relief of garbage', () => {
       relief.relieve(pressure, ownMb * mb)
       return state.calls.splice(0).join()
     }
-    return { clock, state, relieve }
+    return { clock, state, relief, relieve }
   }
 
   it('does nothing while there is room, or while nothing changes', () => {
@@ -169,6 +170,21 @@ describe('the relief of garbage', () => {
     expect([relieve(Pressure.none), relieve()]).to.deep.equal(['', 'collect,trim'])
     clock.advance(60_000)
     expect(relieve(Pressure.high)).to.equal('')
+  })
+
+  it('shrinks the heap once for each job that runs short', () => {
+    const { state, relief } = start()
+    const steps = [
+      [false, true],
+      [true, false],
+      [true, true],
+      [true, true],
+      [false, false],
+      [true, true],
+    ] as const
+    const results = steps.map(([isRunning, isShort]) => relief.makeRoomForJob(isRunning, isShort))
+    expect(results).to.deep.equal([false, false, true, false, false, true])
+    expect(state.calls.join()).to.equal('shrink,trim,shrink,trim')
   })
 
   it('pauses after a collection, unless the budget is full', () => {
