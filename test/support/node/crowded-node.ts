@@ -1,7 +1,11 @@
 // A node under a memory limit, on a database with many consumers that each have a key and an ACL group.
 import { execFile } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { promisify } from 'node:util'
+import { Pool } from 'undici'
 import { systemClock } from '../../../src/base/clock.ts'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { Upstream } from '../../../src/testing/upstream.ts'
 import { pastTheLog } from '../datastore/past-the-log.ts'
 import { type TestDatabase, testDatabase } from '../datastore/postgres.ts'
 import { until } from '../wait.ts'
@@ -59,6 +63,30 @@ export class CrowdedNode {
     const program = how.checkout === undefined ? troopProgram : programOf(how.checkout)
     const args = [...through, process.execPath, program, ...words, '-c', configPath]
     return promisify(execFile)(shell, args, { cwd: dir })
+  }
+
+  /** Sends one request for each of the first `count` consumers, through key-auth and acl. */
+  async serveCallers(count: number): Promise<void> {
+    const upstream = await new Upstream().start()
+    const pool = new Pool(this.process.proxy, { connections: 32 })
+    const add = (path: string, entity: JsonObject) => this.process.askGateway('POST', path, entity)
+    await add('/services', { name: 'callers', url: upstream.url })
+    await add('/services/callers/routes', { paths: ['/'] })
+    await add('/services/callers/plugins', { name: 'key-auth' })
+    await add('/services/callers/plugins', { name: 'acl', config: { deny: ['banned'] } })
+    upstream.answer = (_request, response) => response.end()
+    let next = 1
+    const work = async () => {
+      while (next <= count) {
+        const apikey = `key-${createHash('md5').update(`k${next++}`).digest('hex')}`
+        const { statusCode, body } = await pool.request({ method: 'GET', path: '/', headers: { apikey } })
+        await body.dump()
+        if (statusCode !== 200) throw new Error(`a caller got ${statusCode}`)
+      }
+    }
+    await Promise.all(Array.from({ length: 32 }, work)).finally(() =>
+      Promise.all([pool.destroy(), upstream.stop()]),
+    )
   }
 
   /** Returns the highest sample of the anonymous memory of all processes within the limit, in MB. */

@@ -1,8 +1,12 @@
 // A control group that limits memory as a container does (cgroups(7)). It needs root.
+
+import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { sendSignal } from '../../../src/base/os/process.ts'
 import { skipWithout } from '../programs/program.ts'
 import { until } from '../wait.ts'
 
@@ -12,8 +16,12 @@ const groups = '/sys/fs/cgroup'
 export interface GroupUse {
   readonly anonymous: number
   readonly file: number
+  /** Shared memory, and files on a tmpfs. They are part of `file`. */
+  readonly shared: number
   /** Version 1 of control groups counts socket buffers beside the limit, and version 2 within it. */
   readonly socket: number
+  /** Anonymous and shared memory, and socket buffers. Under version 2, these must fit into the limit. */
+  readonly unreclaimable: number
   /** All that counts against the limit. Version 1 reports the highest value so far. */
   readonly charged: number
 }
@@ -29,8 +37,36 @@ export class MemoryGroup {
     const dir = join(isVersion2() ? groups : await ownMemoryGroup(), `troop-${randomUUID()}`)
     await mkdir(dir)
     releases.defer(() => until(() => tryRemove(dir)))
-    await writeFile(join(dir, isVersion2() ? 'memory.max' : 'memory.limit_in_bytes'), String(bytes))
-    return new MemoryGroup(dir)
+    const group = new MemoryGroup(dir)
+    await group.setLimit(bytes)
+    return group
+  }
+
+  setLimit(bytes: number): Promise<void> {
+    return writeFile(join(this.dir, isVersion2() ? 'memory.max' : 'memory.limit_in_bytes'), String(bytes))
+  }
+
+  get limitBytes(): number {
+    return Number(read(this.dir, isVersion2() ? 'max' : 'limit_in_bytes'))
+  }
+
+  get use(): GroupUse {
+    return useOf(this.dir)
+  }
+
+  /** Runs a program in the group. Rejects unless it exits with 0. */
+  async run(...words: readonly string[]): Promise<void> {
+    const [shell = '', ...through] = this.through
+    await promisify(execFile)(shell, [...through, ...words])
+  }
+
+  /** Kills the programs that a node has left behind, such as the embedded Postgres. */
+  async killAll(): Promise<void> {
+    await until(async () => {
+      const pids = (await readFile(join(this.dir, 'cgroup.procs'), 'utf8')).split('\n').filter(Boolean)
+      for (const pid of pids) sendSignal(Number(pid), 'SIGQUIT')
+      return pids.length === 0
+    })
   }
 
   /** A command that executes a program in the group. */
@@ -51,10 +87,15 @@ export class MemoryGroup {
 
 export function useOf(dir: string): GroupUse {
   const stat = read(dir, 'stat')
+  const anonymous = numberIn(stat, isVersion2() ? 'anon' : 'rss')
+  const shared = numberIn(stat, 'shmem')
+  const socket = isVersion2() ? numberIn(stat, 'sock') : Number(read(dir, 'kmem.tcp.usage_in_bytes'))
   return {
-    anonymous: numberIn(stat, isVersion2() ? 'anon' : 'rss'),
+    anonymous,
     file: numberIn(stat, isVersion2() ? 'file' : 'cache'),
-    socket: isVersion2() ? numberIn(stat, 'sock') : Number(read(dir, 'kmem.tcp.usage_in_bytes')),
+    shared,
+    socket,
+    unreclaimable: anonymous + shared + socket,
     charged: Number(read(dir, isVersion2() ? 'current' : 'max_usage_in_bytes')),
   }
 }

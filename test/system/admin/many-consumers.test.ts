@@ -102,6 +102,11 @@ for (const size of sizes)
       expect(await countExported()).to.deep.equal(all)
     })
 
+    it('exports all of them right after it has served them', async () => {
+      await node.serveCallers(Math.min(size.consumers, 100_000))
+      expect(await countExported()).to.deep.equal(all)
+    })
+
     it('exports an earlier configuration', async () => {
       const { headers } = await node.process.askGateway('DELETE', '/consumers/caller-50')
       const before = String(Number(headers.get('X-Troop-Position')) - 3)
@@ -124,6 +129,7 @@ for (const size of sizes)
         /ran out of memory; nothing was changed; retry on a node with more memory/,
       )
       expect((await ask('/consumers/caller-1')).status).to.equal(200)
+      expect(node.group.kills).to.equal(0)
     })
   })
 

@@ -7,7 +7,7 @@ import { PassThrough, type Readable, type Writable } from 'node:stream'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { WebSocket } from 'ws'
 import type { NodeProcess } from '../../support/node/node-process.ts'
-import { connectNarrowly, wasReset } from './narrow-sockets.ts'
+import { type Buffers, connectWith, wasReset } from './narrow-sockets.ts'
 
 /** With `http`, `https` and `tcp`, each request has a connection of its own. `tcp` uses a stream route. */
 export type Protocol = 'http' | 'keep-alive' | 'https' | 'http2' | 'tcp'
@@ -35,6 +35,7 @@ export interface Call {
 
 export interface ClientOptions {
   readonly streamPort?: number
+  readonly buffers?: Buffers | undefined
   /** The flow-control window of each HTTP/2 stream. The default is Chrome's. */
   readonly windowBytes?: number
 }
@@ -66,7 +67,7 @@ export class Clients implements Disposable {
   }
 
   connect(port = this.#port): Socket {
-    const socket = connectNarrowly(port)
+    const socket = connectWith(this.#options.buffers ?? 'narrow', port)
     this.#sockets.add(socket)
     return socket.on('close', () => this.#sockets.delete(socket))
   }
@@ -75,8 +76,8 @@ export class Clients implements Disposable {
     return head.protocol === 'http2' ? this.#openStream(head) : this.#openRequest(head)
   }
 
-  openWebSocket(path: string): WebSocket {
-    const createConnection = () => this.connect()
+  openWebSocket(path: string, isSecure = false): WebSocket {
+    const createConnection = () => (isSecure ? this.#connectSecurely('http/1.1') : this.connect())
     return new WebSocket(`ws://localhost${path}`, { createConnection, perMessageDeflate: false })
   }
 

@@ -1,4 +1,4 @@
-// Draws the transfers of the mixed load: route, protocol, sizes, framing, and the pace of both ends.
+// Draws the transfers of the mixed load: route, protocol, sizes, shape, framing, and the pace of both ends.
 import type { Random } from '../../../src/base/random.ts'
 import { between, pick, whole } from '../../simulation/chance.ts'
 import type { MixedRoute } from './mix.ts'
@@ -57,6 +57,14 @@ const protocols = [
   { share: 0.1, protocol: 'https' },
 ] as const
 
+/** The share of transfers with each size of filler. Parsing the largest takes more than 100 MB. */
+const fillers = [
+  { share: 0.97, bytes: 0 },
+  { share: 0.02, bytes: 30_000 },
+  { share: 0.007, bytes: 600_000 },
+  { share: 0.003, bytes: 6_000_000 },
+]
+
 const largeHeadersShare = 0.1
 
 /** @param offset  must differ for each transfer, since it identifies the order at the service */
@@ -68,6 +76,9 @@ export function drawTransfer(random: Random, route: MixedRoute, pace: Pace, offs
     requestBytes,
     responseBytes: route.echoes ? requestBytes : drawBytes(random, route),
     hasLength: flip(random),
+    // gRPC's messages have no field for the filler.
+    fillerBytes: route.url || route.bytesMax ? 0 : byShare(random, fillers).bytes,
+    shape: flip(random) ? 'wide' : 'deep',
     ...(pace.service && { pause: pace.service, pauseMs: pace.ms ?? 0 }),
   })
   const body = isGet ? [] : (route.body?.(order) ?? bodyOf(order, 'requestBytes', prompt))

@@ -1,6 +1,6 @@
 // A node with default settings under a memory limit, and what the kernel and its metrics report about it.
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { chmod, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir, totalmem } from 'node:os'
 import { join, resolve } from 'node:path'
 import { Worker } from 'node:worker_threads'
@@ -10,13 +10,30 @@ import { testDatabase } from '../../support/datastore/postgres.ts'
 import { bundleProgram, sourceProgram, troopProgram } from '../../support/node/bundle.ts'
 import { Exposition } from '../../support/node/exposition.ts'
 import { type GroupUse, MemoryGroup } from '../../support/node/memory-limit.ts'
-import { type Launch, NodeProcess } from '../../support/node/node-process.ts'
+import {
+  type DatastoreAddress,
+  type Launch,
+  NodeProcess,
+  patientPostgres,
+} from '../../support/node/node-process.ts'
 import { checkOutRelease } from '../../support/node/released-checkout.ts'
 import { root } from '../../support/sources.ts'
 
 export interface Size {
   readonly limitMb: number
   readonly workers: number
+  /** True for `KONG_DATABASE=off`, which runs the embedded Postgres within the limit. */
+  readonly isDbless?: boolean
+}
+
+/** The sizes that the manual recommends. */
+export const sizes: readonly Size[] = [false, true].flatMap((isDbless) => [
+  { limitMb: 256, workers: 1, isDbless },
+  { limitMb: 512, workers: 2, isDbless },
+])
+
+export function describeSize({ limitMb, isDbless }: Size): string {
+  return `${limitMb} MB ${isDbless ? 'without a database' : 'with Postgres'}`
 }
 
 export const isLimited = !process.env.TEST_UNLIMITED
@@ -44,46 +61,70 @@ export async function programUnderTest(
   return { checkout: dir }
 }
 
+const noDatabase = { host: '', port: 0, user: '', password: '', database: '' }
+const dbless = { kong_env: true, admin_ssl_listen: 'off', postgres: patientPostgres }
+
+async function emptyDatabase(releases: AsyncDisposableStack): Promise<DatastoreAddress> {
+  const database = releases.adopt(await testDatabase(), (one) => one.drop())
+  // Another version has other migrations.
+  await database.query('drop schema public cascade; create schema public')
+  return database
+}
+
 export class LimitedNode {
   readonly process: NodeProcess
-  readonly #group: MemoryGroup
+  readonly group: MemoryGroup
   readonly #sampler: Worker
 
   private constructor(process: NodeProcess, group: MemoryGroup, sampler: Worker) {
     this.process = process
-    this.#group = group
+    this.group = group
     this.#sampler = sampler
   }
 
   static async start(
     program: Launch,
-    { limitMb, workers }: Size,
+    { limitMb, workers, isDbless }: Size,
     releases: AsyncDisposableStack,
     settings: JsonObject = {},
   ): Promise<LimitedNode> {
-    const database = releases.adopt(await testDatabase(), (one) => one.drop())
-    // Another version has other migrations.
-    await database.query('drop schema public cascade; create schema public')
+    const database = isDbless ? noDatabase : await emptyDatabase(releases)
     // A node ignores a limit above the memory of its machine.
     const group = await MemoryGroup.make(isLimited ? limitMb * 2 ** 20 : 2 * totalmem(), releases)
     if (countsSockets) await group.countSockets()
-    const how = { ...program, through: group.through }
-    const process = await NodeProcess.start(database, { workers, ...settings }, how)
+    const how = { ...program, through: group.through, ...(isDbless && { env: { KONG_DATABASE: 'off' } }) }
+    const process = await NodeProcess.prepare(
+      database,
+      { workers, ...(isDbless && dbless), ...settings },
+      how,
+    )
     releases.defer(() => process.remove())
+    releases.defer(async () => {
+      process.signal('SIGKILL')
+      await group.killAll()
+    })
+    // The embedded Postgres runs under another account than root.
+    await chmod(process.dir, 0o755)
+    await process.launch()
     const sampler = new Worker(join(import.meta.dirname, 'peak-sampler.ts'), { workerData: group.dir })
     return new LimitedNode(process, group, releases.use(sampler))
   }
 
   get isKilled(): boolean {
-    return this.#group.kills > 0
+    return this.group.kills > 0
   }
 
   /** Returns the highest sample of each kind. They need not be of the same moment. */
   async peak(): Promise<string> {
-    this.#sampler.postMessage('peak')
-    const [peak] = (await once(this.#sampler, 'message')) as [GroupUse]
-    const kinds = Object.entries(peak).map(([kind, bytes]) => `${kind} ${Math.round(bytes / 2 ** 20)}`)
+    const kinds = Object.entries(await this.#peakUse()).map(
+      ([kind, bytes]) => `${kind} ${Math.round(bytes / 2 ** 20)}`,
+    )
     return `peak MB: ${kinds.join(', ')}`
+  }
+
+  async #peakUse(): Promise<GroupUse> {
+    this.#sampler.postMessage('peak')
+    return (await once(this.#sampler, 'message'))[0]
   }
 
   /** Adds a service with one route, which both have the name of the path. */
@@ -102,7 +143,9 @@ export class LimitedNode {
   }
 
   async expectUnharmed(): Promise<void> {
-    expect(this.#group.kills, 'processes killed for lack of memory').to.equal(0)
+    expect(this.group.kills, 'processes killed for lack of memory').to.equal(0)
+    // Version 1 of control groups does not enforce the limit on socket buffers, but version 2 would have.
+    expect((await this.#peakUse()).unreclaimable, 'the peak use').to.be.below(this.group.limitBytes)
     const metrics = await this.metrics()
     for (const name of ['troop_worker_deaths_total', 'troop_worker_hangs_total'])
       expect(metrics.value(name), name).to.equal(0)

@@ -1,4 +1,5 @@
-// Ten times the load that fits, in a seeded mix, against a node with default settings in 256 MB.
+// Ten times the load that fits into 256 MB, in a seeded mix, against a node with default settings. The seed
+// also selects the node's size and the peers' buffers, so that eight seeds in a row cover all combinations.
 import { setTimeout } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
@@ -11,14 +12,15 @@ import { ScriptedIssuer } from '../../support/plugins/scripted-issuer.ts'
 import { askUntil, eventually, inTime } from '../../support/wait.ts'
 import { Bystander } from './bystander.ts'
 import { Clients } from './clients.ts'
-import { isLimited, LimitedNode, programUnderTest } from './limited-node.ts'
+import { describeSize, isLimited, LimitedNode, programUnderTest, type Size, sizes } from './limited-node.ts'
 import { caller, mixOf } from './mix.ts'
 import { MixedLoad, type Stage } from './mixed-load.ts'
+import type { Buffers } from './narrow-sockets.ts'
 import { Services } from './services.ts'
 import { tally } from './transfer.ts'
 
 const firstSeed = Number(process.env.TEST_SEED ?? 1)
-const seeds = Number(process.env.TEST_SEEDS ?? (process.env.TEST_SEED ? 1 : 2))
+const seeds = Number(process.env.TEST_SEEDS ?? (process.env.TEST_SEED ? 1 : 4))
 
 /** The budget's gauges are required only of this version, and only under a limit. */
 const needsGauges = isLimited && !process.env.TEST_RELEASE
@@ -38,9 +40,9 @@ const countedGauges = [
 ]
 
 /** Compiled code, caches and half-empty pages remain after the load. */
-const remainderMb = 45
+const remainderMb: Readonly<Record<number, number>> = { 256: 45, 512: 120 }
 
-describe('a node in 256 MB under ten times the load that fits', () => {
+describe('a node under more load than fits', () => {
   const suiteReleases = new AsyncDisposableStack()
   let releases: AsyncDisposableStack
   let program: Launch
@@ -55,9 +57,12 @@ describe('a node in 256 MB under ten times the load that fits', () => {
   afterEach(() => releases?.disposeAsync())
   after(() => suiteReleases.disposeAsync())
 
-  for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
-    it(`serves or rejects each request, and frees its memory, with the seed ${seed}`, async () => {
-      const stage = await setUp(program, releases)
+  for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
+    const size = sizes[(seed - 1) % sizes.length] as Size
+    const buffers = (seed + Math.floor((seed - 1) / sizes.length)) % 2 ? 'narrow' : 'default'
+    const title = `seed ${seed}, ${describeSize(size)}, ${buffers} buffers`
+    it(`serves or rejects each request, and frees its memory: ${title}`, async () => {
+      const stage = await setUp(program, size, buffers, releases)
       const { node, services } = stage
       const load = new MixedLoad(seed, stage)
       expect(await inTime(load.tryRoutes(), 'a request on each route'), 'failures when idle').to.deep.equal(
@@ -91,20 +96,26 @@ describe('a node in 256 MB under ten times the load that fits', () => {
       if (!needsGauges) return
       const usedMb = await askUntil(
         () => setTimeout(settleMs).then(() => measuredMb(node)),
-        (usedMb) => usedMb <= idleMb + remainderMb,
+        (usedMb) => usedMb <= idleMb + (remainderMb[size.limitMb] as number),
       )
       console.log(`      the budget's use was ${idleMb} MB before the load, and ${usedMb} MB after it`)
     })
+  }
 })
 
-async function setUp(program: Launch, releases: AsyncDisposableStack): Promise<Stage> {
-  const services = await Services.start(releases)
+async function setUp(
+  program: Launch,
+  size: Size,
+  buffers: Buffers,
+  releases: AsyncDisposableStack,
+): Promise<Stage> {
+  const services = await Services.start(releases, buffers)
   const issuer = releases.adopt(await new ScriptedIssuer().start(), (one) => one.stop())
   const udp = releases.adopt(await new UdpSink().start(), (one) => one.stop())
   releases.defer(isolateAws(services.url))
   const streamPort = await freePort()
   const settings = { stream_listen: `127.0.0.1:${streamPort}` }
-  const node = await LimitedNode.start(program, { limitMb: 256, workers: 1 }, releases, settings)
+  const node = await LimitedNode.start(program, size, releases, settings)
   const { port, grpcUrl, deadPorts } = services
   const routes = mixOf({ port, grpcUrl, deadPorts, issuerUrl: issuer.url, udpPort: udp.port })
   await node.add('/consumers', { username: caller })
@@ -115,7 +126,7 @@ async function setUp(program: Launch, releases: AsyncDisposableStack): Promise<S
     for (const plugin of plugins) await node.add(`/routes/${name}/plugins`, plugin)
   }
   // A larger window would let the test's process take whole responses for a client that does not read.
-  const clients = releases.use(new Clients(node.process, { streamPort, windowBytes: 65_535 }))
+  const clients = releases.use(new Clients(node.process, { streamPort, buffers, windowBytes: 65_535 }))
   return { node, services, clients, routes }
 }
 

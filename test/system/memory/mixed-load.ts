@@ -1,5 +1,5 @@
 // Raises a seeded load in steps, and judges how each transfer ends. Stalled transfers build up to each step's
-// level, while others pass between them. After the last step all peers resume.
+// level, while others pass between them. After the last step all peers resume. Jobs run meanwhile.
 import { setTimeout } from 'node:timers/promises'
 import type { Random } from '../../../src/base/random.ts'
 import { chanceFor, pick } from '../../simulation/chance.ts'
@@ -14,6 +14,7 @@ import {
   quick,
   stalledPaces,
 } from './drawn-transfer.ts'
+import { outOfMemory, planServices } from './jobs.ts'
 import { type LimitedNode, loadShare } from './limited-node.ts'
 import type { MixedRoute } from './mix.ts'
 import { untilReleased } from './payload.ts'
@@ -38,6 +39,10 @@ const turnMsMax = 500
 /** So many stalled transfers begin for each passing one. */
 const stalledPerPassing = 4
 
+/** The services in the file of a job. The last size fits only into an idle node. */
+const jobSizes = [400, 2000, 6000]
+const jobPauseMs = 2000
+
 /** A rejection is quick within this time, not counting the pauses of its own peers. Timeouts take 60 s. */
 const rejectionMsMax = 10_000
 /** A transfer hangs if it is still open this long after all peers have resumed. */
@@ -48,9 +53,11 @@ export class MixedLoad {
   readonly faults = new Map<Outcome, string[]>()
   readonly #stage: Stage
   readonly #random: Random
+  readonly #jobRandom: Random
   readonly #open = new Map<DrawnTransfer, Promise<void>>()
   /** The allowed ends, by the level at which their transfers began. */
   readonly #ends = new Map<number, string[]>()
+  readonly #jobEnds: string[] = []
   #inFlight: readonly DrawnTransfer[] = []
   #level = 0
   #count = 0
@@ -59,6 +66,7 @@ export class MixedLoad {
 
   constructor(seed: number, stage: Stage) {
     this.#random = chanceFor(seed, 'mixed load')
+    this.#jobRandom = chanceFor(seed, 'jobs')
     this.#stage = stage
   }
 
@@ -67,7 +75,11 @@ export class MixedLoad {
     const steps = [...this.#ends].map(([level, ends]) => `${level}x: ${listOf(ends)}`)
     const caveat =
       this.#riseMs > stallMsMax ? ', when the first stalls had ended: the machine is too busy' : ''
-    return [...steps, `reached the peak after ${Math.round(this.#riseMs / 1000)} s${caveat}`]
+    return [
+      ...steps,
+      `jobs: ${listOf(this.#jobEnds)}`,
+      `reached the peak after ${Math.round(this.#riseMs / 1000)} s${caveat}`,
+    ]
   }
 
   /** Describes the transfers that were open when the node was killed, at the peak, or that hang. */
@@ -87,7 +99,8 @@ export class MixedLoad {
     const failures: string[] = []
     for (const route of this.#stage.routes) {
       let plan = this.#draw(route, quick)
-      while (plan.order.requestBytes + plan.order.responseBytes > 300_000) plan = this.#draw(route, quick)
+      while (plan.order.requestBytes + plan.order.responseBytes > 300_000 || plan.order.fillerBytes > 0)
+        plan = this.#draw(route, quick)
       const outcome = await transfer(this.#stage.clients, plan)
       if (outcome !== 'complete') failures.push(`${describe(plan)}: ${outcome}`)
     }
@@ -96,6 +109,26 @@ export class MixedLoad {
 
   /** Needs the route of a running `Bystander`. Returns early if the node is killed. */
   async run(): Promise<void> {
+    const rising = new AbortController()
+    await Promise.all([
+      this.#runJobs(rising.signal),
+      this.#rise()
+        .finally(() => rising.abort())
+        .then(() => this.#drain()),
+    ])
+  }
+
+  async #runJobs(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const services = pick(this.#jobRandom, jobSizes)
+      const end = await planServices(this.#stage.node, services).catch(({ message }) => message)
+      if (end === 'complete' || end === outOfMemory) this.#jobEnds.push(end)
+      else this.#addFault(`job: ${end}`, `a plan of ${services} services`)
+      await setTimeout(jobPauseMs)
+    }
+  }
+
+  async #rise(): Promise<void> {
     const startMs = performance.now()
     let stalled = 0
     for (const level of levels) {
@@ -114,7 +147,6 @@ export class MixedLoad {
       }
     }
     this.#riseMs = performance.now() - startMs
-    await this.#drain()
   }
 
   /** Keeps the load from outrunning the CPU of a busy machine, which would make every rejection late. */
@@ -124,6 +156,7 @@ export class MixedLoad {
   }
 
   async #drain(): Promise<void> {
+    if (this.#stage.node.isKilled) return
     this.#releasedMs = performance.now()
     this.#stage.services.release()
     await Promise.race([Promise.all(this.#open.values()), setTimeout(drainMsMax, undefined, { ref: false })])
@@ -192,7 +225,8 @@ export class MixedLoad {
 function describe({ route, protocol, pace, order, isChunked }: DrawnTransfer): string {
   const request = `${order.requestBytes} bytes up${isChunked ? ' in chunks' : ''}`
   const response = `${order.responseBytes} down${order.hasLength ? '' : ' in chunks'}`
-  return `${route} over ${protocol}, ${pace.name}, ${request}, ${response}`
+  const filler = order.fillerBytes > 0 ? `, ${order.fillerBytes} ${order.shape}` : ''
+  return `${route} over ${protocol}, ${pace.name}, ${request}, ${response}${filler}`
 }
 
 function listOf(values: readonly string[]): string {

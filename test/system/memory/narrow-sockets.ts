@@ -7,6 +7,9 @@ const libc = koffi.load('libc.so.6')
 const getpeername = libc.func('int getpeername(int, void *, int *)')
 const setsockopt = libc.func('int setsockopt(int, int, int, const int *, int)')
 
+/** With `default`, peers leave their buffers to the kernel, which lets each grow to megabytes. */
+export type Buffers = 'narrow' | 'default'
+
 /** Level, name and value, as in socket(7) and tcp(7). The kernel doubles the buffer sizes. */
 const options = {
   SO_SNDBUF: [1, 7, 65_536],
@@ -22,10 +25,10 @@ export function narrow(socket: Socket | Server): void {
 }
 
 /** A socket exists before it connects only if it is bound. Many addresses provide enough ports. */
-export function connectNarrowly(port: number): Socket {
+export function connectWith(buffers: Buffers, port: number): Socket {
   const localAddress = `127.0.1.${1 + Math.floor(Math.random() * 250)}`
   const socket = connect({ host: '127.0.0.1', port, localAddress, noDelay: true })
-  return socket.once('connectionAttempt', () => narrow(socket))
+  return buffers === 'narrow' ? socket.once('connectionAttempt', () => narrow(socket)) : socket
 }
 
 /** True if the kernel no longer has the socket's connection. */

@@ -12,6 +12,10 @@ export interface Order {
   /** The service pauses for `pauseMs` in the request, before the response, in it, or between its pieces. */
   readonly pause: 'none' | 'request' | 'head' | 'response' | 'drip'
   readonly pauseMs: number
+  /** JSON bodies and forms get this many bytes of tiny values, which cost a parser the most memory. */
+  readonly fillerBytes: number
+  /** A list of values, or lists within lists. Forms are always wide. */
+  readonly shape: 'wide' | 'deep'
 }
 
 /** A pause that lasts until the test ends it. */
@@ -34,12 +38,17 @@ export function orderOf(fields: Partial<Order>): Order {
     hasLength: true,
     pause: 'none',
     pauseMs: 0,
+    fillerBytes: 0,
+    shape: 'wide',
     ...fields,
   }
 }
 
-export function labelOf({ offset, requestBytes, responseBytes, hasLength, pause, pauseMs }: Order): string {
-  return [offset, requestBytes, responseBytes, Number(hasLength), pause, pauseMs].join('.')
+export function labelOf(order: Order): string {
+  const { offset, requestBytes, responseBytes, hasLength, pause, pauseMs, fillerBytes, shape } = order
+  return [offset, requestBytes, responseBytes, Number(hasLength), pause, pauseMs, fillerBytes, shape].join(
+    '.',
+  )
 }
 
 export function parseOrder(label: string): Order {
@@ -51,6 +60,8 @@ export function parseOrder(label: string): Order {
     hasLength: parts[3] === '1',
     pause: parts[4] as Order['pause'],
     pauseMs: Number(parts[5]),
+    fillerBytes: Number(parts[6]),
+    shape: parts[7] as Order['shape'],
   }
 }
 
@@ -62,12 +73,35 @@ export type Side = 'requestBytes' | 'responseBytes'
 
 /** Returns the pieces of a body, without copying the text. `$` in `template` stands for the payload. */
 export function bodyOf(order: Order, side: Side, template: string): Buffer[] {
-  const [before, after] = template.split('$')
+  const [before, after = ''] = template.split('$')
   const pieceBytes = Math.max(16_384, Math.ceil(order[side] / 8))
   const pieces: Buffer[] = [Buffer.from(`${before}<${labelOf(order)}|`)]
   for (let at = 0; at < order[side]; at += pieceBytes)
     pieces.push(textOf(order.offset + at, Math.min(pieceBytes, order[side] - at)))
-  return [...pieces, Buffer.from(`>${after}`)]
+  if (order.fillerBytes > 0 && after.endsWith('}'))
+    return [
+      ...pieces,
+      Buffer.from(`>${after.slice(0, -1)},"filler":[`),
+      ...jsonFiller(order),
+      Buffer.from('0]}'),
+    ]
+  const isForm = order.fillerBytes > 0 && before?.endsWith('=')
+  return [...pieces, Buffer.from(`>${after}`), ...(isForm ? [repeated('&a=', order.fillerBytes)] : [])]
+}
+
+/** Returns list items that end with a comma. */
+function jsonFiller({ shape, fillerBytes }: Order): Buffer[] {
+  if (shape === 'wide') return [repeated('{},', fillerBytes)]
+  return [repeated('[', fillerBytes / 2), repeated(']', fillerBytes / 2), Buffer.from(',')]
+}
+
+const repetitions = new Map<string, Buffer>()
+
+/** All bodies share the memory of the result. */
+function repeated(unit: string, bytes: number): Buffer {
+  const all = repetitions.get(unit) ?? Buffer.alloc(payloadBytesMax, unit)
+  repetitions.set(unit, all)
+  return all.subarray(0, Math.ceil(bytes / unit.length) * unit.length)
 }
 
 /** Returns a framed gRPC message whose first field is the payload. */
@@ -123,7 +157,7 @@ export class PayloadCheck {
     this.#label += chunk.toString('latin1', 0, end < 0 ? chunk.length : end)
     if (end < 0) return
     // The binary head of a gRPC message may contain either delimiter.
-    const [label] = /\d+(\.[\w-]+){5}$/.exec(this.#label) ?? []
+    const [label] = /\d+(\.[\w-]+){7}$/.exec(this.#label) ?? []
     this.order = label ? parseOrder(label) : undefined
     this.#state = label ? 'text' : 'before'
     this.#label = ''

@@ -4,7 +4,7 @@ import { type GroupUse, useOf } from '../../support/node/memory-limit.ts'
 
 const intervalMs = 20
 
-const peak = { charged: 0, anonymous: 0, file: 0, socket: 0 }
+const peak = { unreclaimable: 0, anonymous: 0, shared: 0, socket: 0, file: 0, charged: 0 }
 
 setInterval(() => {
   const use = useOf(workerData)

@@ -5,10 +5,11 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
 import { setTimeout } from 'node:timers/promises'
 import { WebSocketServer } from 'ws'
 import { freePort } from '../../support/network/free-port.ts'
-import { narrow } from './narrow-sockets.ts'
+import { type Buffers, narrow } from './narrow-sockets.ts'
 import {
   bodyOf,
   grpcMessageOf,
@@ -17,6 +18,7 @@ import {
   PayloadCheck,
   parseOrder,
   type Side,
+  textOf,
   untilReleased,
 } from './payload.ts'
 
@@ -45,14 +47,16 @@ export class Services {
     http: this.#httpServer(),
     tcp: createTcpServer((socket) => socket.resume()),
   }
+  readonly #buffers: Buffers
   #receiverMs = slowReceiverMs
 
-  private constructor(deadPorts: Services['deadPorts']) {
+  private constructor(deadPorts: Services['deadPorts'], buffers: Buffers) {
+    this.#buffers = buffers
     this.deadPorts = deadPorts
   }
 
-  static async start(releases: AsyncDisposableStack): Promise<Services> {
-    const services = new Services({ http: await freePort(), tcp: await freePort() })
+  static async start(releases: AsyncDisposableStack, buffers: Buffers = 'narrow'): Promise<Services> {
+    const services = new Services({ http: await freePort(), tcp: await freePort() }, buffers)
     new WebSocketServer({ server: services.#http }).on('connection', (socket) =>
       socket.on('message', (data) => socket.send(data)).on('error', () => socket.terminate()),
     )
@@ -65,8 +69,8 @@ export class Services {
       releases.defer(() => void server.close())
     }
     releases.defer(() => services.closeConnections())
-    await listen(services.#http, 0)
-    await listen(services.#grpc, 0)
+    await services.#listen(services.#http, 0)
+    await services.#listen(services.#grpc, 0)
     return services
   }
 
@@ -95,8 +99,8 @@ export class Services {
   /** Starts the dead receivers, and makes the slow ones quick. */
   async reviveReceivers(): Promise<void> {
     this.#receiverMs = 0
-    await listen(this.#revived.http, this.deadPorts.http)
-    await listen(this.#revived.tcp, this.deadPorts.tcp)
+    await this.#listen(this.#revived.http, this.deadPorts.http)
+    await this.#listen(this.#revived.tcp, this.deadPorts.tcp)
   }
 
   failReceivers(): void {
@@ -106,6 +110,11 @@ export class Services {
 
   closeConnections(): void {
     for (const socket of this.#sockets) socket.destroy()
+  }
+
+  async #listen(server: Server, port: number): Promise<void> {
+    await once(server.listen({ host: '127.0.0.1', port, backlog: 4096 }), 'listening')
+    if (this.#buffers === 'narrow') narrow(server)
   }
 
   #httpServer() {
@@ -130,7 +139,8 @@ export class Services {
       await once(request.resume(), 'end')
       await setTimeout(this.#receiverMs)
       response.end()
-    } else if (role === 'model') await this.#repeat(request, response, detail as Side)
+    } else if (role === 'endless') await pipeline(endless(), response)
+    else if (role === 'model') await this.#repeat(request, response, detail as Side)
     else await this.#serve(request, response, role === 'stream', searchParams.get('order'))
   }
 
@@ -186,9 +196,8 @@ export class Services {
   }
 }
 
-async function listen(server: Server, port: number): Promise<void> {
-  await once(server.listen({ host: '127.0.0.1', port, backlog: 4096 }), 'listening')
-  narrow(server)
+function* endless(): Generator<Buffer> {
+  while (true) yield textOf(0, 65_536)
 }
 
 function rejectDamaged(response: ServerResponse): void {

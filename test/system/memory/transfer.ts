@@ -18,6 +18,8 @@ export interface Transfer {
   readonly stop?: 'upload' | 'download' | undefined
   /** At its stop, the client waits for this. Without it, the client aborts there. */
   readonly pause?: (() => Promise<unknown>) | undefined
+  /** The client waits for this after each chunk of the response. */
+  readonly afterChunk?: (bytes: number) => Promise<unknown>
 }
 
 /** `complete`, `aborted`, a status with its message, or else what went wrong. */
@@ -73,7 +75,7 @@ async function send({ body }: Call, pieces: readonly Buffer[], { stop, pause }: 
   return undefined
 }
 
-async function receive(reply: Reply, { order, stop, pause }: Transfer): Promise<Outcome> {
+async function receive(reply: Reply, { order, stop, pause, afterChunk }: Transfer): Promise<Outcome> {
   const { status, headers } = reply
   if (headers['grpc-status']) return grpcRejection(headers)
   if (status !== 200) return rejection(status, decoded(reply))
@@ -86,6 +88,7 @@ async function receive(reply: Reply, { order, stop, pause }: Transfer): Promise<
     }
     isFirst = false
     check.write(chunk)
+    if (afterChunk) await afterChunk(chunk.length)
   }
   const { trailers } = reply
   return (trailers?.['grpc-status'] ?? '0') === '0' ? outcomeOf(check, order) : grpcRejection(trailers ?? {})
@@ -103,7 +106,8 @@ function outcomeOf(check: PayloadCheck, order: Order): Outcome {
 }
 
 async function rejection(status: number, body: Readable): Promise<Outcome> {
-  const [, message = ''] = /"message":\s*"(.*?)"/.exec((await body.toArray()).join('')) ?? []
+  const text = (await body.toArray()).join('')
+  const [, message = text.trim()] = /"message":\s*"(.*?)"/.exec(text) ?? []
   return `${status} ${message}`
 }
 
