@@ -536,8 +536,9 @@ export const familyGroups: readonly FamilyGroup[] = [
       gauge('memory_budget_bytes', 'Size of the memory budget.', ({ memoryBudget }) => memoryBudget.bytes),
       gauge(
         'memory_budget_used_bytes',
-        'Memory that counts toward the budget. When the budget is exceeded, requests to the busiest ' +
-          'services receive a 503.',
+        "Memory in the node's container that the kernel cannot reclaim, or the node's own memory if there " +
+          'is no limit. When the budget is exceeded, jobs are ended and requests to the busiest services ' +
+          'receive a 503.',
         ({ memoryBudget }) => memoryBudget.usedBytes,
       ),
       ofHeaps('heap_used_bytes', 'JavaScript heap in use.', ({ usedBytes }) => usedBytes),

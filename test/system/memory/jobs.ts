@@ -7,7 +7,7 @@ export const outOfMemory = '503 out of memory'
 
 /**
  * Plans a file in which each service has a route and a plugin.
- * @param hasAnchor  true for a file that needs the full YAML parser, which takes more memory than a node in 512 MB has
+ * @param hasAnchor  true for a file that needs the full YAML parser, and more than 512 MB
  * @returns `complete`, `outOfMemory`, or else the response
  */
 export async function planServices(node: LimitedNode, count: number, hasAnchor = false): Promise<string> {
