@@ -81,36 +81,6 @@ export function tryParseJson(text: string): Json | undefined {
   }
 }
 
-/** Finds a number with more digits than a double has, or with an exponent that may be beyond its range. */
-const longNumber = /[:,[]\s*-?(?:[\d.]{16}|[\d.]+e[+-]?\d{3})/i
-
-/**
- * Like `tryParseJson`, for JSON that will be written again. A number that a double would change, such as a
- * 64-bit id, becomes an object from which `JSON.stringify` writes the original digits.
- */
-export function tryParseExact(text: string): Json | undefined {
-  try {
-    return JSON.parse(text, longNumber.test(text) ? keepDigits : undefined)
-  } catch {
-    return undefined
-  }
-}
-
-function keepDigits(_name: string, value: unknown, { source = '' } = {}): unknown {
-  const isChanged = typeof value === 'number' && String(value) !== source && longNumber.test(`[${source}`)
-  return isChanged ? (JSON as RawJson).rawJSON(source) : value
-}
-
-/** Returns the digits of a number that `tryParseExact` has kept, and undefined for any other value. */
-export function exactDigitsOf(value: Json | undefined): string | undefined {
-  return (JSON as RawJson).isRawJSON(value) ? value.rawJSON : undefined
-}
-
-type RawJson = JSON & {
-  rawJSON(text: string): unknown
-  isRawJSON(value: unknown): value is { rawJSON: string }
-}
-
 /** Returns undefined for a text that is no JSON object. */
 export function tryParseObject(text: string): JsonObject | undefined {
   const value = tryParseJson(text)

@@ -32,6 +32,7 @@ const ownFailures: Readonly<Record<string, string>> = {
   'no-service': 'the route has no service',
   exhausted: 'the node had no file descriptor or port left',
   'body-budget': 'the node had no room left for the bodies of this route',
+  'parse-memory': 'the node had no memory to parse the body',
   unknown: 'Postgres did not answer',
   'write-failed': 'Postgres took no write',
   'not-fresh': 'the node may have lacked changes',

@@ -114,6 +114,18 @@ describe('the repository', () => {
     expect(missingTests(page.slice(page.indexOf('| File |')))).to.deep.equal([])
   })
 
+  it('lists each file that parses the JSON of others without a reservation in src/base/parsing/DESIGN.md', () => {
+    const parser = /\b(?:JSON\.parse|tryParse(?:Json|Exact|Object))\(|\)\.(?:json|formData)\(\)/
+    const getsBodies = (path: string) => /^src\/(?:plugins|proxy|kong08|admin\/(?:server|kong3))\//.test(path)
+    const reserving = new Set(linesWith(/\breserveToParse\(/).map((line) => line.split(':')[0]))
+    const found = linesWith(parser, getsBodies)
+      .map((line) => line.split(':')[0] as string)
+      .filter((path) => !reserving.has(path))
+    const [, section = ''] = read('src/base/parsing/DESIGN.md').split('## Parsers without a reservation')
+    const listed = [...section.matchAll(/`([\w/-]+\.ts)`/g)].map(([, path]) => `src/${path}`)
+    expect([...new Set(found)].sort()).to.deep.equal([...new Set(listed)].sort())
+  })
+
   it('has no barrels: every name is imported from where it is made', () => {
     const reexports = /^export (\*|(type )?\{[^}]*\}) from /
     expect(linesWith(reexports, (path) => path !== 'src/index.ts')).to.deep.equal([])

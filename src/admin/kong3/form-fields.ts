@@ -2,7 +2,7 @@
 
 import type { Json, JsonObject } from '../../base/json.ts'
 import { badRequest } from '../server/errors.ts'
-import type { Parameter } from '../server/form.ts'
+import { checkNameParts, type Parameter } from '../server/form.ts'
 
 /** Maps, as a field may be called `__proto__`. */
 type Tree = Map<string, Tree | Json[]>
@@ -11,6 +11,7 @@ type Tree = Map<string, Tree | Json[]>
 export function nestFields(fields: readonly Parameter[], levelsMax: number): JsonObject {
   const tree: Tree = new Map()
   for (const [name, value] of fields) {
+    checkNameParts(name)
     const parts = splitName(name)
     if (parts.length > levelsMax) throw badRequest(`Nested more than ${levelsMax} levels deep`)
     insert(tree, parts, value)

@@ -1,11 +1,12 @@
 // Reads the body of a request as Kong 3 does (kong/api/arguments.lua): JSON as it is, forms by the names of
 // their fields.
 import type { Context } from 'koa'
-import { isObject, type Json, type JsonObject } from '../../base/json.ts'
+import { isObject, type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
+import { type ParseMemory, reserveToParse } from '../../base/parsing/parse-memory.ts'
 import { decodeText, isStorable } from '../../base/text.ts'
-import { readBody, readMultipart } from '../server/body.ts'
+import { inputCost, readBody, readMultipart } from '../server/body.ts'
 import { badRequest, unknownContentType } from '../server/errors.ts'
-import { type Parameter, parseForm } from '../server/form.ts'
+import { type Parameter, parseFormBody } from '../server/form.ts'
 import type { Input } from './entity-writer.ts'
 import { nestFields } from './form-fields.ts'
 
@@ -17,45 +18,47 @@ const levelsMax = 32
 
 /** @throws {AdminError} 400 for a malformed body, 413 for a large one, 415 for an unknown type */
 export async function readInput(ctx: Context, bytesMax?: number): Promise<Input> {
-  const body = await readBody(ctx.req, bytesMax)
+  const body = await readBody(ctx, bytesMax)
   const type = ctx.get('Content-Type')
   if (type === '' && body.length === 0) return { input: {}, isForm: false }
   const parse = parsers.find(([media]) => type.toLowerCase().startsWith(media))?.[1]
   if (!parse) throw unknownContentType(type)
-  const read = await parse(body, type)
-  checkValue(read.input)
-  return read
+  return parse(body, type, ctx.parseMemory)
 }
 
 export function checkFieldCount(fields: number): void {
   if (fields > fieldsMax) throw badRequest('Too many arguments')
 }
 
-type Parser = (body: Buffer, type: string) => Input | Promise<Input>
+type Parser = (body: Buffer, type: string, memory: ParseMemory) => Input | Promise<Input>
 
 const parsers: readonly (readonly [media: string, Parser])[] = [
-  ['application/json', (body) => ({ input: parseJson(body), isForm: false })],
-  ['application/x-www-form-urlencoded', (body) => formInput(parseForm(formText(body), checkFieldCount))],
+  ['application/json', (body, _type, memory) => ({ input: parseJson(body, memory), isForm: false })],
+  [
+    'application/x-www-form-urlencoded',
+    (body, _type, memory) => formInput(parseFormBody(formText(body), memory, checkFieldCount)),
+  ],
   [
     'multipart/form-data',
-    async (body, type) => formInput(body.length ? await readMultipart(body, type) : []),
+    async (body, type, memory) => formInput(body.length ? await readMultipart(body, type, memory) : []),
   ],
 ]
 
 function formInput(parameters: readonly Parameter[]): Input {
   checkFieldCount(parameters.length)
-  return { input: nestFields(parameters, levelsMax), isForm: true }
+  const input = nestFields(parameters, levelsMax)
+  checkValue(input)
+  return { input, isForm: true }
 }
 
-function parseJson(body: Buffer): JsonObject {
-  let json: Json
-  try {
-    json = JSON.parse(textOf(body))
-  } catch {
-    throw badRequest('Cannot parse JSON body')
-  }
+function parseJson(body: Buffer, memory: ParseMemory): JsonObject {
+  const text = decodeText(body) ?? ''
+  using _reservation = reserveToParse(memory, text, inputCost)
+  const json = tryParseJson(text)
+  if (json === undefined) throw badRequest('Cannot parse JSON body')
   if (Array.isArray(json) && json.length === 0) return {}
   if (!isObject(json)) throw badRequest('JSON body is not an object')
+  checkValue(json)
   return json
 }
 

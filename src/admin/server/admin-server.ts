@@ -2,6 +2,7 @@
 
 import Router from '@koa/router'
 import Koa, { type Middleware } from 'koa'
+import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import type { Random } from '../../base/random.ts'
 import { includesRight } from '../../reports/users.ts'
 import type { AdminOperation } from './admin-operation.ts'
@@ -22,6 +23,8 @@ export interface OpenServerOptions extends Pick<GuardOptions, 'logger' | 'clock'
 export interface AdminServerOptions extends OpenServerOptions, GuardOptions {
   /** Throws while the node takes no changes. */
   readonly requireWritable: () => Promise<void>
+  /** Bodies are parsed within this budget. */
+  readonly memory?: ParseMemory
 }
 
 /**
@@ -31,6 +34,7 @@ export interface AdminServerOptions extends OpenServerOptions, GuardOptions {
  */
 export function createAdminServer(options: AdminServerOptions, open: readonly Middleware[] = []): Koa {
   const app = createOpenServer(options)
+  app.context.parseMemory = options.memory
   for (const middleware of open) app.use(middleware)
   return app.use(createGuard(options))
 }

@@ -1,10 +1,14 @@
 // Reads the parameters of a request: its query string and its body, which is parsed by Content-Type.
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
+import type { Context } from 'koa'
 import { isObject, type JsonObject, tryParseJson } from '../../base/json.ts'
+import { countJson, jsonCost } from '../../base/parsing/json-cost.ts'
+import { multipartCost } from '../../base/parsing/multipart-cost.ts'
+import { type ParseMemory, reserveBytes, reserveToParse } from '../../base/parsing/parse-memory.ts'
 import { decodeText } from '../../base/text.ts'
 import { badRequest, bodyTooLarge, unknownContentType } from './errors.ts'
-import { checkFieldCount, type Parameter, parseForm } from './form.ts'
+import { checkFieldCount, type Parameter, parseForm, parseFormBody } from './form.ts'
 
 /** Kong 0.8 has the same limit. */
 export const bodyBytesMax = 10 * 1024 * 1024
@@ -21,18 +25,14 @@ export interface SentParameters {
  * @throws {AdminError} 400 for a malformed body, 413 above `bytesMax`, 415 for an unsupported
  *   Content-Type
  */
-export async function readParameters(
-  request: IncomingMessage,
-  queryString: string,
-  bytesMax = bodyBytesMax,
-): Promise<SentParameters> {
-  const query = parseForm(queryString)
-  const body = await readBody(request, bytesMax)
+export async function readParameters(ctx: Context, bytesMax = bodyBytesMax): Promise<SentParameters> {
+  const query = parseForm(ctx.querystring)
+  const body = await readBody(ctx, bytesMax)
   if (body.length === 0) return { query, form: [], json: {} }
-  const type = request.headers['content-type'] ?? ''
+  const type = ctx.req.headers['content-type'] ?? ''
   const parse = parsers.find(([media]) => media.test(type))?.[1]
   if (!parse) throw unknownContentType(type)
-  const { form = [], json = {} } = await parse(body, type)
+  const { form = [], json = {} } = await parse(body, type, ctx.parseMemory)
   checkFieldCount(form.length)
   return { query, form, json }
 }
@@ -42,7 +42,9 @@ export function checkContentLength(request: IncomingMessage, bytesMax = bodyByte
   if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw bodyTooLarge(bytesMax)
 }
 
-export async function readBody(request: IncomingMessage, bytesMax = bodyBytesMax): Promise<Buffer> {
+/** @throws {ParseRejected} if the body cannot be joined and decoded, {AdminError} */
+export async function readBody(ctx: Context, bytesMax = bodyBytesMax): Promise<Buffer> {
+  const request = ctx.req
   checkContentLength(request, bytesMax)
   const chunks: Buffer[] = []
   let bytes = 0
@@ -56,7 +58,10 @@ export async function readBody(request: IncomingMessage, bytesMax = bodyBytesMax
   } catch {
     throw badRequest('The request ended before its body was complete')
   }
-  if (bytes <= bytesMax) return Buffer.concat(chunks, bytes)
+  if (bytes <= bytesMax) {
+    using _reservation = reserveBytes(ctx.parseMemory, 2 * bytes)
+    return Buffer.concat(chunks, bytes)
+  }
   // The rest is read and discarded, so that the client can receive the response. The server's requestTimeout
   // bounds it.
   request.resume()
@@ -68,7 +73,7 @@ interface ParsedBody {
   readonly json?: JsonObject
 }
 
-type Parser = (body: Buffer, type: string) => ParsedBody | Promise<ParsedBody>
+type Parser = (body: Buffer, type: string, memory: ParseMemory) => ParsedBody | Promise<ParsedBody>
 
 /** JSON may come as text/plain: browsers label every string that a page sends so. */
 const parsers: readonly (readonly [RegExp, Parser])[] = [
@@ -77,25 +82,39 @@ const parsers: readonly (readonly [RegExp, Parser])[] = [
   [/multipart\/form-data/i, parseMultipart],
 ]
 
-function parseJson(body: Buffer): ParsedBody {
-  const json = tryParseJson(decodeText(body) ?? '')
+/** Covers the parse, and the copies and error messages that validation makes for each value. */
+export function inputCost(text: string): number {
+  const counts = countJson(text)
+  return jsonCost(text, counts) + counts.values * 400
+}
+
+function parseJson(body: Buffer, _type: string, memory: ParseMemory): ParsedBody {
+  const text = decodeText(body) ?? ''
+  using _reservation = reserveToParse(memory, text, inputCost)
+  const json = tryParseJson(text)
   if (json === undefined) throw badRequest('Cannot parse JSON body')
   if (!isObject(json)) throw badRequest('JSON body is not an object')
   return { json }
 }
 
-function parseUrlEncoded(body: Buffer): ParsedBody {
+function parseUrlEncoded(body: Buffer, _type: string, memory: ParseMemory): ParsedBody {
   const text = decodeText(body)
   if (text === undefined) throw badRequest('Cannot parse form body: it is not UTF-8')
-  return { form: parseForm(text) }
+  return { form: parseFormBody(text, memory) }
 }
 
-async function parseMultipart(body: Buffer, type: string): Promise<ParsedBody> {
-  return { form: await readMultipart(body, type) }
+async function parseMultipart(body: Buffer, type: string, memory: ParseMemory): Promise<ParsedBody> {
+  return { form: await readMultipart(body, type, memory) }
 }
 
 /** Uploaded files, such as PEM certificates, are read as text values. */
-export async function readMultipart(body: Buffer, type: string): Promise<readonly Parameter[]> {
+export async function readMultipart(
+  body: Buffer,
+  type: string,
+  memory: ParseMemory,
+): Promise<readonly Parameter[]> {
+  // The waits below involve no I/O. FormData takes some kilobytes for each file.
+  using _reservation = reserveToParse(memory, body, () => multipartCost(body, type, 5000))
   let parts: FormData
   try {
     parts = await new Response(new Uint8Array(body), { headers: { 'content-type': type } }).formData()

@@ -2,6 +2,7 @@
 // (docs/reference/errors.md). An error that is not listed is a 500 without details.
 import { codeOf, describeError, TroopError } from '../../base/errors.ts'
 import type { JsonObject } from '../../base/json.ts'
+import type { ParseRejected } from '../../base/parsing/parse-memory.ts'
 import type { ValidationIssues } from '../../model/tables/errors.ts'
 
 export interface ErrorResponse {
@@ -103,6 +104,8 @@ const responses: { readonly [code: string]: (error: never, effect: string) => Er
   },
   'outcome-unknown': withHint(503),
   'out-of-memory': withHint(503),
+  'parse-memory': ({ message, hint, isTemporary }: ParseRejected, effect) =>
+    isTemporary ? later(`${message}${effect}`) : { status: 413, body: { message: `${message}; ${hint}` } },
   'spool-failed': withHint(503),
   'datastore-error': ({ sqlState, cause }: { sqlState: string | undefined; cause?: unknown }, effect) => {
     if (sqlState === limitExceeded) return isOfNotify(cause) ? later(`${queueFull}${effect}`) : tooLong

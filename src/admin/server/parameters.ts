@@ -26,8 +26,9 @@ export function nest(form: readonly Parameter[], json: JsonObject = {}): JsonObj
   return root.toJson() as JsonObject
 }
 
+/** Further parts would only add to a nesting that is already too deep. */
 const dotted = (name: string): NameSegment[] =>
-  name.split('.').map((segment) => ({ name: segment, isIndex: false }))
+  name.split('.', levelsMax + 1).map((segment) => ({ name: segment, isIndex: false }))
 
 /** Builds an object or list. It uses a Map, as a parameter may be called `__proto__`. */
 class Branch {

@@ -10,7 +10,7 @@ import { readParameters } from './body.ts'
 import { nest } from './parameters.ts'
 
 export async function parametersOf(ctx: RouterContext, bytesMax?: number): Promise<JsonObject> {
-  const { query, form, json } = await readParameters(ctx.req, ctx.querystring, bytesMax)
+  const { query, form, json } = await readParameters(ctx, bytesMax)
   return nest([...query, ...form], json)
 }
 

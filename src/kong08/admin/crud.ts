@@ -90,7 +90,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
   }
 
   const draft = async (ctx: RouterContext, { entity }: Collection): Promise<Draft> => {
-    const sent = await readParameters(ctx.req, ctx.querystring)
+    const sent = await readParameters(ctx)
     const input = nestAttributes(sent, entity.fields)
     return { sent, input, seals: await sealAttributes(entity, input, hasher) }
   }

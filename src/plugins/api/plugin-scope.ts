@@ -30,8 +30,14 @@ const toolFolders: readonly string[] = ['base', 'plugins/api', 'plugins/kit']
 /** These subfolders count apart from their parent folder, since their errors have another meaning. */
 const separateFolders: readonly string[] = ['base/rpc', 'plugins/api', 'plugins/kit', 'proxy/balancing']
 
-/** The failures of lookups, of `writer`, of `counters` and of `readBody`, which plugins are meant to get. */
-const expectedCodes: readonly unknown[] = ['unknown', 'write-failed', 'counters-away', 'body-budget']
+/** The failures of lookups, of `writer`, of `counters`, of `readBody` and of parsing, which plugins get. */
+const expectedCodes: readonly unknown[] = [
+  'unknown',
+  'write-failed',
+  'counters-away',
+  'body-budget',
+  'parse-memory',
+]
 
 /** Calls `load`, whose module can start timers, in the scope of `name`. */
 export async function loadInScope(name: string, load: () => Promise<unknown>): Promise<unknown> {

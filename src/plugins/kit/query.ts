@@ -8,7 +8,7 @@ export function queryValues(query: string | undefined, name: string): (string | 
 
 /** Returns undefined if no parameter remains. */
 export function withoutParameter(query: string | undefined, name: string): string | undefined {
-  const kept = parts(query).filter((part) => nameOf(part) !== name)
+  const kept = parts(query).filter((part) => !isNamed(part, name))
   return kept.length === 0 ? undefined : kept.join('&')
 }
 
@@ -22,20 +22,18 @@ export class Parameters {
 
   /** Undefined stands for a name without `=`. */
   values(name: string): (string | undefined)[] {
-    return this.#parts.flatMap((part) => {
-      const mark = part.indexOf('=')
-      if (decode(mark < 0 ? part : part.slice(0, mark)) !== name) return []
-      return [mark < 0 ? undefined : decode(part.slice(mark + 1))]
-    })
+    return this.#parts
+      .filter((part) => isNamed(part, name))
+      .map((part) => (part.includes('=') ? decode(part.slice(part.indexOf('=') + 1)) : undefined))
   }
 
   has(name: string): boolean {
-    return this.#parts.some((part) => nameOf(part) === name)
+    return this.#parts.some((part) => isNamed(part, name))
   }
 
   /** Replaces the first parameter of that name and removes the others; appends if there is none. */
   set(name: string, value: string): void {
-    const at = this.#parts.findIndex((part) => nameOf(part) === name)
+    const at = this.#parts.findIndex((part) => isNamed(part, name))
     this.remove(name)
     this.#parts = this.#parts.toSpliced(at < 0 ? this.#parts.length : at, 0, encode(name, value))
     this.#isChanged = true
@@ -48,19 +46,19 @@ export class Parameters {
 
   remove(name: string): void {
     if (!this.has(name)) return
-    this.#parts = this.#parts.filter((part) => nameOf(part) !== name)
+    this.#parts = this.#parts.filter((part) => !isNamed(part, name))
     this.#isChanged = true
   }
 
   /** Keeps the value as it is written. */
   rename(name: string, to: string): void {
-    const renamed = this.#parts.filter((part) => nameOf(part) === name)
+    const renamed = this.#parts.filter((part) => isNamed(part, name))
     if (renamed.length === 0 || name === to) return
     const mark = (part: string) => (part.includes('=') ? part.indexOf('=') : part.length)
     this.#parts = this.#parts
-      .filter((part) => nameOf(part) !== to)
+      .filter((part) => !isNamed(part, to))
       .map((part) =>
-        nameOf(part) === name ? encodeURIComponent(to.toWellFormed()) + part.slice(mark(part)) : part,
+        isNamed(part, name) ? encodeURIComponent(to.toWellFormed()) + part.slice(mark(part)) : part,
       )
     this.#isChanged = true
   }
@@ -94,6 +92,13 @@ export class Parameters {
 
 function encode(name: string, value: string): string {
   return `${encodeURIComponent(name.toWellFormed())}=${encodeURIComponent(value.toWellFormed())}`
+}
+
+/** Each edit asks again, so a huge name is not decoded. A character takes at most three escapes. */
+function isNamed(part: string, name: string): boolean {
+  const mark = part.indexOf('=')
+  const encoded = mark < 0 ? part : part.slice(0, mark)
+  return encoded.length <= 9 * name.length && decode(encoded) === name
 }
 
 function nameOf(part: string): string {

@@ -1,4 +1,5 @@
 // Strings as Lua and nginx read and write them. The subsets use these too, so this file loads no runtime.
+import { unescapeBytes } from '../../base/http/query.ts'
 
 const beyondAscii = /[^\0-\x7f]/
 
@@ -33,9 +34,7 @@ function withoutZeros(decimal: string): string {
 }
 
 export function unescapeComponent(bytes: string): string {
-  return bytes.replace(/\+|%([\da-f]{2})/gi, (_, hex?: string) =>
-    hex === undefined ? ' ' : String.fromCharCode(Number.parseInt(hex, 16)),
-  )
+  return /[+%]/.test(bytes) ? unescapeBytes(Buffer.from(bytes, 'latin1')).toString('latin1') : bytes
 }
 
 /**

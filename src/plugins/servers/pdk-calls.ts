@@ -1,10 +1,11 @@
 // Answers the calls of a plugin server with the PDK of Lua, so both kinds of plugins have one behaviour and
 // share `kong.ctx.shared`.
 import { memoize } from '../../base/memoize.ts'
+import { checkMemory } from '../../base/parsing/parse-memory.ts'
 import { andThen } from '../api/plugin.ts'
 import type { PdkContext } from '../lua/pdk/context.ts'
 import type { LuaRuntime } from '../lua/runtime/runtime.ts'
-import { fromData, type LuaValue } from '../lua/runtime/values.ts'
+import { fromData, LuaTable, type LuaValue } from '../lua/runtime/values.ts'
 import { toBytes, toText } from '../lua/strings.ts'
 import { type Answer, exited } from './server-client.ts'
 import type { PdkCall, PdkResult } from './wire.ts'
@@ -44,9 +45,18 @@ export function answerCall(context: PdkContext, { name, args }: PdkCall): Answer
   if (name === 'kong.log.serialize')
     return { value: toBytes(JSON.stringify(context.stateIn(['log']).record)) }
   const values = args.map((value) => fromData(value, undefined))
-  return andThen(context.call(dispatcherIn(context.runtime), [name, ...values]), ([goesOn, value, fault]) =>
-    goesOn ? resultOf(name, value, fault) : exited,
-  )
+  return andThen(context.call(dispatcherIn(context.runtime), [name, ...values]), ([goesOn, value, fault]) => {
+    if (!goesOn) return exited
+    checkMemory(context.host.memory, encodingCost(value))
+    return resultOf(name, value, fault)
+  })
+}
+
+/** Both protocols convert each value, and then encode it as a piece of its own. */
+function encodingCost(value: LuaValue): number {
+  if (typeof value === 'string') return 400 + 4 * value.length
+  if (!(value instanceof LuaTable)) return 400
+  return value.entries().reduce((sum, [key, item]) => sum + encodingCost(key) + encodingCost(item), 400)
 }
 
 function resultOf(name: string, value: LuaValue, fault: LuaValue): PdkResult {

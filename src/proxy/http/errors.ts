@@ -2,6 +2,7 @@
 // proxied traffic.
 
 import { codeOf, TroopError } from '../../base/errors.ts'
+import { ParseRejected, tooComplexText } from '../../base/parsing/parse-memory.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { NamedRow, Unchecked } from '../../model/entity-rows.ts'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
@@ -269,6 +270,8 @@ export const bodyTooLarge: GatewayResponse = {
   headers: { Connection: 'close' },
 }
 
+const bodyTooComplex: GatewayResponse = { status: 413, body: { message: tooComplexText } }
+
 /** A plugin needs a body that is too large. */
 export class BodyRefused extends Refusal {
   override readonly answer: GatewayResponse
@@ -280,7 +283,7 @@ export class BodyRefused extends Refusal {
 }
 
 /** The connection closes, since the rest of the request's body may be unread. */
-export function bodyBudgetSpent({ lack }: BodyBudgetSpent): GatewayResponse {
+export function bodyBudgetSpent({ lack }: Pick<BodyBudgetSpent, 'lack'>): GatewayResponse {
   const message =
     lack === 'memory'
       ? 'The gateway has no memory left for the bodies of this route'
@@ -297,6 +300,8 @@ export function resolutionFailed(error: unknown): GatewayResponse {
     return unavailable('The configuration of this node was not confirmed within cluster.max_staleness')
   if (error instanceof PathAmbiguous) return pathRefused(error)
   if (error instanceof BodyBudgetSpent) return bodyBudgetSpent(error)
+  if (error instanceof ParseRejected)
+    return error.isTemporary ? bodyBudgetSpent({ lack: 'memory' }) : bodyTooComplex
   if (unusableRowOf(error)) return unavailable('The configuration for this request cannot be used')
   if (codeOf(error) === 'write-failed')
     return unavailable('The changes of this request cannot be stored at the moment')

@@ -1,6 +1,7 @@
 // Requests and responses as the gateway sees them, independent of the protocol version.
 
 import type { Readable } from 'node:stream'
+import type { ParseMemory } from '../../base/parsing/parse-memory.ts'
 import type { PluginAnswer, PluginRequest } from '../../plugins/api/request.ts'
 import type { TypedRequest } from '../../plugins/api/shipped.ts'
 import type { UploadHold } from './body-account.ts'
@@ -67,6 +68,7 @@ export interface Client {
    * Returns an empty hold, which counts until the request ends. Default: bodies are not counted.
    */
   holdBodyFor?(destination: string): UploadHold
+  readonly parseMemory?: ParseMemory
 }
 
 export interface BodyHolder {

@@ -4,6 +4,7 @@
 import { codeOf } from '../../base/errors.ts'
 import type { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { LogFields, Logger } from '../../base/logs/logger.ts'
+import { ParseRejected } from '../../base/parsing/parse-memory.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { NamedRow } from '../../model/entity-rows.ts'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
@@ -241,6 +242,13 @@ function logLineFor(error: unknown, match: Match | undefined, plugin: string | u
       ...fields,
     }
   if (error instanceof BodyBudgetSpent) return { level: 'warn', sentence: noRoomForBodies, ...fields }
+  if (error instanceof ParseRejected)
+    return {
+      level: 'warn',
+      sentence: 'requests rejected: no memory to parse their bodies',
+      ...fields,
+      plugin,
+    }
   if (error instanceof PathAmbiguous)
     return { level: 'warn', sentence: 'requests answered 400: their path is ambiguous', ...fields }
   if (codeOf(error) === 'unknown')

@@ -3,7 +3,8 @@
 
 import type { RouterContext } from '@koa/router'
 import { z } from 'zod'
-import { tryParseObject } from '../../../base/json.ts'
+import { parseJsonBody } from '../../../base/parsing/json-body.ts'
+import { visitJson } from '../../../base/parsing/json-syntax.ts'
 import { decodeText } from '../../../base/text.ts'
 import {
   type ConfigurationRequest,
@@ -243,8 +244,13 @@ async function readFile(ctx: RouterContext): Promise<string> {
     const { config } = (await readInput(ctx, bodyBytesMax)).input
     return typeof config === 'string' ? config : ''
   }
-  const body = decodeText(await readBody(ctx.req, bodyBytesMax))
+  const body = decodeText(await readBody(ctx, bodyBytesMax))
   if (body === undefined) throw badRequest('The body is not UTF-8')
-  const config = tryParseObject(body)?.config
-  return typeof config === 'string' ? config : body
+  // A job parses the file, so its values are not built here.
+  let config = ''
+  const isJson = visitJson(body, (name, source) => {
+    if (name !== '' && JSON.parse(name) === 'config') config = source
+  })
+  if (!isJson || !config.startsWith('"')) return body
+  return parseJsonBody(config, ctx.parseMemory) as string
 }

@@ -2,9 +2,12 @@
 import { isUtf8 } from 'node:buffer'
 import { hash } from 'node:crypto'
 import { describeError } from '../../../base/errors.ts'
-import { memberAt, tryParseObject } from '../../../base/json.ts'
+import { type Json, memberAt } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { formatAddress, unbracketed } from '../../../base/net/address.ts'
+import { parseJsonBody } from '../../../base/parsing/json-body.ts'
+import { jsonCost } from '../../../base/parsing/json-cost.ts'
+import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { abortSignalOf, type NodeHost, type TypedRequest, type TypedTools } from '../../api/shipped.ts'
@@ -59,7 +62,7 @@ export class BodyRewriter {
       (record) => addModelUse(record, plugin.name, logging, { ...use, pluginId: plugin.id }),
       ...(request.recordEdits ?? []),
     ]
-    const content = contentOf(use.payload.response)
+    const content = contentOf(parseJsonBody(use.payload.response, this.#host.memory))
     return extract(
       masks.reduce((restored, [key, mask]) => restored.replaceAll(mask, () => key), content),
       config,
@@ -83,7 +86,9 @@ export class BodyRewriter {
     const startedAt = clock.monotonic()
     const result = await this.#send(providerCall(llm, { routeType: 'llm/v1/chat', body }), config, signal)
     const keys = new KeyFilter([llm])
-    const response = keys.cleanIfError(result.body.toString())
+    const answer = result.body.toString()
+    using _reservation = reserveToParse(this.#host.memory, answer, jsonCost)
+    const response = keys.cleanIfError(answer)
     const meter = new AnswerMeter({ promptTokens: estimatePrompt(body) })
     meter.onData(Buffer.from(response))
     meter.onEnd()
@@ -141,8 +146,8 @@ function proxyUrlOf({ protocol }: URL, config: TransformerConfig): string | unde
   return `http://${formatAddress({ host: unbracketed(host), port: Number(config[`${scheme}_proxy_port`]) })}`
 }
 
-function contentOf(response: string): string {
-  const choices = tryParseObject(response)?.choices
+function contentOf(response: Json | undefined): string {
+  const choices = memberAt(response, ['choices'])
   const choice = Array.isArray(choices) ? choices[0] : undefined
   const content = memberAt(choice, ['message', 'content'])
   if (typeof content !== 'string') throw badPrompt("no 'choices' in upstream AI service response")

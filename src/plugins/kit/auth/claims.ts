@@ -1,5 +1,6 @@
 // Reads claims without rounding them. A 64-bit id that lost its last digits would be that of another user.
-import { exactDigitsOf, isObject, type Json, tryParseExact } from '../../../base/json.ts'
+import { isObject, type Json } from '../../../base/json.ts'
+import { exactDigitsOf, tryParseExact } from '../../../base/parsing/exact-json.ts'
 
 /** These members are compared with the clock, and some issuers write the largest integer for "never". */
 const timeNames = ['exp', 'nbf', 'iat', 'auth_time', 'expires_in']

@@ -1,6 +1,6 @@
 // Encrypts values so that only the holders of a key can read or make them.
 import { createCipheriv, createDecipheriv } from 'node:crypto'
-import { tryParseExact } from '../../../base/json.ts'
+import { tryParseExact } from '../../../base/parsing/exact-json.ts'
 import type { Random } from '../../../base/random.ts'
 
 const cipher = 'aes-256-gcm'

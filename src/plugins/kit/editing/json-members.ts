@@ -1,6 +1,10 @@
 // Edits the members of a JSON object in its text. Unchanged members keep their bytes, so numbers keep their
-// digits and nesting can be of any depth.
-import { isObject, type Json } from '../../../base/json.ts'
+// digits and nesting can be of any depth. The values are never built, so they cost no memory.
+import { isUtf8 } from 'node:buffer'
+import { countJson } from '../../../base/parsing/json-cost.ts'
+import { visitJson } from '../../../base/parsing/json-syntax.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { stringBytesOf } from '../../../base/parsing/text-cost.ts'
 import type { Editable } from './edits.ts'
 
 interface Member {
@@ -10,6 +14,27 @@ interface Member {
 
 export type Scalar = string | number | boolean
 
+/**
+ * Calls `use` with the members of a body, while the memory for them and for their edits is reserved. It gets
+ * undefined unless the body is a JSON object in UTF-8.
+ * @throws {ParseRejected}
+ */
+export function withJsonMembers<T>(
+  body: Buffer,
+  memory: ParseMemory,
+  use: (members: JsonMembers | undefined) => T,
+): T {
+  if (!isUtf8(body)) return use(undefined)
+  const text = body.toString().replace(/^\ufeff/, '')
+  using _reservation = reserveToParse(memory, text, editCost)
+  return use(JsonMembers.parse(text))
+}
+
+function editCost(text: string): number {
+  const { outerMembers, outerListStrings } = countJson(text)
+  return 2 * stringBytesOf(text) + 2 * text.length + outerMembers * 300 + outerListStrings * 90
+}
+
 export class JsonMembers implements Editable<Scalar> {
   #members: readonly Member[]
   #isChanged = false
@@ -18,15 +43,18 @@ export class JsonMembers implements Editable<Scalar> {
     this.#members = members
   }
 
-  /** Returns undefined unless the body is a JSON object in UTF-8. An empty body counts as an empty object. */
-  static parse(body: Buffer): JsonMembers | undefined {
-    try {
-      const text = new TextDecoder('utf-8', { fatal: true }).decode(body)
-      if (text === '') return new JsonMembers([])
-      return isObject(JSON.parse(text)) ? new JsonMembers(membersOf(text)) : undefined
-    } catch {
-      return undefined
-    }
+  /** Returns undefined unless the text is a JSON object. An empty text counts as an empty object. */
+  static parse(text: string): JsonMembers | undefined {
+    if (text === '') return new JsonMembers([])
+    if (!/^\s*\{/.test(text)) return undefined
+    const members: Member[] = []
+    const isValid = visitJson(text, (name, source) => members.push({ name: JSON.parse(name), source }))
+    return isValid ? new JsonMembers(members) : undefined
+  }
+
+  /** Returns the JSON text of the last member with that name, which is the one that `JSON.parse` keeps. */
+  sourceOf(name: string): string | undefined {
+    return this.#members.findLast((member) => member.name === name)?.source
   }
 
   has(name: string): boolean {
@@ -35,8 +63,13 @@ export class JsonMembers implements Editable<Scalar> {
 
   /** Returns the texts of members with that name, also those in a list. */
   values(name: string): string[] {
-    const sources = this.#members.filter((member) => member.name === name).map(({ source }) => source)
-    return sources.flatMap((source) => JSON.parse(source)).filter((value) => typeof value === 'string')
+    const texts: string[] = []
+    const addIfText = (source: string) => source.startsWith('"') && texts.push(JSON.parse(source))
+    for (const { source } of this.#members.filter((member) => member.name === name)) {
+      if (source.startsWith('[')) visitJson(source, (_, element) => addIfText(element))
+      else addIfText(source)
+    }
+    return texts
   }
 
   set(name: string, value: Scalar): void {
@@ -45,8 +78,7 @@ export class JsonMembers implements Editable<Scalar> {
 
   /** Turns the value into a list and appends to it; a missing one becomes a list, too. */
   append(name: string, value: Scalar): void {
-    const before = this.#members.findLast((member) => member.name === name)?.source
-    this.#put({ name, source: appended(before, JSON.stringify(value)) })
+    this.#put({ name, source: appended(this.sourceOf(name), JSON.stringify(value)) })
   }
 
   rename(name: string, to: string): void {
@@ -84,42 +116,6 @@ export class JsonMembers implements Editable<Scalar> {
 
 function appended(list: string | undefined, element: string): string {
   if (list === undefined) return `[${element}]`
-  const value = JSON.parse(list) as Json
-  if (!Array.isArray(value)) return `[${list},${element}]`
-  return value.length === 0 ? `[${element}]` : `${list.slice(0, -1)},${element}]`
-}
-
-/** @param text  a valid JSON object */
-function membersOf(text: string): Member[] {
-  const members: Member[] = []
-  let depth = 0
-  let from = 0
-  const take = (to: number) => {
-    if (text.slice(from, to).trim() !== '') members.push(memberOf(text.slice(from, to).trim()))
-    from = to + 1
-  }
-  for (let i = 0; i < text.length; i++) {
-    const char = text[i]
-    if (char === '"') i = endOfString(text, i)
-    else if (char === '{' || char === '[') {
-      if (depth++ === 0) from = i + 1
-    } else if (char === '}' || char === ']') {
-      if (--depth === 0) take(i)
-    } else if (char === ',' && depth === 1) take(i)
-  }
-  return members
-}
-
-/** @param text  `"name" : value` */
-function memberOf(text: string): Member {
-  const end = endOfString(text, 0)
-  const source = text.slice(text.indexOf(':', end) + 1).trim()
-  return { name: JSON.parse(text.slice(0, end + 1)) as string, source }
-}
-
-/** Returns the index of the closing quote. */
-function endOfString(text: string, start: number): number {
-  let i = start + 1
-  while (i < text.length && text[i] !== '"') i += text[i] === '\\' ? 2 : 1
-  return i
+  if (!list.startsWith('[')) return `[${list},${element}]`
+  return /^\[\s*\]$/.test(list) ? `[${element}]` : `${list.slice(0, -1)},${element}]`
 }

@@ -1,8 +1,13 @@
 // Bodies that consist of named values: forms, multipart forms and JSON objects.
+
+import { multipartCost } from '../../../base/parsing/multipart-cost.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { formCost } from '../../../base/parsing/text-cost.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import { parseMemoryOf } from '../../api/shipped.ts'
 import { Parameters } from '../query.ts'
 import type { Editable } from './edits.ts'
-import { JsonMembers } from './json-members.ts'
+import { withJsonMembers } from './json-members.ts'
 import { isJsonType } from './json-type.ts'
 import { Multipart } from './multipart.ts'
 
@@ -14,26 +19,48 @@ export interface NamedValues extends Editable {
 }
 
 /**
- * Returns a parser for the request's Content-Type. The parser returns undefined for a malformed body.
- * Compressed bodies and unknown types have no parser.
+ * Parses a body and calls `use`, which must not wait, while the memory for both is reserved. `use` gets
+ * undefined for a malformed body.
+ * @throws {ParseRejected}
  */
-export function bodyReader({
-  headers,
-}: Pick<PluginRequest, 'headers'>): ((body: Buffer) => NamedValues | undefined) | undefined {
+export type BodyReader = <T>(body: Buffer, use: (values: NamedValues | undefined) => T) => T
+
+type Parser = <T>(
+  body: Buffer,
+  memory: ParseMemory,
+  use: (values: NamedValues | undefined) => T,
+  type: string,
+) => T
+
+/** Returns a reader for the request's Content-Type. Compressed bodies and unknown types have none. */
+export function bodyReader(request: Pick<PluginRequest, 'headers'>): BodyReader | undefined {
+  const { headers } = request
   const coding = headers.get('content-encoding')?.trim().toLowerCase() ?? 'identity'
   const type = headers.get('content-type') ?? ''
-  const read = readerFor(type.toLowerCase())
-  return coding === 'identity' && read ? (body) => read(body, type) : undefined
+  const parse = parserFor(type.toLowerCase())
+  if (coding !== 'identity' || !parse) return undefined
+  return (body, use) => parse(body, parseMemoryOf(request), use, type)
 }
 
-function readerFor(type: string): ((body: Buffer, type: string) => NamedValues | undefined) | undefined {
+function parserFor(type: string): Parser | undefined {
   // The type itself decides before its parameters: a boundary can have any text.
-  const form = formReaders.find(([known]) => type.trimStart().startsWith(known))
-  if (!form && isJsonType(type)) return JsonMembers.parse
-  return (form ?? formReaders.find(([known]) => type.includes(known)))?.[1]
+  const form = formParsers.find(([known]) => type.trimStart().startsWith(known))
+  if (!form && isJsonType(type)) return withJsonMembers
+  return (form ?? formParsers.find(([known]) => type.includes(known)))?.[1]
 }
 
-const formReaders = [
-  ['application/x-www-form-urlencoded', (body: Buffer) => new Parameters(body.toString('latin1'))],
-  ['multipart/form-data', Multipart.parse],
+const withParameters: Parser = (body, memory, use) => {
+  const text = body.toString('latin1')
+  using _reservation = reserveToParse(memory, text, (form) => formCost(form, 130) + 2 * form.length)
+  return use(new Parameters(text))
+}
+
+const withParts: Parser = (body, memory, use, type) => {
+  using _reservation = reserveToParse(memory, body, () => multipartCost(body, type))
+  return use(Multipart.parse(body, type))
+}
+
+const formParsers = [
+  ['application/x-www-form-urlencoded', withParameters],
+  ['multipart/form-data', withParts],
 ] as const

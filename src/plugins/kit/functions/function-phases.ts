@@ -1,4 +1,6 @@
 // The phases of a plugin whose cloud function stands in for the service.
+
+import { ParseRejected } from '../../../base/parsing/parse-memory.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import {
   attemptOf,
@@ -55,7 +57,7 @@ export function functionPhases<Config>(
             holdBodyOf(request).count(answer.body.length)
             return answer
           } catch (error) {
-            if (error instanceof Refusal) throw error
+            if (error instanceof Refusal || error instanceof ParseRejected) throw error
             failures.add(1, error)
             throw new Refusal(500, 'An unexpected error occurred')
           }

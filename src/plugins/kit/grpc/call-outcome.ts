@@ -1,6 +1,7 @@
 // Follows the response to a call of gRPC, for clients that cannot read its trailers.
 
 import { describeError } from '../../../base/errors.ts'
+import { type ParseMemory, ParseRejected } from '../../../base/parsing/parse-memory.ts'
 import { BodyBudgetSpent, type BodyHold } from '../../api/body-hold.ts'
 import type { PluginHeaders, ResponseObserver } from '../../api/request.ts'
 import { InvalidResponse } from '../../api/response.ts'
@@ -14,12 +15,14 @@ const notMetadata = /^(?:content-.*|date|server|set-cookie|trailer|grpc-(?:accep
 
 export class CallOutcome implements ResponseObserver {
   readonly #hold: BodyHold
+  readonly #memory: ParseMemory
   #hasResponse = false
   #coding: string | undefined
   readonly #trailers = new Map<string, string>(statusNames.map((name) => [name, '']))
 
   /** @param hold  counts the message that is being translated */
-  constructor(hold: BodyHold) {
+  constructor(hold: BodyHold, memory: ParseMemory) {
+    this.#memory = memory
     this.#hold = hold
   }
 
@@ -60,13 +63,13 @@ export class CallOutcome implements ResponseObserver {
     return this.#trailers
   }
 
-  /** @throws {InvalidResponse} for a message that cannot be read, {BodyBudgetSpent} */
+  /** @throws {InvalidResponse} for a message that cannot be read, {BodyBudgetSpent}, {ParseRejected} */
   async *jsonMessages(body: AsyncIterable<Buffer>, method: JsonMethod): AsyncGenerator<string, void> {
     try {
       for await (const message of readMessages(body, this.#coding, this.#hold))
-        yield method.decodeResponse(message)
+        yield method.decodeResponse(message, this.#memory)
     } catch (cause) {
-      if (cause instanceof BodyBudgetSpent) throw cause
+      if (cause instanceof BodyBudgetSpent || cause instanceof ParseRejected) throw cause
       throw new InvalidResponse(`a message of gRPC cannot be translated: ${describeError(cause)}`, { cause })
     }
   }

@@ -8,9 +8,11 @@ import type {
   Service,
   Type,
 } from 'protobufjs'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { checkEnumNames } from './enum-names.ts'
 import { quoteLongIntegers, shortenFloats } from './json-numbers.ts'
 import { toStrictJson } from './lenient-json.ts'
+import { MessageCosts } from './message-costs.ts'
 import { readProto } from './proto-file.ts'
 
 export interface JsonMethod {
@@ -19,10 +21,10 @@ export interface JsonMethod {
   readonly input: Type
   /** True if it can respond with several messages. */
   readonly isStream: boolean
-  /** @throws {Error} if it is not JSON of the method's request */
-  encodeRequest(json: string): Uint8Array
-  /** @throws {Error} if it is not a response of the method */
-  decodeResponse(message: Uint8Array): string
+  /** @throws {Error} if it is not JSON of the method's request, {ParseRejected} */
+  encodeRequest(json: string, memory: ParseMemory): Uint8Array
+  /** @throws {Error} if it is not a response of the method, {ParseRejected} */
+  decodeResponse(message: Uint8Array, memory: ParseMemory): string
 }
 
 /** By path, e.g. `/helloworld.Greeter/SayHello`. */
@@ -35,7 +37,9 @@ export async function readMethods(path: string): Promise<JsonMethods> {
   const root = await readProto(path)
   const { default: protoJson } = await import('protobufjs/ext/protojson.js')
   const definitions = definitionsIn(root)
-  for (const type of definitions.filter((each) => 'fieldsArray' in each)) writeFloats(type as Type)
+  const types = definitions.filter((each) => 'fieldsArray' in each) as Type[]
+  const costs = new MessageCosts(types)
+  for (const type of types) writeFloats(type)
   writeGoogleTypes(root, protoJson)
   const services = definitions.filter((each) => 'methodsArray' in each) as Service[]
   const methods = services.flatMap((service) =>
@@ -45,13 +49,17 @@ export async function readMethods(path: string): Promise<JsonMethods> {
         definition: method,
         input,
         isStream: method.responseStream === true,
-        encodeRequest: (given) => {
+        encodeRequest: (given, memory) => {
+          using _reservation = reserveToParse(memory, given, () => costs.encodingCost(given))
           const json = toStrictJson(input, given)
           const message = protoJson.fromJsonString(input, quoteLongIntegers(input, json), fromJson)
           checkEnumNames(input, JSON.parse(json))
           return input.encode(message).finish()
         },
-        decodeResponse: (message) => JSON.stringify(output.toObject(output.decode(message), asJson), exact),
+        decodeResponse: (message, memory) => {
+          using _reservation = costs.reserveToDecode(output, message, memory)
+          return JSON.stringify(output.toObject(output.decode(message), asJson), exact)
+        },
       }
       return [`/${service.fullName.slice(1)}/${method.name}`, translator] as const
     }),

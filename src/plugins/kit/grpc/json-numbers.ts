@@ -1,6 +1,13 @@
 // Keeps the digits of numbers between JSON and Protocol Buffers, where the numbers of JavaScript would change
 // them.
 import type { Field, Type } from 'protobufjs'
+import {
+  exactNumbersCost,
+  keptNumbers,
+  longNumberStart,
+  tryParseExact,
+} from '../../../base/parsing/exact-json.ts'
+import { countJson, type JsonCounts, jsonCost, rewriteCost } from '../../../base/parsing/json-cost.ts'
 
 /**
  * Turns the integers of 64-bit fields into texts where a number would be rounded. Both forms are valid.
@@ -13,15 +20,34 @@ export function quoteLongIntegers(type: Type, json: string): string {
   )
 }
 
+/** `JSON.stringify` would also drop the sign of -0. */
+const fragileNumbers = keptNumbers(`${longNumberStart}|-0`)
+
 /**
- * Parses JSON for `JSON.stringify`. Numbers keep their text, since JavaScript would round a 64-bit integer.
+ * Parses JSON for `JSON.stringify`. Long numbers keep their text, since a double would round them.
  * @throws {SyntaxError}
  */
 export function parseWithRawNumbers(json: string): unknown {
-  const { rawJSON } = JSON as unknown as { rawJSON(source: string): unknown }
-  return JSON.parse(json, (_name, value, { source = '' }: { source?: string } = {}) =>
-    typeof value === 'number' ? rawJSON(source) : value,
+  const isNumber = /^\s*[-\d][\d.eE+-]*\s*$/.test(json)
+  const value = tryParseExact(isNumber ? `[${json}]` : json, fragileNumbers)
+  // The second parse throws the error that describes the text.
+  if (value === undefined) return JSON.parse(json)
+  return isNumber ? (value as unknown[])[0] : value
+}
+
+/** The cost of `parseWithRawNumbers`, and of writing its result. */
+export function rawNumbersCost(json: string, counts = countJson(json)): number {
+  return (
+    jsonCost(json, counts) +
+    exactNumbersCost(json, fragileNumbers) +
+    rewriteCost(json, counts) -
+    2 * json.length
   )
+}
+
+/** The cost of `quoteLongIntegers`. Its reviver makes V8 note the source of each value. */
+export function quotingIntegersCost(json: string, counts: JsonCounts): number {
+  return /\d{16}/.test(json) ? rawNumbersCost(json, counts) + counts.values * 70 + counts.containers * 140 : 0
 }
 
 function keepDigits(_name: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {

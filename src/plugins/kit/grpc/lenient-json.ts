@@ -2,7 +2,8 @@
 // which Kong also sends, and `{}` for an empty list, as Lua writes it.
 import type { Type } from 'protobufjs'
 import { isObject } from '../../../base/json.ts'
-import { convertMember, parseWithRawNumbers } from './json-numbers.ts'
+import type { JsonCounts } from '../../../base/parsing/json-cost.ts'
+import { convertMember, parseWithRawNumbers, rawNumbersCost } from './json-numbers.ts'
 
 const mayBeLenient = /\{\s*\}|T[\d:.]+"/
 const withoutZone = /^\d{4}-\d\d-\d\dT[\d:.]+$/
@@ -10,6 +11,10 @@ const withoutZone = /^\d{4}-\d\d-\d\dT[\d:.]+$/
 /** @throws {SyntaxError} if it is not JSON */
 export function toStrictJson(type: Type, json: string): string {
   return mayBeLenient.test(json) ? JSON.stringify(toStrict(type, parseWithRawNumbers(json))) : json
+}
+
+export function strictJsonCost(json: string, counts: JsonCounts): number {
+  return mayBeLenient.test(json) ? rawNumbersCost(json, counts) : 0
 }
 
 function toStrict(type: Type, message: unknown): unknown {

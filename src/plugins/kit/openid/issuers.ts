@@ -2,6 +2,8 @@
 import QuickLRU from 'quick-lru'
 import { type JsonObject, tryParseObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
+import { exactJsonCost } from '../../../base/parsing/json-body.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { BadToken, type Token } from '../auth/token.ts'
@@ -19,7 +21,7 @@ export type Metadata = JsonObject & { readonly issuer: string }
 
 export type IssuersHost = Pick<
   NodeHost,
-  'clock' | 'logger' | 'authorities' | 'outgoingProxy' | 'cacheShare' | 'lookup'
+  'clock' | 'logger' | 'authorities' | 'outgoingProxy' | 'cacheShare' | 'lookup' | 'memory'
 >
 
 interface Documents {
@@ -123,6 +125,7 @@ export class Issuers {
         timeoutMs: settings.timeout,
         skipsVerification: !settings.ssl_verify,
       })
+      .then((result) => requireParsable(result, this.#host.memory))
       .catch((error: Error) => {
         throw error instanceof Refusal ? error : this.away(call.url, error.message)
       })
@@ -202,6 +205,15 @@ export class Issuers {
     if (value) return value
     throw this.away(url, 'the response is not a JSON object')
   }
+}
+
+/**
+ * The OpenID library parses a response itself, up to three times and between waits. So the memory is only
+ * checked here, and a response that does not fit counts as an outage of the issuer.
+ */
+function requireParsable(result: HttpResult, memory: ParseMemory): HttpResult {
+  using _reservation = reserveToParse(memory, result.body, (body) => 3 * exactJsonCost(body.toString()))
+  return result
 }
 
 export function isAllowedIssuer(

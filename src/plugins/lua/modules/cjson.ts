@@ -2,8 +2,9 @@ import { LuaFault } from '../runtime/errors.ts'
 import { type LuaLibrary, namesOf } from '../runtime/library.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'
 import { decodeJson, defaultJsonOptions, encodeJson } from './json.ts'
+import type { ModuleContext } from './module-context.ts'
 
-const cjson: LuaLibrary<unknown> = {
+const cjson: LuaLibrary<ModuleContext> = {
   name: 'cjson',
   kind: 'module',
   names: [
@@ -28,7 +29,8 @@ const cjson: LuaLibrary<unknown> = {
         precision: checkPrecision(precision),
         convertsSparse: convertsSparse === true,
       }),
-    decode: (_, text, marksArrays) => decodeJson(stringArgument(text, 1, 'decode'), marksArrays === true),
+    decode: ({ host }, text, marksArrays) =>
+      decodeJson(stringArgument(text, 1, 'decode'), marksArrays === true, host.memory),
   },
   source: `
 local _, host = ...

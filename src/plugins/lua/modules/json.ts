@@ -1,5 +1,9 @@
 // JSON as OpenResty's lua-cjson writes and reads it. Both directions work on bytes, and neither checks their
 // UTF-8.
+
+import { countJson } from '../../../base/parsing/json-cost.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { bytesPerMatch, countOf } from '../../../base/parsing/text-cost.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { checkDecodedValues, type HostValue, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
 import { formatDigits, toBytes } from '../strings.ts'
@@ -90,10 +94,18 @@ function arrayLength(table: LuaTable, options: JsonOptions): number | undefined 
 
 /**
  * @param marksArrays  true if arrays get cjson's `array_mt`, so that an empty one is written as `[]` again
- * @throws {LuaFault}
+ * @throws {LuaFault}, and {ParseRejected}, which `pcall` cannot catch
  */
-export function decodeJson(bytes: string, marksArrays = false): HostValue {
+export function decodeJson(bytes: string, marksArrays: boolean, memory: ParseMemory): HostValue {
+  using _reservation = reserveToParse(memory, bytes, decodingCost)
   return new JsonReader(bytes, marksArrays).readAll()
+}
+
+/** Covers the tables in JavaScript, and their copy in Lua's memory. */
+function decodingCost(bytes: string): number {
+  const { values, containers, strings, members, nameBytes } = countJson(bytes)
+  const valueBytes = values * 105 + containers * 220 + strings * 50 + members * 20 + nameBytes / 2
+  return 2 * bytes.length + valueBytes + countOf(bytes, '\\') * bytesPerMatch
 }
 
 const tokenNames: Readonly<Record<string, string>> = {

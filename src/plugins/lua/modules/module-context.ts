@@ -4,7 +4,7 @@ import { LuaFault } from '../runtime/errors.ts'
 /** Lua also runs in the main thread and in commands, which have no more than this. */
 export type ModuleHost = Pick<
   NodeHost,
-  'logger' | 'clock' | 'random' | 'lua' | 'authorities' | 'calls' | 'lookup'
+  'logger' | 'clock' | 'random' | 'lua' | 'authorities' | 'calls' | 'lookup' | 'memory'
 >
 
 export interface CallIdentity {

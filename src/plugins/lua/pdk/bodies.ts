@@ -1,4 +1,7 @@
 // Bodies as tables: forms, JSON and multipart forms.
+
+import { multipartCost } from '../../../base/parsing/multipart-cost.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { Multipart, readParts } from '../../kit/editing/multipart.ts'
 import { decodeJson, encodeJson } from '../modules/json.ts'
 import { LuaFault } from '../runtime/errors.ts'
@@ -11,16 +14,19 @@ const form = 'application/x-www-form-urlencoded'
 const json = 'application/json'
 const multipart = 'multipart/form-data'
 
-/** Returns the table, the error and the media type, as `kong.request.get_body` does. */
-export function parseBody(body: Buffer, contentType: string | undefined): Results {
+/**
+ * Returns the table, the error and the media type, as `kong.request.get_body` does.
+ * @throws {ParseRejected} rather than return an error, since a guard may let a body pass that it cannot read
+ */
+export function parseBody(body: Buffer, contentType: string | undefined, memory: ParseMemory): Results {
   if (contentType === undefined) return results(undefined, 'missing content type')
   const type = mediaTypeOf(contentType)
   const parsed = (table: HostValue, mediaType: string, error?: string) =>
     results(table, table === undefined ? error : undefined, mediaType)
-  if (type.startsWith(form)) return parsed(decodeArguments(body.toString('latin1')), form)
-  if (type.startsWith(json)) return parsed(parseJson(body), json, 'invalid json body')
+  if (type.startsWith(form)) return parsed(decodeArguments(body.toString('latin1'), memory), form)
+  if (type.startsWith(json)) return parsed(parseJson(body, memory), json, 'invalid json body')
   if (type.startsWith(multipart))
-    return parsed(parseMultipart(body, contentType), multipart, 'unable to decode multipart body')
+    return parsed(parseMultipart(body, contentType, memory), multipart, 'unable to decode multipart body')
   return results(undefined, `unsupported content type '${contentType}'`, type)
 }
 
@@ -29,9 +35,9 @@ export function isParsedType(contentType = ''): boolean {
   return [form, json, multipart].some((type) => mediaTypeOf(contentType).startsWith(type))
 }
 
-function parseJson(body: Buffer): HostValue {
+function parseJson(body: Buffer, memory: ParseMemory): HostValue {
   try {
-    const value = decodeJson(body.toString('latin1'), true)
+    const value = decodeJson(body.toString('latin1'), true, memory)
     return typeof value === 'object' && value !== null ? value : undefined
   } catch (error) {
     if (error instanceof LuaFault) return undefined
@@ -39,7 +45,8 @@ function parseJson(body: Buffer): HostValue {
   }
 }
 
-function parseMultipart(body: Buffer, contentType: string): HostValue {
+function parseMultipart(body: Buffer, contentType: string, memory: ParseMemory): HostValue {
+  using _reservation = reserveToParse(memory, body, () => multipartCost(body, contentType))
   const parts = readParts(body, contentType)
   return parts && groupArguments(parts.map(([name, bytes]) => [toBytes(name), bytes]))
 }

@@ -73,10 +73,10 @@ function parsedBodyOf(
   const contentType = typeof givenType === 'string' ? givenType : state.fields.all('content-type')[0]
   const length = Number(state.request.headers.get('content-length') ?? 0)
   if (isParsedType(contentType) || length <= context.thread.options.heldBytesMax)
-    return withRequestBody(context, bytesMax, (body) => parseBody(body, contentType))
+    return withRequestBody(context, bytesMax, (body) => parseBody(body, contentType, context.host.memory))
   // A large upload of another type streams through, unless the code goes on to ask for its bytes.
   state.isBodySkipped = true
-  return parseBody(Buffer.alloc(0), contentType)
+  return parseBody(Buffer.alloc(0), contentType, undefined)
 }
 
 /** @param bytesMax  Kong gives nil for a larger body, with which a client could pad its way past a guard */

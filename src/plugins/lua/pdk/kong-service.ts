@@ -1,6 +1,7 @@
 // `kong.service` changes the destination and the content of the upstream request, and reads the service's own
 // response.
 
+import { parseMemoryOf } from '../../api/shipped.ts'
 import { withoutParameter } from '../../kit/query.ts'
 import { changeService } from '../../kit/service-change.ts'
 import { LuaFault } from '../runtime/errors.ts'
@@ -157,6 +158,7 @@ export const kongServiceResponse: LuaLibrary<PdkContext> = {
       parseBody(
         serviceBodyOf(state),
         typeof type === 'string' ? type : serviceHeaderOf(state, 'content-type'),
+        parseMemoryOf(state.request),
       ),
     ),
   },

@@ -43,6 +43,7 @@ export class LuaThread implements ThreadServices {
       libraries: luaLibraries,
       clock: this.host.clock,
       bounds: this.options.bounds,
+      memory: this.host.memory,
       refusalOfModule: (name) => this.#refusalOf(name),
       findModule: (name, { modules }) => modules?.(name),
       isolatesSnippets: this.isolatesSnippets,

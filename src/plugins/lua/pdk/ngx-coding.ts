@@ -10,11 +10,11 @@ import { encodeArguments, escapeComponent, percentEncode, readArguments } from '
 /** nginx takes nil for an empty string here, and a boolean for its name. */
 function ofString(
   name: string,
-  convert: (bytes: string, second: LuaValue) => HostResult,
+  convert: (bytes: string, second: LuaValue, context: PdkContext) => HostResult,
 ): Record<string, PdkFunction> {
   const bytesOf = (value: LuaValue) =>
     typeof value === 'boolean' ? String(value) : stringArgument(value ?? '', 1, name)
-  return { [name]: (_, value, second) => convert(bytesOf(value), second) }
+  return { [name]: (context, value, second) => convert(bytesOf(value), second, context) }
 }
 
 const bufferOf = (bytes: string) => Buffer.from(bytes, 'latin1')
@@ -34,7 +34,7 @@ export const ngxCoding: LuaLibrary<PdkContext> = {
     ),
     ...ofString('unescape_uri', unescapeComponent),
     encode_args: (_, table) => encodeArguments(table),
-    ...ofString('decode_args', readArguments),
+    ...ofString('decode_args', (bytes, most, { host }) => readArguments(bytes, most, host.memory)),
     ...ofString('md5', (bytes) => digestOf('md5', bytes).toString('hex')),
     ...ofString('md5_bin', (bytes) => digestOf('md5', bytes)),
     ...ofString('sha1_bin', (bytes) => digestOf('sha1', bytes)),

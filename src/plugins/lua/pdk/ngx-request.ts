@@ -74,7 +74,7 @@ export const ngxReq: LuaLibrary<PdkContext> = {
       context.stateIn(withRequest)
       const body = knownBodyOf(context, 'ngx.req.get_post_args')
       if (!body) throw new LuaFault('no request body found; maybe you should turn on lua_need_request_body?')
-      return readArguments(body.toString('latin1'), most)
+      return readArguments(body.toString('latin1'), most, context.host.memory)
     },
   },
   internals: {

@@ -1,4 +1,7 @@
 // Percent-encoding and query strings as nginx has them. Each character is one byte.
+
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { formCost } from '../../../base/parsing/text-cost.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type Results, results } from '../runtime/library.ts'
 import { checkDecodedValues, decodedValuesMax, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
@@ -17,14 +20,20 @@ export function escapeTarget(bytes: string): string {
   return bytes.replace(/[^\w\-.~%!$&'()*+,/:;=?@[\]]/g, percentEncode)
 }
 
+/** Covers a pair in JavaScript, and its copy in Lua's memory. */
+const bytesPerArgument = 350
+
 type Argument = string | true
 export type Arguments = Map<string, Argument | Argument[]>
 
 /**
  * Reads `a=1&a=2&b` as `{ a = { '1', '2' }, b = true }`. Kong stops after 100, which lets a client hide one
  * from a guard.
+ * @param memory  needed for text that can be as large as a body
+ * @throws {ParseRejected}
  */
-export function decodeArguments(query = ''): Arguments {
+export function decodeArguments(query = '', memory?: ParseMemory): Arguments {
+  using _reservation = reserveToParse(memory, query, () => formCost(query, bytesPerArgument))
   const parts = query.split('&', decodedValuesMax + 1)
   checkDecodedValues(parts.length)
   return groupArguments(argumentPairs(parts))
@@ -34,8 +43,8 @@ export function decodeArguments(query = ''): Arguments {
  * Returns all arguments, and nginx's `truncated` if they are more than the code's own limit, since a guard
  * may refuse them then.
  */
-export function readArguments(query: string | undefined, most: LuaValue): Results {
-  const decoded = decodeArguments(query)
+export function readArguments(query: string | undefined, most: LuaValue, memory?: ParseMemory): Results {
+  const decoded = decodeArguments(query, memory)
   const isOver = Number(most) > 0 && [...decoded.values()].flat().length > Number(most)
   return isOver ? results(decoded, 'truncated') : results(decoded)
 }

@@ -2,6 +2,7 @@
 // fails, it waits for a promise, or it is ended from outside. The last two yield, so that `pcall` cannot
 // intercept them.
 
+import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import { type WithSecrets, withoutSecrets } from '../../../base/secret-text.ts'
 import { toBytes, toText } from '../strings.ts'
 import { BoundReached, Budget, instructionsPerCheck, type LuaBounds } from './budget.ts'
@@ -59,7 +60,7 @@ export class Machine<Context> {
   #caller: Thread = 0
 
   /** @param afterShortage  called after a call during which the memory could not grow */
-  constructor(bounds: LuaBounds, afterShortage: () => void) {
+  constructor(bounds: LuaBounds, afterShortage: () => void, memory?: ParseMemory) {
     this.#bounds = bounds
     this.#afterShortage = afterShortage
     this.instance = new LuaInstance(bounds.memoryBytes, {
@@ -67,7 +68,7 @@ export class Machine<Context> {
       resume: (L, id) => this.#dispatch(L, () => this.#continue(L, id)),
       hook: (L) => void this.#dispatch(L, countInstructions),
     })
-    this.stack = new Stack(this.instance)
+    this.stack = new Stack(this.instance, memory)
   }
 
   call(fn: LuaRef, args: readonly HostValue[], context: Context, mayWait: boolean) {

@@ -1,6 +1,7 @@
 // A Lua for the code of users: it has LuaJIT's habits and the given libraries, and it runs within bounds.
 import type { Clock } from '../../../base/clock.ts'
 import { once } from '../../../base/packages.ts'
+import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import { defaultBounds, type LuaBounds } from './budget.ts'
 import { translate } from './compiler.ts'
 import { Machine } from './machine.ts'
@@ -10,6 +11,8 @@ import type { HostValue, LuaRef, LuaValue } from './values.ts'
 
 export interface LuaRuntimeOptions<Context> extends RealmOptions<Context> {
   readonly bounds?: Partial<LuaBounds>
+  /** The budget for copies of large tables, which lie outside of Lua's own memory. */
+  readonly memory?: ParseMemory
   /** Drops optional work before the runtime is given up. Returns false if there is none left. */
   shed?(): boolean
 }
@@ -44,10 +47,11 @@ export class LuaRuntime<Context> {
   constructor(options: LuaRuntimeOptions<Context>) {
     this.#bounds = { ...defaultBounds, ...options.bounds }
     this.#clock = options.clock
-    this.#machine = new Machine(this.#bounds, () => {
+    const afterShortage = () => {
       while (!this.#isFull && this.collectGarbage() > this.#bounds.memoryBytes * liveShareMax)
         this.#isFull = !options.shed?.()
-    })
+    }
+    this.#machine = new Machine(this.#bounds, afterShortage, options.memory)
     const [newRealm, measure, identity] = this.#runPrelude()
     this.#measure = measure
     this.#identity = identity

@@ -1,5 +1,6 @@
 // Copies values between JavaScript and the stack of a Lua thread.
 import assert from 'node:assert'
+import { checkMemory, type ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import type { Budget } from './budget.ts'
 import { type CApi, type LuaInstance, registryIndex, type Thread, Type, typeNames } from './c-api.ts'
 import { LuaFault } from './errors.ts'
@@ -15,6 +16,13 @@ const depthMax = 1000
  */
 const instructionsPerEntry = 10
 const bytesPerInstruction = 16
+
+/**
+ * The size of a table is unknown until it is copied, so the memory is checked as the copy grows. Each check
+ * covers the next entries, and the text that an encoder makes of all entries so far.
+ */
+const entriesPerMemoryCheck = 20_000
+const bytesPerEntry = { copied: 300, encoded: 60 }
 
 class Reference implements LuaRef {
   readonly type: string
@@ -42,8 +50,11 @@ export class Stack {
   readonly #api: CApi
   readonly #addresses: { readonly arrayMark: number; readonly holdMark: number }
   readonly #unreachable = new FinalizationRegistry<number>((slot) => this.#free(slot))
+  readonly #memory: ParseMemory
+  #entriesCopied = 0
 
-  constructor(instance: LuaInstance) {
+  constructor(instance: LuaInstance, memory: ParseMemory) {
+    this.#memory = memory
     const { api, main } = instance
     this.#instance = instance
     this.#api = api
@@ -136,16 +147,23 @@ export class Stack {
       this.#api.lua_rawgeti(L, index, 1n)
       return this.popReference(L)
     }
+    if (depth === 0) this.#entriesCopied = 0
     const table = new LuaTable()
     table.markedAsArray = metatable === this.#addresses.arrayMark
     this.#api.lua_pushnil(L)
     const key = this.#api.lua_gettop(L)
     while (this.#api.lua_next(L, index)) {
       budget.spend(instructionsPerEntry)
+      if (++this.#entriesCopied % entriesPerMemoryCheck === 0) this.#checkMemory()
       table.set(this.read(L, key, budget, depth + 1), this.read(L, key + 1, budget, depth + 1))
       this.#api.lua_settop(L, key)
     }
     return table
+  }
+
+  #checkMemory(): void {
+    const { copied, encoded } = bytesPerEntry
+    checkMemory(this.#memory, entriesPerMemoryCheck * copied + this.#entriesCopied * encoded)
   }
 
   #metatableOf(L: Thread, index: number): number | undefined {

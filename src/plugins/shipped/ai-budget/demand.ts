@@ -1,8 +1,10 @@
 // Estimates the tokens that a request can use, before it is sent.
+
+import type { JsonObject } from '../../../base/json.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import { answerLimitOf } from '../../kit/ai/answer-limit.ts'
-import { endpointOf, type ProviderAddress } from '../../kit/ai/endpoints.ts'
-import { requirePrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
+import { type Endpoint, endpointOf, type ProviderAddress } from '../../kit/ai/endpoints.ts'
+import { requirePrompt, reserveForPrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
 import { meterOf } from '../../kit/ai/usage-meter.ts'
 import type { BudgetConfig } from './budget-fields.ts'
 
@@ -39,7 +41,7 @@ export async function demandOf(request: TypedRequest, config: BudgetConfig): Pro
   meter.budget = { tokens, choices, limitsAnswer, fileTokens: config.file_tokens }
   meter.mayAskForUsage &&= config.include_usage
   request.lateReader = (cause) => meter.lateReader(cause)
-  const prepared = meter.prepare(prompt, endpoint)
+  const prepared = prepare(request, prompt, endpoint)
   // ai-proxy prepares each attempt for its own provider. Otherwise the prompt is encoded anew even if it is
   // unchanged, so that a provider cannot read another value of a member that the client has sent twice.
   if (!meter.providers && endpoint) writePrompt(request, prepared)
@@ -48,6 +50,12 @@ export async function demandOf(request: TypedRequest, config: BudgetConfig): Pro
   const { promptTokens } = meter.answer.usage
   const most = promptTokens + tokens * choices
   return { least: asked !== undefined || limitsAnswer ? most : promptTokens, most }
+}
+
+/** Estimating the tokens writes the whole prompt. */
+function prepare(request: TypedRequest, prompt: JsonObject, endpoint: Endpoint | undefined): JsonObject {
+  using _reservation = reserveForPrompt(request)
+  return meterOf(request).prepare(prompt, endpoint)
 }
 
 function addressOf({ service, path, query }: TypedRequest): ProviderAddress {

@@ -1,9 +1,17 @@
 // Collects the texts of a prompt, and compares them with the patterns. An unreadable prompt is refused.
 import { isObject, type Json, type JsonObject, memberAt, stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
+import { bytesPerMatch } from '../../../base/parsing/text-cost.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import type { LlmFormat } from '../../kit/ai/llm-fields.ts'
-import { badPrompt, hasOtherSpelling, requirePrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
+import {
+  badPrompt,
+  hasOtherSpelling,
+  type PromptSize,
+  requirePrompt,
+  reserveForPrompt,
+  writePrompt,
+} from '../../kit/ai/prompt-body.ts'
 import { compilePromptPattern } from './prompt-pattern.ts'
 
 interface GuardConfig {
@@ -40,6 +48,13 @@ const patternsOf = memoize(({ allow_patterns, deny_patterns }: GuardConfig) => (
 
 export async function checkPrompt(request: PluginRequest, config: GuardConfig): Promise<undefined> {
   const prompt = await requirePrompt(request)
+  checkTexts(request, prompt, config)
+  // Of a member that the client has sent twice, the provider must get only the checked value.
+  writePrompt(request, prompt)
+}
+
+function checkTexts(request: PluginRequest, prompt: JsonObject, config: GuardConfig): void {
+  using _reservation = reserveForPrompt(request, checkCost)
   const { allowed, denied } = patternsOf(config)
   const messages = checkedMessages(prompt, config)
   if (sideTexts(prompt, messages).some((text) => denied.some((matches) => matches(text)))) refuse()
@@ -48,8 +63,11 @@ export async function checkPrompt(request: PluginRequest, config: GuardConfig): 
     if (denied.some((matches) => matches(text))) refuse()
     if (allowed.length > 0 && !allowed.some((matches) => matches(text))) refuse()
   }
-  // Of a member that the client has sent twice, the provider must get only the checked value.
-  writePrompt(request, prompt)
+}
+
+/** The check copies each message, lists each string, and joins the texts twice. */
+function checkCost({ textBytes, values, strings, nameBytes, escapes }: PromptSize): number {
+  return 2 * textBytes + values * 12 + strings * 125 + 3 * nameBytes + escapes * bytesPerMatch
 }
 
 /** Patterns that were written for Kong expect the newest message first, and a space after each. */

@@ -2,7 +2,7 @@
 import { isEmptyList, isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import type { LogRecord } from '../../api/request.ts'
 import { holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
-import { badPrompt, requirePrompt } from '../../kit/ai/prompt-body.ts'
+import { badPrompt, requirePrompt, reserveForPrompt } from '../../kit/ai/prompt-body.ts'
 import { withEscapedBreaks } from '../../kit/lenient-json.ts'
 
 interface TemplateConfig {
@@ -23,6 +23,7 @@ export async function renderPrompt(request: TypedRequest, config: TemplateConfig
   }
   const found = config.templates.find((template) => template.name === name)
   if (!found) throw badPrompt(`could not find template name [${name}]`)
+  using _reservation = reserveForPrompt(request, ({ writeBytes, strings }) => writeBytes + strings * 200)
   request.setBody(Buffer.from(render(found.template, valuesOf(prompt.properties ?? {}))))
 }
 

@@ -6,7 +6,7 @@ import { type Json, mapObject } from '../../../base/json.ts'
 import type { TypedRequest, WrittenPairs } from '../../api/shipped.ts'
 import { apiKeyOf } from '../../kit/ai/key-filter.ts'
 import type { Provider } from '../../kit/ai/llm-fields.ts'
-import { badPrompt, readPrompt } from '../../kit/ai/prompt-body.ts'
+import { badPrompt, readPrompt, reserveForPrompt } from '../../kit/ai/prompt-body.ts'
 import type { ProviderRequest } from '../../kit/ai/provider-call.ts'
 import { hasHiddenParent } from '../../kit/client-url.ts'
 import { type GatewayCredentials, headersOf, type Pair, queryOf } from './gateway-credentials.ts'
@@ -51,6 +51,8 @@ export async function readQuestion(
 ): Promise<ProviderRequest> {
   const key = apiKeyOf(request)
   const prompt = await readPrompt(request)
+  // Each attempt writes the prompt. One that can never fit is rejected here, as the client's fault.
+  reserveForPrompt(request)?.[Symbol.dispose]()
   const isKey = (value: Json, name: string) =>
     name === 'access_token' ||
     name === auth?.param_name ||

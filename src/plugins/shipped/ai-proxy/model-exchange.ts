@@ -8,6 +8,7 @@ import type { Destination } from '../../api/stand-in.ts'
 import { noUsage } from '../../kit/ai/answer-meter.ts'
 import { KeyFilter } from '../../kit/ai/key-filter.ts'
 import type { Model, Provider } from '../../kit/ai/llm-fields.ts'
+import { reserveForPrompt } from '../../kit/ai/prompt-body.ts'
 import { type ProviderRequest, providerCall } from '../../kit/ai/provider-call.ts'
 import { meterOf, type UsageMeter } from '../../kit/ai/usage-meter.ts'
 import { addModelUse } from '../../kit/ai/usage-record.ts'
@@ -56,6 +57,7 @@ export class ModelExchange {
     this.#sentAt = this.#clock.monotonic()
     this.#isRetrieval = Buffer.isBuffer(question.body) && question.body.length === 0
     if (Buffer.isBuffer(question.body)) return providerCall(provider, question)
+    using _reservation = reserveForPrompt(this.#request)
     if (this.#config.logging.log_payloads)
       this.#loggedPrompt = Buffer.from(JSON.stringify(question.body)).toString('utf8', 0, payloadBytesMax)
     return providerCall(provider, question, (prompt, endpoint) => this.#meter.prepare(prompt, endpoint))

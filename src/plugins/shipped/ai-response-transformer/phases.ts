@@ -1,6 +1,8 @@
 // The work of ai-response-transformer, which is loaded by its first request.
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
-import { isObject, type Json, tryParseExact } from '../../../base/json.ts'
+import { isObject, type Json } from '../../../base/json.ts'
+import { parseExactBody } from '../../../base/parsing/json-body.ts'
+import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
@@ -34,7 +36,7 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
         try {
           const text = await rewriter.rewrite(body, request, config, tools)
           return config.parse_llm_response_json_instructions
-            ? apply(parseInstructions(text), response)
+            ? apply(parseInstructions(text, host.memory), response)
             : Buffer.from(text)
         } catch (error) {
           if (!(error instanceof Refusal)) throw error
@@ -57,8 +59,8 @@ function apply({ status, headers = {}, body }: PluginAnswer, response: PluginRes
 }
 
 /** @throws {Refusal} with 500, as in Kong */
-function parseInstructions(text: string): PluginAnswer {
-  const instructions = tryParseExact(text)
+function parseInstructions(text: string, memory: ParseMemory): PluginAnswer {
+  const instructions = parseExactBody(text, memory)
   if (!isObject(instructions)) throw badInstructions('the answer is no JSON object')
   const status = Number(instructions.status ?? 200)
   if (!Number.isInteger(status) || status < 200 || status > 599)

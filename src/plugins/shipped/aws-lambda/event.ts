@@ -3,33 +3,66 @@ import { isUtf8 } from 'node:buffer'
 import { decodeBytes, decodeHeader } from '../../../base/http/header-text.ts'
 import { parseQuery } from '../../../base/http/query.ts'
 import type { Json } from '../../../base/json.ts'
-import type { TypedRequest } from '../../api/shipped.ts'
+import { rewriteCost } from '../../../base/parsing/json-cost.ts'
+import { multipartCost } from '../../../base/parsing/multipart-cost.ts'
+import {
+  type ParseMemory,
+  ParseRejected,
+  reserveBytes,
+  reserveToParse,
+  tooComplexText,
+} from '../../../base/parsing/parse-memory.ts'
+import { formCost, quotingCost } from '../../../base/parsing/text-cost.ts'
+import { Refusal } from '../../api/plugin.ts'
+import { parseMemoryOf, type TypedRequest } from '../../api/shipped.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { readParts } from '../../kit/editing/multipart.ts'
 import type { Forwarded } from '../../kit/functions/function-phases.ts'
-import { tryParseLenient } from '../../kit/lenient-json.ts'
+import { parseLenientBody } from '../../kit/lenient-json.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import { hasHostOfService } from '../../kit/service-change.ts'
 import type { LambdaConfig } from './schema.ts'
 
 const textType = /^(?:text\/(?:plain|html|xml)|application\/(?:soap\+)?xml)$/
 
-/** Each parser returns undefined for a malformed body. */
-const parsers: readonly (readonly [RegExp, (body: Buffer, type: string) => object | undefined])[] = [
+/** Returns undefined for a malformed body. */
+type Parser = (body: Buffer, type: string, memory: ParseMemory) => object | undefined
+
+const parsers: readonly (readonly [RegExp, Parser])[] = [
   [/^application\/json/i, parseJson],
-  [/^application\/x-www-form-urlencoded/i, (body) => parseQuery(decodeBytes(body))],
+  [/^application\/x-www-form-urlencoded/i, parseForm],
   [/^multipart\/form-data/i, parseParts],
 ]
 
-export function eventOf(
-  request: TypedRequest,
-  { headers: lines, body }: Forwarded,
-  config: LambdaConfig,
-): object {
+/** @throws {ParseRejected}, and {Refusal} with 413 for a body that could never fit */
+export function eventTextOf(request: TypedRequest, forwarded: Forwarded, config: LambdaConfig): string {
+  try {
+    const event = eventOf(request, forwarded, config)
+    const type = request.headers.get('content-type') ?? ''
+    using _reservation = reserveToParse(parseMemoryOf(request), forwarded.body, (body) =>
+      writingCost(body, type, config),
+    )
+    return JSON.stringify(event)
+  } catch (error) {
+    throw error instanceof ParseRejected && !error.isTemporary ? new Refusal(413, tooComplexText) : error
+  }
+}
+
+/** An event can have the body as a string, as parsed values, or as both. */
+function writingCost(body: Buffer, type: string, config: LambdaConfig): number {
+  const stringBytes = isUtf8(body) ? quotingCost(body) : 6 * body.length
+  const parse = parserOf(type)
+  if (config.awsgateway_compatible || !parse) return stringBytes
+  const valuesBytes = parse === parseJson ? rewriteCost(decodeBytes(body)) : 2 * quotingCost(body)
+  return valuesBytes + (config.forward_request_body ? stringBytes : 0)
+}
+
+function eventOf(request: TypedRequest, { headers: lines, body }: Forwarded, config: LambdaConfig): object {
   const headers = headersOf(request, lines)
   if (config.awsgateway_compatible) return gatewayEvent(request, { headers, body }, config)
   const type = request.headers.get('content-type') ?? ''
   const query = queryOf(request)
+  const memory = parseMemoryOf(request)
   const forwarded = {
     ...(config.forward_request_method && { request_method: request.method }),
     ...(config.forward_request_headers && { request_headers: mapValues(headers, oneOrAll) }),
@@ -37,16 +70,19 @@ export function eventOf(
       request_uri: pathAndQuery(request.incoming.target),
       request_uri_args: query,
     }),
-    ...(config.forward_request_body && forwardedBody(body, type, config)),
+    ...(config.forward_request_body && forwardedBody(body, type, config, memory)),
   }
   if (Object.keys(forwarded).length > 0) return forwarded
-  const values = parserOf(type)?.(body, type) ?? {}
-  return request.query ? { ...query, ...values } : values
+  const values = parserOf(type)?.(body, type, memory) ?? {}
+  if (!request.query) return values
+  // Each element of a list becomes a member.
+  using _reservation = reserveBytes(memory, Array.isArray(values) ? values.length * 150 : 0)
+  return { ...query, ...values }
 }
 
-function forwardedBody(body: Buffer, type: string, config: LambdaConfig): object {
+function forwardedBody(body: Buffer, type: string, config: LambdaConfig, memory: ParseMemory): object {
   const parse = parserOf(type)
-  const request_body_args = parse ? parse(body, type) : {}
+  const request_body_args = parse ? parse(body, type, memory) : {}
   if (!isUtf8(body) || (!parse && !textType.test(type) && config.base64_encode_body))
     return { request_body: body.toString('base64'), request_body_args, request_body_base64: true }
   return { request_body: body.toString() || undefined, request_body_args }
@@ -105,12 +141,19 @@ function parserOf(type: string) {
 }
 
 /** Returns undefined unless the body is an object or a list in JSON. */
-function parseJson(body: Buffer): object | undefined {
-  const value = tryParseLenient(decodeBytes(body))
+function parseJson(body: Buffer, _type: string, memory: ParseMemory): object | undefined {
+  const value = parseLenientBody(decodeBytes(body), memory)
   return typeof value === 'object' && value !== null ? value : undefined
 }
 
-function parseParts(body: Buffer, type: string): object | undefined {
+function parseForm(body: Buffer, _type: string, memory: ParseMemory): object {
+  const text = decodeBytes(body)
+  using _reservation = reserveToParse(memory, text, formCost)
+  return parseQuery(text)
+}
+
+function parseParts(body: Buffer, type: string, memory: ParseMemory): object | undefined {
+  using _reservation = reserveToParse(memory, body, () => multipartCost(body, type))
   const parts = readParts(body, type)
   if (!parts) return undefined
   const byName = Object.groupBy(parts, ([name]) => name)

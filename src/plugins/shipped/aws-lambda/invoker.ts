@@ -6,7 +6,7 @@ import type { FunctionClient } from '../../kit/functions/function-client.ts'
 import { functionPhases, type Invoke } from '../../kit/functions/function-phases.ts'
 import { AwsClient, regionalHost, StaleCredentials } from './aws-client.ts'
 import { CredentialSources } from './credential-sources.ts'
-import { eventOf } from './event.ts'
+import { eventTextOf } from './event.ts'
 import { responseOf } from './response.ts'
 import type { LambdaConfig } from './schema.ts'
 
@@ -28,11 +28,11 @@ function invoker(client: FunctionClient, host: NodeHost): Invoke<LambdaConfig> {
         'x-amz-log-type': config.log_type,
       },
       credentials: await whileClientWaits(sources.read(config), signal),
-      body: JSON.stringify(eventOf(request, forwarded, config)),
+      body: eventTextOf(request, forwarded, config),
       signal,
     }
     try {
-      return responseOf(await aws.post(call, config), config)
+      return responseOf(await aws.post(call, config), config, host.memory)
     } catch (error) {
       if (error instanceof StaleCredentials) sources.remove(config)
       throw error

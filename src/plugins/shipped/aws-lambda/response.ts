@@ -5,9 +5,12 @@ import {
   type Json,
   type JsonObject,
   mapObject,
-  tryParseExact,
   tryParseJson,
 } from '../../../base/json.ts'
+import { tryParseExact } from '../../../base/parsing/exact-json.ts'
+import { exactJsonCost } from '../../../base/parsing/json-body.ts'
+import { countJson } from '../../../base/parsing/json-cost.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { isJsonType } from '../../kit/editing/json-type.ts'
 import { isFieldName, isFieldValue } from '../../kit/header-field.ts'
@@ -18,21 +21,23 @@ type Line = readonly [name: string, value: string]
 
 const quote = 0x22
 
-/** @throws {Refusal} with 502 if a proxy integration has a malformed result */
-export function responseOf(result: HttpResult, config: LambdaConfig): HttpResult {
-  if (config.is_proxy_integration) return describedResponse(result)
+/** @throws {Refusal} with 502 if a proxy integration has a malformed result, {ParseRejected} */
+export function responseOf(result: HttpResult, config: LambdaConfig, memory: ParseMemory): HttpResult {
+  if (config.is_proxy_integration) return describedResponse(result, memory)
   const { status, headers, body } = result
   const isUnhandled = headers['x-amz-function-error']?.[0] === 'Unhandled'
   const isJson = isJsonType(headers['content-type']?.[0] ?? '')
   return {
     status: isUnhandled ? (config.unhandled_status ?? status) : status,
     headers,
-    body: isJson ? (textIn(body) ?? inArraysMode(body, config)) : body,
+    body: isJson ? (textIn(body) ?? inArraysMode(body, config, memory)) : body,
   }
 }
 
-function inArraysMode(json: Buffer, { empty_arrays_mode }: LambdaConfig): Buffer {
-  return empty_arrays_mode === 'legacy' ? withoutEmptyArrays(json) : json
+function inArraysMode(json: Buffer, { empty_arrays_mode }: LambdaConfig, memory: ParseMemory): Buffer {
+  if (empty_arrays_mode !== 'legacy') return json
+  using _reservation = reserveToParse(memory, json, () => 2 * json.length)
+  return withoutEmptyArrays(json)
 }
 
 /** Lambda encodes a function's string as JSON, which Kong's library for AWS decodes. */
@@ -41,8 +46,10 @@ function textIn(json: Buffer): Buffer | undefined {
   return typeof text === 'string' ? Buffer.from(text) : undefined
 }
 
-function describedResponse(result: HttpResult): HttpResult {
-  const described = tryParseExact(String(textIn(result.body) ?? result.body))
+function describedResponse(result: HttpResult, memory: ParseMemory): HttpResult {
+  const text = String(textIn(result.body) ?? result.body)
+  using _reservation = reserveToParse(memory, text, describedCost)
+  const described = tryParseExact(text)
   if (typeof described !== 'object' || !described) throw malformed('proxy response must be json format')
   // A function in Go returns null for each member that it has not set.
   const members = mapObject(described as JsonObject, (value) => value ?? undefined)
@@ -57,6 +64,11 @@ function describedResponse(result: HttpResult): HttpResult {
     headers: { ...result.headers, ...mergeHeaders(parseHeaders(headers), parseHeaders(multiValueHeaders)) },
     body: Buffer.from(body, isBase64Encoded ? 'base64' : 'utf8'),
   }
+}
+
+/** Any value can become a header line, of which `mergeHeaders` makes several copies. */
+function describedCost(text: string): number {
+  return exactJsonCost(text) + text.length + countJson(text).values * 600
 }
 
 /**
@@ -90,12 +102,19 @@ function headerText(value: Json): string | undefined {
 
 /** Edits the text, so that numbers keep their digits. */
 function withoutEmptyArrays(json: Buffer): Buffer {
-  let isInString = false
-  const edited = json.toString('latin1').replace(/\\.|"|\[\s*\]/g, (token) => {
-    if (token === '"') isInString = !isInString
-    return token.startsWith('[') && !isInString ? '{}' : token
-  })
-  return Buffer.from(edited, 'latin1')
+  const text = json.toString('latin1')
+  const edited = Buffer.allocUnsafe(json.length)
+  const token = /\\.|"|\[\s*\]/g
+  let [isInString, copied, length] = [false, 0, 0]
+  // A global `replace` would keep a list of all tokens.
+  for (const { 0: found, index } of text.matchAll(token)) {
+    if (found === '"') isInString = !isInString
+    if (isInString || !found.startsWith('[')) continue
+    length += json.copy(edited, length, copied, index)
+    length += edited.write('{}', length)
+    copied = index + found.length
+  }
+  return edited.subarray(0, length + json.copy(edited, length, copied))
 }
 
 function malformed(reason: string): Refusal {

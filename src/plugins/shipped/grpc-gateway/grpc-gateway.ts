@@ -3,10 +3,11 @@
 
 import { withErrorText } from '../../../base/http/error-templates.ts'
 import { httpStatusOfGrpc, unknownCode } from '../../../base/http/grpc-codes.ts'
+import { ParseRejected } from '../../../base/parsing/parse-memory.ts'
 import { described, record, text } from '../../../model/fields.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
-import { defineShippedPlugin, holdBodyOf } from '../../api/shipped.ts'
+import { defineShippedPlugin, holdBodyOf, parseMemoryOf } from '../../api/shipped.ts'
 import { CallOutcome, translateHead } from '../../kit/grpc/call-outcome.ts'
 import { frame, readableCodings } from '../../kit/grpc/frames.ts'
 import type { JsonMethod } from '../../kit/grpc/json-methods.ts'
@@ -71,10 +72,12 @@ async function startCall(
   const { binding, variables } = found
   const { method, bodyField, grpcPath } = binding
   const body = await request.readBody()
+  const memory = parseMemoryOf(request)
   try {
-    const json = requestJson(method.input, bodyField, { variables, query, body })
-    request.setBody(frame(method.encodeRequest(json)))
+    const json = requestJson(method.input, bodyField, { variables, query, body }, memory)
+    request.setBody(frame(method.encodeRequest(json, memory)))
   } catch (error) {
+    if (error instanceof ParseRejected) throw error
     return refusal((error as Error).message)
   }
   request.method = 'POST'
@@ -83,7 +86,7 @@ async function startCall(
   headers.set('Content-Type', 'application/grpc')
   headers.set('TE', 'trailers')
   headers.set('grpc-accept-encoding', readableCodings)
-  const outcome = new CallOutcome(holdBodyOf(request))
+  const outcome = new CallOutcome(holdBodyOf(request), memory)
   calls.set(request, { method, outcome })
   request.observeResponse(outcome)
   return undefined

@@ -1,7 +1,8 @@
 // Gathers the message of a call from the body, the query and the path of a request, as JSON.
 import type { Field, Type } from 'protobufjs'
 import { parseQuery } from '../../../base/http/query.ts'
-import { parseWithRawNumbers } from '../../kit/grpc/json-numbers.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { parseWithRawNumbers, rawNumbersCost } from '../../kit/grpc/json-numbers.ts'
 
 export interface RequestParts {
   /** By the names of fields. */
@@ -19,14 +20,17 @@ const depthMax = 32
 /**
  * The path wins over the body and the query: a route may admit a caller to `/users/ada` alone.
  * @param bodyField  takes the body: `*` stands for the whole message, and undefined ignores the body
- * @throws {Error} with the reason for the client
+ * @throws {Error} with the reason for the client, {ParseRejected}
  */
 export function requestJson(
   type: Type,
   bodyField: string | undefined,
   { variables, query, body }: RequestParts,
+  memory: ParseMemory,
 ): string {
-  const given = bodyField === undefined || body.length === 0 ? undefined : parseBody(body)
+  const text = bodyField === undefined || body.length === 0 ? undefined : new TextDecoder().decode(body)
+  using _reservation = reserveToParse(memory, text ?? '', rawNumbersCost)
+  const given = text === undefined ? undefined : parseBody(text)
   const message = bodyField === '*' ? asMessage(given ?? {}) : {}
   if (bodyField !== '*') addQuery(message, type, query)
   if (bodyField !== '*' && given !== undefined)
@@ -53,9 +57,9 @@ export function fieldsAlong(type: Type, name: string): Field[] | undefined {
   return fields
 }
 
-function parseBody(body: Buffer): unknown {
+function parseBody(text: string): unknown {
   try {
-    return parseWithRawNumbers(new TextDecoder().decode(body))
+    return parseWithRawNumbers(text)
   } catch (cause) {
     throw new Error(`the body is not JSON: ${(cause as Error).message}`, { cause })
   }

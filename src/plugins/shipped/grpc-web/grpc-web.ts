@@ -1,8 +1,10 @@
 // Lets browsers call gRPC services: translates gRPC-Web
 // (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md).
+
+import { ParseRejected } from '../../../base/parsing/parse-memory.ts'
 import { described, record, text } from '../../../model/fields.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
-import { defineShippedPlugin, holdBodyOf } from '../../api/shipped.ts'
+import { defineShippedPlugin } from '../../api/shipped.ts'
 import { exposeStatus } from '../../kit/grpc/call-outcome.ts'
 import { readableCodings } from '../../kit/grpc/frames.ts'
 import { type JsonMethods, readMethods } from '../../kit/grpc/json-methods.ts'
@@ -56,7 +58,7 @@ export const grpcWeb = defineShippedPlugin({
       // Without that, services get the path that their clients know, whatever the route strips.
       if (!config.pass_stripped_path) request.path = pathAndQuery(incoming.target).replace(/\?.*/s, '')
       if (format.isJson) return callWithJson(request, type, format, methodsOf(config))
-      const call = begin(request, new WebCall(type, format, holdBodyOf(request)))
+      const call = begin(request, new WebCall(type, format, request))
       return format.isText ? decodeBody(request, call) : undefined
     },
     headers(response, config, request) {
@@ -97,7 +99,7 @@ async function callWithJson(
   const method = (await methods).get(request.path)
   if (!method) return refuse(request, `the .proto file has no method ${request.path}`)
   request.headers.set('grpc-accept-encoding', readableCodings)
-  return decodeBody(request, begin(request, new WebCall(type, format, holdBodyOf(request), method)))
+  return decodeBody(request, begin(request, new WebCall(type, format, request, method)))
 }
 
 function begin(request: PluginRequest, call: WebCall): WebCall {
@@ -112,6 +114,7 @@ async function decodeBody(request: PluginRequest, call: WebCall): Promise<undefi
     request.setBody(await call.decode(body))
     return undefined
   } catch (error) {
+    if (error instanceof ParseRejected) throw error
     // It may quote a large value.
     return refuse(request, (error as Error).message.slice(0, 500))
   }

@@ -1,7 +1,12 @@
 // One call of a browser. Its response ends with a frame that has the trailers, which browsers don't show to
 // scripts.
-import type { BodyHold } from '../../api/body-hold.ts'
+
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { countOf } from '../../../base/parsing/text-cost.ts'
+import { appendChunk } from '../../api/body-hold.ts'
+import type { PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
+import { holdBodyOf, parseMemoryOf } from '../../api/shipped.ts'
 import { CallOutcome, translateHead } from '../../kit/grpc/call-outcome.ts'
 import { frame, readMessages } from '../../kit/grpc/frames.ts'
 import type { JsonMethod } from '../../kit/grpc/json-methods.ts'
@@ -22,25 +27,31 @@ export class WebCall {
   readonly #format: WebFormat
   /** Set for messages in JSON. */
   readonly #method: JsonMethod | undefined
+  readonly #memory: ParseMemory
 
-  constructor(type: string, format: WebFormat, hold: BodyHold, method?: JsonMethod) {
-    this.outcome = new CallOutcome(hold)
+  constructor(type: string, format: WebFormat, request: PluginRequest, method?: JsonMethod) {
+    this.#memory = parseMemoryOf(request)
+    this.outcome = new CallOutcome(holdBodyOf(request), this.#memory)
     this.#type = type
     this.#format = format
     this.#method = method
   }
 
-  /** @throws {Error} with the reason for the client */
+  /** @throws {Error} with the reason for the client, {ParseRejected} */
   async decode(body: Buffer): Promise<Buffer> {
     const { isText, hasFrames } = this.#format
-    const bytes = isText ? decodeText(body) : body
+    const bytes = isText ? decodeText(body, this.#memory) : body
     const method = this.#method
     if (!method) return bytes
     // Without a body, the message has no fields.
-    if (!hasFrames) return frame(method.encodeRequest(bytes.toString() || '{}'))
+    if (!hasFrames) return frame(method.encodeRequest(bytes.toString() || '{}', this.#memory))
     const frames: Buffer[] = []
-    for await (const message of readMessages([bytes]))
-      frames.push(frame(method.encodeRequest(message.toString())))
+    let framedBytes = 0
+    for await (const message of readMessages([bytes])) {
+      const encoded = frame(method.encodeRequest(message.toString(), this.#memory))
+      framedBytes += encoded.length
+      appendChunk(frames, encoded, framedBytes)
+    }
     return Buffer.concat(frames)
   }
 
@@ -78,7 +89,8 @@ async function* framed(texts: AsyncIterable<string>): AsyncGenerator<Buffer> {
  * Clients may pad each part, so there can be several ends.
  * @throws {Error} for other text
  */
-function decodeText(body: Buffer): Buffer {
+function decodeText(body: Buffer, memory: ParseMemory): Buffer {
+  using _reservation = reserveToParse(memory, body, () => 4 * body.length + countOf(body, '=') * 200)
   const text = body.toString('latin1').replace(/\s/g, '')
   if (text.length % 4 !== 0 || !/^[\w+/=-]*$/.test(text)) throw new Error('the body is not in base64')
   return Buffer.concat((text.match(/[^=]+=*/g) ?? []).map((part) => Buffer.from(part, 'base64')))

@@ -128,7 +128,7 @@ function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | P
   const first = isHidden ? undefined : takeKey(request, names.slice(0, 1), places, false)
   if (first !== undefined) return first
   return request.readBody().then(
-    (bytes) => takeWithBody(request, config, read(bytes)),
+    (bytes) => read(bytes, (body) => takeWithBody(request, config, body)),
     (error) => {
       // A body that is too large to search can pass with a key in another place.
       const key = error instanceof Refusal ? takeInAnySpelling(request, config, places) : undefined

@@ -56,12 +56,20 @@ export async function readParameters(
   { hasPkce }: ParameterRules,
 ): Promise<OAuthParameters> {
   const read = bodyReader(request)
-  const form = read?.(await request.readBody(bodyBytesMax))
   const names = hasPkce ? [...commonNames, ...pkceNames] : commonNames
+  const collect = (form?: NamedValues) => collectParameters(names, form, request.query)
+  return read ? read(await request.readBody(bodyBytesMax), collect) : collect()
+}
+
+function collectParameters(
+  names: readonly ParameterName[],
+  form: NamedValues | undefined,
+  query: string | undefined,
+): OAuthParameters {
   const values: Partial<Record<ParameterName, string>> = {}
   let fault: string | undefined
   for (const name of names) {
-    const [value, ...others] = given(name, form, request.query)
+    const [value, ...others] = given(name, form, query)
     if (value === undefined) continue
     if (others.length > 0) fault ??= `${name} is given more than once`
     if (value.includes('\0')) fault ??= `${name} has a character that is not allowed`

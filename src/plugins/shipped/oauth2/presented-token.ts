@@ -53,12 +53,14 @@ async function takeFromBody(request: PluginRequest, isHidden: boolean): Promise<
     if (error instanceof Refusal) return undefined
     throw error
   })
-  const body = bytes && read?.(bytes)
-  const token = oneOf(body?.values(parameter) ?? [])
-  if (isHidden) body?.remove(parameter)
-  const rest = body?.bytes()
-  if (rest) request.setBody(rest)
-  return token
+  if (!bytes) return undefined
+  return read?.(bytes, (body) => {
+    const token = oneOf(body?.values(parameter) ?? [])
+    if (isHidden) body?.remove(parameter)
+    const rest = body?.bytes()
+    if (rest) request.setBody(rest)
+    return token
+  })
 }
 
 /**

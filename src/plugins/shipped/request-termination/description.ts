@@ -1,9 +1,15 @@
 // A response that shows the request as it arrived, and what it matched.
 import { hostname } from 'node:os'
 import { parseQuery } from '../../../base/http/query.ts'
-import { type Json, tryParseExact } from '../../../base/json.ts'
+import type { Json } from '../../../base/json.ts'
+import { tryParseExact } from '../../../base/parsing/exact-json.ts'
+import { exactJsonCost } from '../../../base/parsing/json-body.ts'
+import { rewriteCost } from '../../../base/parsing/json-cost.ts'
+import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { formCost, quotingCost } from '../../../base/parsing/text-cost.ts'
 import { loggedSubject } from '../../../model/logged-row.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
+import { parseMemoryOf } from '../../api/shipped.ts'
 
 export async function describeRequest(
   request: PluginRequest,
@@ -16,6 +22,8 @@ export async function describeRequest(
   const headers = incoming.headers.toObject()
   const [path, query] = target.split(/\?(.*)/s)
   const text = (await request.readBody()).toString()
+  const type = headers['content-type']
+  using _reservation = reserveToParse(parseMemoryOf(request), text, () => echoCost(text, type))
   return {
     status,
     body: {
@@ -29,7 +37,7 @@ export async function describeRequest(
         path,
         query: parseQuery(query),
         headers,
-        body: parseBody(text, headers['content-type']),
+        body: parseBody(text, type),
         raw_body: text,
         uri_captures: captureGroups(request.captures),
       },
@@ -50,6 +58,17 @@ function captureGroups(captures: PluginRequest['captures'] = {}) {
 
 /** Returns undefined for other types than forms and JSON. */
 function parseBody(text: string, type: string | undefined): Json | undefined {
-  if (type?.startsWith('application/x-www-form-urlencoded')) return parseQuery(text)
-  return tryParseExact(text)
+  return isForm(type) ? parseQuery(text) : tryParseExact(text)
+}
+
+/** The response has the body twice: as its values, and as a string. */
+function echoCost(text: string, type: string | undefined): number {
+  const valuesBytes = isForm(type)
+    ? formCost(text) + quotingCost(text)
+    : exactJsonCost(text) + rewriteCost(text)
+  return valuesBytes + quotingCost(text)
+}
+
+function isForm(type = ''): boolean {
+  return type.startsWith('application/x-www-form-urlencoded')
 }

@@ -1,7 +1,11 @@
 // Edits of the parts of a request, for both models.
+
+import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { bytesPerMatch, formCost } from '../../../base/parsing/text-cost.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import { parseMemoryOf } from '../../api/shipped.ts'
 import { type Editable, type Edits, edit, editableHeaders, isEmpty } from '../../kit/editing/edits.ts'
-import { bodyReader } from '../../kit/editing/named-values.ts'
+import { type BodyReader, bodyReader } from '../../kit/editing/named-values.ts'
 import { Parameters } from '../../kit/query.ts'
 
 /** @param uri  may have a query of its own, which comes first */
@@ -19,9 +23,15 @@ export function copyFormToQuery(request: PluginRequest): undefined | Promise<und
     return undefined
   if (method !== 'GET' && method !== 'HEAD' && method !== 'TRACE') return undefined
   return request.readBody().then((body) => {
+    using _reservation = reserveToParse(parseMemoryOf(request), body, queryCost)
     request.query = joinQueries(request.query, encodeTarget(body.toString()))
     return undefined
   })
+}
+
+/** At worst, each byte is encoded. Later steps parse the query again, and take it to be small. */
+function queryCost(form: Buffer): number {
+  return form.length * bytesPerMatch + formCost(form)
 }
 
 function joinQueries(first: string | undefined, second: string | undefined): string | undefined {
@@ -51,19 +61,16 @@ export function editBody(request: PluginRequest, edits: Edits): undefined | Prom
   return read && changeBody(request, read, edits)
 }
 
-async function changeBody(
-  request: PluginRequest,
-  read: NonNullable<ReturnType<typeof bodyReader>>,
-  edits: Edits,
-): Promise<undefined> {
+async function changeBody(request: PluginRequest, read: BodyReader, edits: Edits): Promise<undefined> {
   const given = await request.readBody()
   if (given.length === 0 && bodiless.has(request.method)) return
-  const body = read(given)
-  // A body that does not match its type passes unchanged.
-  if (!body) return
-  edit(body, edits)
-  const bytes = body.bytes()
-  if (bytes) request.setBody(bytes)
+  read(given, (body) => {
+    // A body that does not match its type passes unchanged.
+    if (!body) return
+    edit(body, edits)
+    const bytes = body.bytes()
+    if (bytes) request.setBody(bytes)
+  })
 }
 
 /**

@@ -2,9 +2,9 @@
 import type { JsonObject } from '../../../base/json.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { PluginHeaders } from '../../api/request.ts'
-import type { NotedRequest } from '../../api/shipped.ts'
+import { type NotedRequest, parseMemoryOf } from '../../api/shipped.ts'
 import { type Edits, edit, editableHeaders, isEmpty } from '../../kit/editing/edits.ts'
-import { JsonMembers, type Scalar } from '../../kit/editing/json-members.ts'
+import { type Scalar, withJsonMembers } from '../../kit/editing/json-members.ts'
 import { isJsonType } from '../../kit/editing/json-type.ts'
 
 interface ResponseEdits {
@@ -32,11 +32,12 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
       if (isEmpty(edits.json) || !response.headers.all('content-type').some(isJsonType)) return
       const changeBy = (json: Edits<Scalar>) => (body: Buffer) => {
         if (body.length === 0 && edits.keepsEmptyBody) return body
-        const members = JsonMembers.parse(body)
-        // A body that does not match its type passes unchanged.
-        if (!members) return body
-        edit(members, json)
-        return members.bytes() ?? body
+        return withJsonMembers(body, parseMemoryOf(request), (members) => {
+          // A body that does not match its type passes unchanged.
+          if (!members) return body
+          edit(members, json)
+          return members.bytes() ?? body
+        })
       }
       const { answerChanges }: NotedRequest = request
       if (!answerChanges || response.source !== 'service') return response.changeBody(changeBy(edits.json))

@@ -23,9 +23,9 @@ async function isInBody(request: PluginRequest, name: string): Promise<boolean> 
     if (error instanceof Refusal) return undefined
     throw error
   })
-  const values = body && read(body)
-  if (!values?.has(name)) return false
-  if (!(values instanceof JsonMembers)) return true
-  const value = JSON.parse(new TextDecoder().decode(body))[name]
-  return value !== false && value !== null
+  if (!body) return false
+  return read(body, (values) => {
+    if (!values?.has(name)) return false
+    return !(values instanceof JsonMembers) || !['false', 'null'].includes(values.sourceOf(name) ?? '')
+  })
 }

@@ -4,7 +4,9 @@ import { Headers } from '../../../../src/proxy/http/headers.ts'
 
 describe('bodyReader', () => {
   const valuesIn = (type: string, body: string) =>
-    bodyReader({ headers: Headers.from(['Content-Type', type]) })?.(Buffer.from(body))?.values('a')
+    bodyReader({ headers: Headers.from(['Content-Type', type]) })?.(Buffer.from(body), (values) =>
+      values?.values('a'),
+    )
 
   it('reads types that end in +json, but no sequence of JSON texts', () => {
     expect(valuesIn('application/merge-patch+json', '{"a":"1"}')).deep.equal(['1'])

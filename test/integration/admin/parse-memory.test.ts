@@ -1,0 +1,44 @@
+// Both Admin APIs reject a body that does not fit into memory, before they parse it.
+import { expect } from 'chai'
+import { MemoryStore } from '../../../src/testing/memory-store.ts'
+import { startAdmin } from '../../support/admin/admin.ts'
+import { startGatewayAdmin } from '../../support/admin/gateway-admin.ts'
+import { fixedMemory } from '../../support/base/fixed-memory.ts'
+import { formBodies, jsonBodies } from '../../support/base/large-bodies.ts'
+
+const bodies = {
+  JSON: jsonBodies.emptyObjects(200_000),
+  'a form': formBodies.emptyFields(200_000),
+  'a multipart body': formBodies.emptyFiles(200_000),
+}
+
+for (const name of ['the Admin API', "Kong 0.8's Admin API"])
+  describe(`${name} with little memory`, () => {
+    const memory = fixedMemory(1e9)
+    let admin: { readonly origin: string; stop(): Promise<void> }
+    before(async () => {
+      const store = new MemoryStore()
+      admin = await (name.includes('0.8')
+        ? startAdmin(store, { memory })
+        : startGatewayAdmin({ store, plugins: [], memory }))
+    })
+    after(() => admin?.stop())
+
+    for (const [kind, { type, bytes }] of Object.entries(bodies))
+      it(`rejects ${kind} with 413 if it can never fit, and with 503 if it does not fit now`, async () => {
+        const statuses: number[] = []
+        for (const [reservableBytes, freeBytes] of [
+          [1, 1],
+          [1e9, 1],
+          [1e9, 1e9],
+        ]) {
+          Object.assign(memory, { reservableBytes, freeBytes })
+          const request = { method: 'POST', headers: { 'Content-Type': type }, body: new Uint8Array(bytes) }
+          const response = await fetch(`${admin.origin}/consumers`, request)
+          await response.arrayBuffer()
+          statuses.push(response.status)
+        }
+        expect(statuses, 'the last body is parsed, and is no consumer').to.deep.equal([413, 503, 400])
+        expect(memory.reservedBytes).to.equal(0)
+      })
+  })
