@@ -106,7 +106,10 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
   'plugin-servers': [{ programs: ['go'], prints: [/\| The guard admits \| \d+ \| [\d.]+× \|/] }],
   shadow: [{ programs: ['wrk'], prints: [/\| Full load, shadowed \| [1-9]/] }],
   soak: [
-    { programs: ['nginx'], prints: [/\d{4} requests, 0 wrong responses/, /^[1-9]\d+ writes/m, /^Passed/m] },
+    {
+      programs: ['nginx'],
+      prints: [/\d{4} requests, 0 wrong responses/, /^[1-9]\d+ writes/m, /at rest, node 2: \d+/, /^Passed/m],
+    },
   ],
   uploads: [{ prints: [/\| Troop \| chunked \| \d+ \| \d+ \| 0 \| holds \|/] }],
   upstreams: [{ prints: [/no probes \| \d+ MB \| \S+ % \| 0 \|/, /probes every 0.5 s \| \d+ MB/] }],

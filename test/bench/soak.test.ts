@@ -39,6 +39,15 @@ describe('verdict on a soak', () => {
     expect(text).to.include('Failed: "resident MB" of node 1 has grown; "open files" of node 1 has grown.')
   })
 
+  it('fails if the memory at rest grows in the second half', () => {
+    const textOf = (mbs: number[]) => {
+      const atRest = mbs.map((mb, i) => ({ atMs: i * 600_000, budgetsMb: [mb, 200] }))
+      return verdictOf(new Tally(), readingsOf(), undefined, atRest).text
+    }
+    expect(textOf([100, 120, 130, 140, 141, 140])).to.include('Passed')
+    expect(textOf([100, 110, 120, 130, 140, 150])).to.include('Failed: "MB at rest" of node 1 has grown.')
+  })
+
   it('fails if sockets or threads grow, or the change log is not pruned', () => {
     const readings = readingsOf((minute) => ({ sockets: 450 + minute, threads: 12 + minute }))
     const unpruned = readings.map((reading) => ({ ...reading, events: reading.writes }))

@@ -1,5 +1,6 @@
 // What a process holds, as Linux counts it and as the node itself says.
 import { readdir, readFile, readlink } from 'node:fs/promises'
+import { Exposition } from '../../support/node/exposition.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
 
 export interface Usage {
@@ -24,4 +25,9 @@ export async function usageOf(node: NodeProcess): Promise<Usage> {
     sockets: links.filter((link) => link.startsWith('socket:')).length,
     threads: Number(/^Threads:\s+(\d+)$/m.exec(status)?.[1]),
   }
+}
+
+export async function budgetMbOf(node: NodeProcess): Promise<number> {
+  const metrics = new Exposition((await node.ask('GET', '/metrics')).text)
+  return metrics.value('troop_memory_budget_used_bytes') / 2 ** 20
 }

@@ -14,6 +14,12 @@ export interface Reading {
   readonly writes: number
 }
 
+/** The use of the memory budget after an idle time, for each node that is never restarted. */
+export interface RestReading {
+  readonly atMs: number
+  readonly budgetsMb: readonly number[]
+}
+
 /**
  * A measure is flat if it rises by no more than a share and some noise. There is a share for each node: the
  * second one varies more, since its two workers get changing parts of the connections.
@@ -25,6 +31,8 @@ export const measures = [
   { key: 'sockets', name: 'sockets', shares: [0, 0.1], noise: 10 },
   { key: 'threads', name: 'threads', shares: [0, 0], noise: 2 },
 ] as const
+
+const restMeasure = { ...measures[0], name: 'MB at rest' }
 
 /** The least that `log.keep_events` takes, so that the log is pruned within minutes. */
 export const eventsKept = 1000
@@ -40,9 +48,14 @@ const lateShareMax = 0.05
 const examplesMax = 5
 
 /** @param ending  why the run has ended before its time, if it has */
-export function verdictOf(tally: Tally, readings: readonly Reading[], ending?: string) {
+export function verdictOf(
+  tally: Tally,
+  readings: readonly Reading[],
+  ending?: string,
+  atRest: readonly RestReading[] = [],
+) {
   const isBrief = readings.length < readingsMin
-  const trends = trendsOf(readings)
+  const trends = trendsOf(readings, atRest)
   const breaches = [
     ...(ending === undefined ? [] : [ending]),
     ...(tally.wrong.length > 0 ? ['responses were wrong'] : []),
@@ -52,15 +65,23 @@ export function verdictOf(tally: Tally, readings: readonly Reading[], ending?: s
   const growth = isBrief ? 'The run was too short to judge growth.' : 'Nothing grew in the second half.'
   const verdict =
     breaches.length > 0 ? `Failed: ${breaches.join('; ')}.` : `Passed: no response was wrong. ${growth}`
-  return { hasPassed: breaches.length === 0, text: [trends.table, countsOf(tally), verdict].join('\n\n') }
+  return {
+    hasPassed: breaches.length === 0,
+    text: [trends.table, ...restLinesOf(atRest), countsOf(tally), verdict].join('\n\n'),
+  }
 }
 
-function trendsOf(readings: readonly Reading[]) {
+function trendsOf(readings: readonly Reading[], atRest: readonly RestReading[]) {
   const rows = [['node', 'second half', 'first third', 'last third', 'trend per hour', 'highest of the run']]
   const grown: string[] = []
   for (const node of readings[0]?.usages.keys() ?? []) {
-    for (const { key, name, shares, noise } of measures) {
-      const samples = readings.map(({ atMs, usages }) => ({ atMs, value: (usages[node] as Usage)[key] }))
+    const series = measures.map(({ key, ...measure }) => ({
+      ...measure,
+      samples: readings.map(({ atMs, usages }) => ({ atMs, value: (usages[node] as Usage)[key] })),
+    }))
+    const restSamples = atRest.map(({ atMs, budgetsMb }) => ({ atMs, value: budgetsMb[node] as number }))
+    for (const { name, shares, noise, samples } of [...series, { ...restMeasure, samples: restSamples }]) {
+      if (samples.length === 0) continue
       const trend = trendOf(samples)
       if (hasGrown(trend, shares[node] ?? 0, noise)) grown.push(`"${name}" of node ${node + 1} has grown`)
       const highest = Math.max(...samples.map(({ value }) => value))
@@ -69,6 +90,11 @@ function trendsOf(readings: readonly Reading[]) {
     }
   }
   return { table: markdownTable(rows), grown }
+}
+
+function restLinesOf(atRest: readonly RestReading[]): string[] {
+  const valuesOf = (node: number) => atRest.map(({ budgetsMb }) => budgetsMb[node]?.toFixed(0)).join(', ')
+  return atRest[0]?.budgetsMb.map((_, node) => `MB at rest, node ${node + 1}: ${valuesOf(node)}`) ?? []
 }
 
 /** Returns the reasons for which a run without a wrong response still proves too little. */

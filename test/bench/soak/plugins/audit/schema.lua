@@ -1,0 +1,1 @@
+return { name = "audit", fields = { { config = { type = "record", fields = {} } } } }
