@@ -56,8 +56,6 @@ const flags = [
   '--single-threaded',
   // The process ends before the last stage of the compiler pays off: it takes a sixth less time without.
   '--no-turbofan',
-  // With a high limit, V8 would let the heap quadruple between two collections.
-  '--heap-growing-percent=50',
 ]
 
 const memoryHint =

@@ -44,6 +44,9 @@ export class JobMemory {
     const freeMb = Math.floor((this.#memory.thresholds.ceiling - usedBytes) / 2 ** 20) - overheadMb
     const mb = Math.min(heapMbMax[kind], Math.max(heapMbMin, freeMb))
     return [
+      // V8 would let the heap quadruple between two collections. With little room, even half again is too
+      // much.
+      `--heap-growing-percent=${mb > heapMbMin ? 50 : 15}`,
       `--initial-old-space-size=${Math.min(initialHeapMb, Math.floor(mb / 3))}`,
       `--max-old-space-size=${mb}`,
       // New objects take three times this size, which a small container cannot spare.
