@@ -5,10 +5,11 @@ import { endOfString } from './json-syntax.ts'
 import { stringBytesOf } from './text-cost.ts'
 
 export interface JsonCounts {
-  /** All values at any depth, including those of the next three kinds. Names are not values. */
+  /** All values at any depth, including those of the kinds below. Names are not values. */
   values: number
   /** Objects and arrays. */
   containers: number
+  objects: number
   strings: number
   /** Numbers that may not be small integers, which V8 stores without an allocation. */
   doubles: number
@@ -23,13 +24,22 @@ export interface JsonCounts {
 }
 
 /** Peak resident bytes for each item in `JSON.parse`, including the parser's own stacks. */
-const bytesPer = { value: 18, container: 84, string: 52, double: 30, hashedName: 150, indexName: 320 }
+const bytesPer = {
+  element: 18,
+  member: 10,
+  container: 84,
+  string: 52,
+  double: 30,
+  hashedName: 150,
+  indexName: 320,
+}
 
 /** The cost of `JSON.parse`, without `text` itself. */
 export function jsonCost(text: string, counts = countJson(text)): number {
   return (
     writtenBytesOf(text) +
-    counts.values * bytesPer.value +
+    (counts.values - counts.members) * bytesPer.element +
+    counts.members * bytesPer.member +
     counts.containers * bytesPer.container +
     counts.strings * bytesPer.string +
     counts.doubles * bytesPer.double +
@@ -53,6 +63,7 @@ export function countJson(text: string): JsonCounts {
   const counts = {
     values: 0,
     containers: 0,
+    objects: 0,
     strings: 0,
     doubles: 0,
     members: 0,
@@ -77,6 +88,7 @@ export function countJson(text: string): JsonCounts {
       if (shapes.depth === 2 && isInOuterList) counts.outerListStrings++
     } else if (character === '{' || character === '[') {
       counts.containers++
+      if (character === '{') counts.objects++
       shapes.open()
       if (shapes.depth === 2) isInOuterList = character === '['
     } else if (character === '}' || character === ']') {

@@ -11,6 +11,9 @@ const unscannedLengthMax = 16 * 1024
 /** The margin above the budget covers a step of this size, which saves a measurement. */
 const unreservedBytesMax = 2 * 2 ** 20
 
+/** Estimates are tight for the worst bodies, and the kernel keeps filling socket buffers during a parse. */
+const safetyFactor = 1.2
+
 /** The message of the 413 for a request that could never be parsed. */
 export const tooComplexText = 'The request body needs more memory to parse than the gateway has'
 
@@ -53,8 +56,9 @@ export function needsScan(memory: ParseMemory, input: { readonly length: number 
  * Like `reserveToParse`, for a cost that is already known.
  * @throws {ParseRejected}
  */
-export function reserveBytes(memory: ParseMemory, bytes: number): Disposable | undefined {
-  if (bytes <= unreservedBytesMax || !isLimited(memory)) return undefined
+export function reserveBytes(memory: ParseMemory, cost: number): Disposable | undefined {
+  if (cost <= unreservedBytesMax || !isLimited(memory)) return undefined
+  const bytes = Math.ceil(cost * safetyFactor)
   if (bytes > memory.reservableBytes) throw new ParseRejected(bytes, false)
   const reservation = memory.reserve(bytes)
   if (!reservation) throw new ParseRejected(bytes, true)

@@ -8,11 +8,12 @@ import type {
   Service,
   Type,
 } from 'protobufjs'
+import { parseJsonBody } from '../../../base/parsing/json-body.ts'
 import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { checkEnumNames } from './enum-names.ts'
 import { quoteLongIntegers, shortenFloats } from './json-numbers.ts'
 import { toStrictJson } from './lenient-json.ts'
-import { MessageCosts } from './message-costs.ts'
+import { encodingCost, MessageCosts } from './message-costs.ts'
 import { readProto } from './proto-file.ts'
 
 export interface JsonMethod {
@@ -41,6 +42,10 @@ export async function readMethods(path: string): Promise<JsonMethods> {
   const costs = new MessageCosts(types)
   for (const type of types) writeFloats(type)
   writeGoogleTypes(root, protoJson)
+  const readMessage = (type: Type, json: string, memory: ParseMemory) => {
+    using _reservation = reserveToParse(memory, json, () => costs.readingCost(json))
+    return protoJson.fromJsonString(type, json, fromJson)
+  }
   const services = definitions.filter((each) => 'methodsArray' in each) as Service[]
   const methods = services.flatMap((service) =>
     service.methodsArray.map((method) => {
@@ -50,10 +55,10 @@ export async function readMethods(path: string): Promise<JsonMethods> {
         input,
         isStream: method.responseStream === true,
         encodeRequest: (given, memory) => {
-          using _reservation = reserveToParse(memory, given, () => costs.encodingCost(given))
-          const json = toStrictJson(input, given)
-          const message = protoJson.fromJsonString(input, quoteLongIntegers(input, json), fromJson)
-          checkEnumNames(input, JSON.parse(json))
+          const json = toStrictJson(input, given, memory)
+          const message = readMessage(input, quoteLongIntegers(input, json, memory), memory)
+          checkEnumNames(input, parseJsonBody(json, memory))
+          using _reservation = reserveToParse(memory, json, encodingCost)
           return input.encode(message).finish()
         },
         decodeResponse: (message, memory) => {

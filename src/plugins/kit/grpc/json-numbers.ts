@@ -7,14 +7,16 @@ import {
   longNumberStart,
   tryParseExact,
 } from '../../../base/parsing/exact-json.ts'
-import { countJson, type JsonCounts, jsonCost, rewriteCost } from '../../../base/parsing/json-cost.ts'
+import { countJson, jsonCost, rewriteCost } from '../../../base/parsing/json-cost.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 
 /**
  * Turns the integers of 64-bit fields into texts where a number would be rounded. Both forms are valid.
- * @throws {SyntaxError} if it is not JSON
+ * @throws {SyntaxError} if it is not JSON, {ParseRejected}
  */
-export function quoteLongIntegers(type: Type, json: string): string {
+export function quoteLongIntegers(type: Type, json: string, memory: ParseMemory): string {
   if (!/\d{16}/.test(json)) return json
+  using _reservation = reserveToParse(memory, json, revivingCost)
   return JSON.stringify(inMessage(type, JSON.parse(json, keepDigits)), (_name, value) =>
     typeof value === 'bigint' ? Number(value) : value,
   )
@@ -45,9 +47,10 @@ export function rawNumbersCost(json: string, counts = countJson(json)): number {
   )
 }
 
-/** The cost of `quoteLongIntegers`. Its reviver makes V8 note the source of each value. */
-export function quotingIntegersCost(json: string, counts: JsonCounts): number {
-  return /\d{16}/.test(json) ? rawNumbersCost(json, counts) + counts.values * 70 + counts.containers * 140 : 0
+/** A reviver makes V8 note the source of each value. */
+function revivingCost(json: string): number {
+  const counts = countJson(json)
+  return rawNumbersCost(json, counts) + counts.values * 70 + counts.containers * 140
 }
 
 function keepDigits(_name: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
@@ -103,5 +106,6 @@ export function convertMember(
   const value = members[name]
   if (!field.repeated && !field.map) members[name] = convert(value)
   else if (typeof value === 'object' && value !== null)
-    for (const [key, each] of Object.entries(value)) Reflect.set(value, key, convert(each))
+    for (const key of Array.isArray(value) ? value.keys() : Object.keys(value))
+      Reflect.set(value, key, convert(Reflect.get(value, key)))
 }

@@ -2,19 +2,17 @@
 // which Kong also sends, and `{}` for an empty list, as Lua writes it.
 import type { Type } from 'protobufjs'
 import { isObject } from '../../../base/json.ts'
-import type { JsonCounts } from '../../../base/parsing/json-cost.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { convertMember, parseWithRawNumbers, rawNumbersCost } from './json-numbers.ts'
 
 const mayBeLenient = /\{\s*\}|T[\d:.]+"/
 const withoutZone = /^\d{4}-\d\d-\d\dT[\d:.]+$/
 
-/** @throws {SyntaxError} if it is not JSON */
-export function toStrictJson(type: Type, json: string): string {
-  return mayBeLenient.test(json) ? JSON.stringify(toStrict(type, parseWithRawNumbers(json))) : json
-}
-
-export function strictJsonCost(json: string, counts: JsonCounts): number {
-  return mayBeLenient.test(json) ? rawNumbersCost(json, counts) : 0
+/** @throws {SyntaxError} if it is not JSON, {ParseRejected} */
+export function toStrictJson(type: Type, json: string, memory: ParseMemory): string {
+  if (!mayBeLenient.test(json)) return json
+  using _reservation = reserveToParse(memory, json, rawNumbersCost)
+  return JSON.stringify(toStrict(type, parseWithRawNumbers(json)))
 }
 
 function toStrict(type: Type, message: unknown): unknown {

@@ -5,8 +5,6 @@ import { memoize } from '../../../base/memoize.ts'
 import { countJson, jsonCost } from '../../../base/parsing/json-cost.ts'
 import { isLimited, type ParseMemory, reserveBytes } from '../../../base/parsing/parse-memory.ts'
 import { quotingCost } from '../../../base/parsing/text-cost.ts'
-import { quotingIntegersCost } from './json-numbers.ts'
-import { strictJsonCost } from './lenient-json.ts'
 
 const wireTypes = { varint: 0, fixed64: 1, delimited: 2, groupStart: 3, groupEnd: 4, fixed32: 5 }
 
@@ -39,17 +37,12 @@ export class MessageCosts {
     this.#collectionsMax = Math.max(0, ...types.map(collectionsIn))
   }
 
-  /** The cost of turning JSON into a message, which parses the text several times. */
-  encodingCost(json: string): number {
+  /** The cost of parsing JSON, and of making a message of it. */
+  readingCost(json: string): number {
     const counts = countJson(json)
-    const messageBytes =
-      2 * json.length +
-      (counts.values - counts.members) * 85 +
-      counts.containers * (40 + this.#collectionsMax * 24) +
-      2 * counts.nameBytes
-    return (
-      jsonCost(json, counts) + messageBytes + strictJsonCost(json, counts) + quotingIntegersCost(json, counts)
-    )
+    const { values, members, objects, nameBytes } = counts
+    const messageBytes = (values - members) * 52 + objects * (24 + this.#collectionsMax * 24) + 2 * nameBytes
+    return jsonCost(json, counts) + messageBytes
   }
 
   /** @throws {ParseRejected} */
@@ -58,6 +51,11 @@ export class MessageCosts {
     const bytes = Buffer.from(message.buffer, message.byteOffset, message.length)
     return reserveBytes(memory, decodingCost(type, bytes))
   }
+}
+
+/** The cost of writing the message that was read from `json`. */
+export function encodingCost(json: string): number {
+  return 2 * json.length + countJson(json).values * 50
 }
 
 /** The cost of turning a message into JSON. Accepts any bytes. */

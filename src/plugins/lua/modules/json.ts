@@ -3,10 +3,10 @@
 
 import { countJson } from '../../../base/parsing/json-cost.ts'
 import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
-import { bytesPerMatch, countOf } from '../../../base/parsing/text-cost.ts'
+import { bytesPerMatch, countOf, quotingCost } from '../../../base/parsing/text-cost.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { checkDecodedValues, type HostValue, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
-import { formatDigits, toBytes } from '../strings.ts'
+import { formatDigits, replaceCharacters, toBytes } from '../strings.ts'
 
 export interface JsonOptions {
   readonly emptyTableAsObject: boolean
@@ -56,7 +56,7 @@ export function encodeJson(value: LuaValue, options = defaultJsonOptions): strin
 }
 
 function quote(text: string, { escapesSlash }: JsonOptions): string {
-  const escaped = text.replace(/[^ -~\x80-\xff]|["\\/]/g, (character) => {
+  const escaped = replaceCharacters(text, /[^ -~\x80-\xff]|["\\/]/g, (character) => {
     if (character === '/' && !escapesSlash) return character
     return `\\${letters.get(character) ?? `u${character.charCodeAt(0).toString(16).padStart(4, '0')}`}`
   })
@@ -101,11 +101,13 @@ export function decodeJson(bytes: string, marksArrays: boolean, memory: ParseMem
   return new JsonReader(bytes, marksArrays).readAll()
 }
 
-/** Covers the tables in JavaScript, and their copy in Lua's memory. */
+/** Covers the tables in JavaScript. Their copy into Lua's memory is checked as it grows. */
 function decodingCost(bytes: string): number {
-  const { values, containers, strings, members, nameBytes } = countJson(bytes)
-  const valueBytes = values * 105 + containers * 220 + strings * 50 + members * 20 + nameBytes / 2
-  return 2 * bytes.length + valueBytes + countOf(bytes, '\\') * bytesPerMatch
+  const { values, containers, strings, nameBytes } = countJson(bytes)
+  const valueBytes = values * 78 + containers * 170 + strings * 10 + nameBytes / 4
+  // cjson accepts raw control characters, and an encoder would write each as six.
+  const growthBytes = quotingCost(bytes) - 4 * bytes.length
+  return bytes.length + growthBytes + valueBytes + countOf(bytes, '\\') * bytesPerMatch
 }
 
 const tokenNames: Readonly<Record<string, string>> = {

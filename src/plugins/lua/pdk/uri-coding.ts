@@ -5,14 +5,14 @@ import { formCost } from '../../../base/parsing/text-cost.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type Results, results } from '../runtime/library.ts'
 import { checkDecodedValues, decodedValuesMax, LuaTable, type LuaValue, typeOf } from '../runtime/values.ts'
-import { argumentPairs, formatNumber } from '../strings.ts'
+import { argumentPairs, formatNumber, replaceCharacters } from '../strings.ts'
 
 export function percentEncode(byte: string): string {
   return `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
 }
 
 export function escapeComponent(bytes: string): string {
-  return bytes.replace(/[^\w\-.~!'()*]/g, percentEncode)
+  return replaceCharacters(bytes, /[^\w\-.~!'()*]/g, percentEncode)
 }
 
 /** Escapes the bytes that cannot stand in a request line. Escapes and reserved characters stay. */

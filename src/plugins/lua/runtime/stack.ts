@@ -18,11 +18,11 @@ const instructionsPerEntry = 10
 const bytesPerInstruction = 16
 
 /**
- * The size of a table is unknown until it is copied, so the memory is checked as the copy grows. Each check
- * covers the next entries, and the text that an encoder makes of all entries so far.
+ * The cost of a copy is unknown until it is made, so the memory is checked as the copy grows. Each check
+ * covers the next entries. For a copy out of Lua, it also covers the text that an encoder makes of it.
  */
 const entriesPerMemoryCheck = 20_000
-const bytesPerEntry = { copied: 300, encoded: 60 }
+const bytesPerEntry = { copied: 400, encoded: 80 }
 
 class Reference implements LuaRef {
   readonly type: string
@@ -154,16 +154,17 @@ export class Stack {
     const key = this.#api.lua_gettop(L)
     while (this.#api.lua_next(L, index)) {
       budget.spend(instructionsPerEntry)
-      if (++this.#entriesCopied % entriesPerMemoryCheck === 0) this.#checkMemory()
+      this.#countEntry(bytesPerEntry.encoded)
       table.set(this.read(L, key, budget, depth + 1), this.read(L, key + 1, budget, depth + 1))
       this.#api.lua_settop(L, key)
     }
     return table
   }
 
-  #checkMemory(): void {
-    const { copied, encoded } = bytesPerEntry
-    checkMemory(this.#memory, entriesPerMemoryCheck * copied + this.#entriesCopied * encoded)
+  /** @param laterBytes  the memory that each entry of this copy will need once the copy is complete */
+  #countEntry(laterBytes: number): void {
+    if (++this.#entriesCopied % entriesPerMemoryCheck !== 0) return
+    checkMemory(this.#memory, entriesPerMemoryCheck * bytesPerEntry.copied + this.#entriesCopied * laterBytes)
   }
 
   #metatableOf(L: Thread, index: number): number | undefined {
@@ -180,6 +181,7 @@ export class Stack {
 
   #pushTable(L: Thread, table: object, depth: number): void {
     if (depth >= depthMax) throw new LuaFault(`a value is nested more than ${depthMax} deep`)
+    if (depth === 0) this.#entriesCopied = 0
     this.reserve(L, 4)
     if (Array.isArray(table)) {
       this.#api.lua_createtable(L, table.length, 0)
@@ -196,6 +198,7 @@ export class Stack {
   }
 
   #pushEntry(L: Thread, key: HostValue, value: HostValue, depth: number): void {
+    this.#countEntry(0)
     this.push(L, key, depth + 1)
     this.push(L, value, depth + 1)
     this.#api.lua_rawset(L, -3)

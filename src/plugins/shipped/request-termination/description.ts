@@ -2,10 +2,9 @@
 import { hostname } from 'node:os'
 import { parseQuery } from '../../../base/http/query.ts'
 import type { Json } from '../../../base/json.ts'
-import { tryParseExact } from '../../../base/parsing/exact-json.ts'
-import { exactJsonCost } from '../../../base/parsing/json-body.ts'
+import { parseExactBody } from '../../../base/parsing/json-body.ts'
 import { rewriteCost } from '../../../base/parsing/json-cost.ts'
-import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { formCost, quotingCost } from '../../../base/parsing/text-cost.ts'
 import { loggedSubject } from '../../../model/logged-row.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
@@ -23,7 +22,9 @@ export async function describeRequest(
   const [path, query] = target.split(/\?(.*)/s)
   const text = (await request.readBody()).toString()
   const type = headers['content-type']
-  using _reservation = reserveToParse(parseMemoryOf(request), text, () => echoCost(text, type))
+  const memory = parseMemoryOf(request)
+  const body = parseBody(text, type, memory)
+  using _reservation = reserveToParse(memory, text, () => echoCost(text, type))
   return {
     status,
     body: {
@@ -37,7 +38,7 @@ export async function describeRequest(
         path,
         query: parseQuery(query),
         headers,
-        body: parseBody(text, type),
+        body,
         raw_body: text,
         uri_captures: captureGroups(request.captures),
       },
@@ -57,16 +58,15 @@ function captureGroups(captures: PluginRequest['captures'] = {}) {
 }
 
 /** Returns undefined for other types than forms and JSON. */
-function parseBody(text: string, type: string | undefined): Json | undefined {
-  return isForm(type) ? parseQuery(text) : tryParseExact(text)
+function parseBody(text: string, type: string | undefined, memory: ParseMemory): Json | undefined {
+  if (!isForm(type)) return parseExactBody(text, memory)
+  using _reservation = reserveToParse(memory, text, formCost)
+  return parseQuery(text)
 }
 
 /** The response has the body twice: as its values, and as a string. */
 function echoCost(text: string, type: string | undefined): number {
-  const valuesBytes = isForm(type)
-    ? formCost(text) + quotingCost(text)
-    : exactJsonCost(text) + rewriteCost(text)
-  return valuesBytes + quotingCost(text)
+  return quotingCost(text) + (isForm(type) ? 2 * quotingCost(text) : rewriteCost(text))
 }
 
 function isForm(type = ''): boolean {

@@ -18,6 +18,7 @@ describe('countJson', () => {
         expect(counts).to.include({
           values: all.length,
           containers: all.filter((value) => typeof value === 'object' && value).length,
+          objects: all.filter(isObject).length,
           strings: all.filter((value) => typeof value === 'string').length,
           members: all.filter(isObject).flatMap(Object.keys).length,
           outerMembers: isObject(all[0]) ? Object.keys(all[0]).length : 0,

@@ -12,11 +12,11 @@ describe('reserveToParse', () => {
     expect(reserveToParse(unlimitedMemory, large, scan)).to.equal(undefined)
   })
 
-  it('holds the estimate until the end of the scope', () => {
+  it('holds the estimate with a margin until the end of the scope', () => {
     const memory = fixedMemory(10e6)
     {
       using _reservation = reserveToParse(memory, large, () => 6e6)
-      expect(memory.reservedBytes).to.equal(6e6)
+      expect(memory.reservedBytes).to.equal(7.2e6)
     }
     expect(memory.reservedBytes).to.equal(0)
   })
