@@ -24,6 +24,7 @@ jobs:
           - run --shard 2/3
           - run --shard 3/3
           - release image chart
+          - release machine
           - release browser identity guides
           - release languages plugin-servers functions ai tracing monitoring storage node-24.9 node-26
           - release upgrades postgres keys

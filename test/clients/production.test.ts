@@ -4,7 +4,7 @@
 // keeps the user of the test.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
@@ -13,6 +13,7 @@ import { expect } from 'chai'
 import { parse, stringify } from 'yaml'
 import { CleanupStack } from '../../src/base/cleanup-stack.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
+import { blocksOf } from '../support/manual/code-blocks.ts'
 import { guidesForProduction } from '../support/manual/guides.ts'
 import { Reader, readPage } from '../support/manual/reader.ts'
 import { freePort } from '../support/network/free-port.ts'
@@ -22,7 +23,6 @@ import { type AskedNode, untilDatastoreAnswers, untilWhole } from '../support/no
 import { DebianPostgres, requirePostgres } from '../support/programs/debian-postgres.ts'
 import { requireProgram, skipWithout } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
-import { root } from '../support/sources.ts'
 import { eventually, until } from '../support/wait.ts'
 
 const production = blocksOf('docs/start/production.md')
@@ -258,12 +258,6 @@ describe('the set-up for production in the manual @slow', () => {
     return kill
   }
 })
-
-/** Returns a function that finds the page's first code block with a text. */
-function blocksOf(page: string): (text: string) => string {
-  const blocks = [...readFileSync(join(root, page), 'utf8').matchAll(/```\w+\n(.*?)```/gs)]
-  return (text) => blocks.find(([block]) => block.includes(text))?.[1] ?? expect.fail(`${page} lacks ${text}`)
-}
 
 function unitCommand(name: string): string {
   const [, command] = new RegExp(`^${name}=(.*)$`, 'm').exec(production('# troop.service')) ?? []

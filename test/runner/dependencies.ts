@@ -77,6 +77,7 @@ export const dependencies = {
   },
   prometheus: { provides: ['prometheus', 'promtool'], install: 'install_prometheus' },
   python: { provides: ['python3', 'python:urllib', 'python:wsgiref'], packages: ['python3'] },
+  qemu: { provides: ['qemu-system-x86_64', 'mke2fs'], packages: ['qemu-system-x86', 'e2fsprogs'] },
   rclone: conda('rclone', 'rclone'),
   redis: { provides: ['redis-server', 'redis-cli'], packages: ['redis-server'] },
   slapd: debian('slapd'),

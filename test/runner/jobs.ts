@@ -64,9 +64,12 @@ export function isEveryday({ tests }: Job): boolean {
   return tests === 'untagged'
 }
 
-/** The memory tests overload a node and then check its deadlines, which it misses on a busy core. */
+/**
+ * The memory tests overload a node and then check its deadlines, which it misses on a busy core. The test
+ * machine needs a core to itself to finish in time.
+ */
 export function runsAlone({ files }: Job): boolean {
-  return files.some((file) => releaseParts.memory?.includes(file))
+  return files.some((file) => ['memory', 'machine'].some((part) => releaseParts[part]?.includes(file)))
 }
 
 /** Tells whether a file of the job imports this file of `test/support`. */

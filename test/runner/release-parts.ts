@@ -24,6 +24,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: ['containers/{image,compose,kong-hybrid,memory-limit,workflow}'],
   },
   chart: { needs: ['buildah', 'kubernetes'], files: ['containers/chart*'] },
+  machine: { needs: ['buildah', 'qemu'], files: ['containers/machine'] },
   browser: {
     needs: ['chromium', 'chromium-headless-shell', 'nginx'],
     files: ['clients/{page-*,browser,admin-api,compression,openid-connect}'],

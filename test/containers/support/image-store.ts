@@ -3,6 +3,7 @@ import { mkdir, realpath, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { findProgram } from '../../support/programs/program.ts'
 import { root } from '../../support/sources.ts'
+import { installDebian } from './debian.ts'
 import type { Sandbox } from './sandbox.ts'
 
 export type Target = 'full' | 'slim'
@@ -84,31 +85,10 @@ export class ImageStore {
   async #buildBase(): Promise<void> {
     const container = await this.#buildah('from', 'scratch')
     const rootDir = await this.#buildah('mount', container)
-    await this.#installDebian(rootDir)
+    await installDebian(this.#sandbox, rootDir, ['--include=passwd'])
     const variables = await this.#installNode(rootDir)
     await this.#buildah('config', ...variables.flatMap((variable) => ['--env', variable]), container)
     await this.#buildah('commit', '--format', 'docker', '--rm', container, base)
-  }
-
-  /** Installs the machine's release of Debian from the machine's mirror. */
-  async #installDebian(rootDir: string): Promise<void> {
-    const format = ['--format', '$(REPO_URI) $(CODENAME)']
-    const sources = await this.#run('apt-get', 'indextargets', ...format, 'Label: Debian')
-    const [, mirror, release] = /^(\S+) ([a-z]+)$/m.exec(sources) ?? []
-    if (!mirror || !release) throw new Error('apt knows no mirror of Debian: run apt-get update')
-    await this.#run(
-      'mmdebstrap',
-      '--variant=apt',
-      '--include=passwd',
-      '--aptopt=Acquire::Retries "5"',
-      ...['doc', 'info', 'locale', 'man'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
-      '--dpkgopt=force-unsafe-io',
-      // Without the hook, Debian 12 would install all of Perl, which the real base lacks.
-      '--hook-dir=/usr/share/mmdebstrap/hooks/maybe-merged-usr',
-      release,
-      rootDir,
-      `deb ${mirror} ${release} main`,
-    )
   }
 
   /**
