@@ -35,7 +35,8 @@ export const dependencies = {
     packages: ['python3-authlib', 'python3-requests'],
   },
   boto3: { provides: ['python:boto3'], packages: ['python3-boto3'] },
-  buildah: debian('buildah', 'mmdebstrap', 'runc'),
+  // mmdebstrap runs Python scripts.
+  buildah: debian('buildah', 'mmdebstrap', 'python3', 'runc'),
   chromium: debian('chromium'),
   'chromium-headless-shell': debian('chromium-headless-shell'),
   deck: debian('deck'),
