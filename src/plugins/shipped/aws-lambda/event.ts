@@ -44,7 +44,9 @@ export function eventTextOf(request: TypedRequest, forwarded: Forwarded, config:
     )
     return JSON.stringify(event)
   } catch (error) {
-    throw error instanceof ParseRejected && !error.isTemporary ? new Refusal(413, tooComplexText) : error
+    // JSON.stringify overflows the stack at a few thousand levels.
+    const isTooComplex = error instanceof RangeError || (error instanceof ParseRejected && !error.isTemporary)
+    throw isTooComplex ? new Refusal(413, tooComplexText) : error
   }
 }
 

@@ -77,6 +77,12 @@ describe('aws-lambda', () => {
       expect(await eventFor('/?a&b=query', type, body)).deep.equal({ a: true, b })
   })
 
+  it('rejects a body that is nested too deeply to be written again', async () => {
+    const body = '['.repeat(100_000) + ']'.repeat(100_000)
+    const { status } = await plugin.send('/', ['Content-Type', 'application/json'], { method: 'POST', body })
+    expect([status, lambda.seen.length]).deep.equal([413, 0])
+  })
+
   it('forwards the chosen parts of a request', async () => {
     await configure({
       forward_request_method: true,
