@@ -56,6 +56,8 @@ const flags = [
   '--single-threaded',
   // The process ends before the last stage of the compiler pays off: it takes a sixth less time without.
   '--no-turbofan',
+  // A job may pause to collect garbage. Marking in steps lets a small job grow from 40 MB to 60 MB meanwhile.
+  '--no-incremental-marking',
 ]
 
 const memoryHint =

@@ -16,6 +16,14 @@ const initialHeapMb = 300
 /** A smaller heap fails also for small files. */
 const heapMbMin = 64
 
+/** With less room than that, the job spends more time on garbage collection to stay small. */
+const frugalFlags = [
+  '--heap-growing-percent=15',
+  '--initial-old-space-size=8',
+  `--max-old-space-size=${heapMbMin}`,
+  '--max-semi-space-size=1',
+]
+
 /** The memory of a job's process outside of its old generation. */
 const overheadMb = 24
 
@@ -39,14 +47,14 @@ export class JobMemory {
   }
 
   /** Returns flags that make V8 collect garbage before the job reaches the end of the free memory. */
-  heapFlags(kind: JobKind): string[] {
+  heapFlags(kind: JobKind): readonly string[] {
     const { usedBytes } = this.#memory.measure()
     const freeMb = Math.floor((this.#memory.thresholds.ceiling - usedBytes) / 2 ** 20) - overheadMb
-    const mb = Math.min(heapMbMax[kind], Math.max(heapMbMin, freeMb))
+    const mb = Math.min(heapMbMax[kind], freeMb)
+    if (mb <= heapMbMin) return frugalFlags
     return [
-      // V8 would let the heap quadruple between two collections. With little room, even half again is too
-      // much.
-      `--heap-growing-percent=${mb > heapMbMin ? 50 : 15}`,
+      // V8 would let the heap quadruple between two collections.
+      '--heap-growing-percent=50',
       `--initial-old-space-size=${Math.min(initialHeapMb, Math.floor(mb / 3))}`,
       `--max-old-space-size=${mb}`,
       // New objects take three times this size, which a small container cannot spare.
