@@ -35,8 +35,10 @@ export function pressureThresholds(limitBytes: number): PressureThresholds {
     high: critical - 2 * reserveBytes,
     severe: critical - reserveBytes,
     critical,
+    extreme: critical + marginBytes / 4,
     // The kernel can drop the program's pages for a moment, so a job may use most of the margin.
     ceiling: usableBytes - 0.4 * marginBytes,
+    writerCeiling: usableBytes - 0.2 * marginBytes,
   }
 }
 

@@ -3,7 +3,7 @@
 // the group cannot be read, only the node and its jobs count.
 import { freemem, totalmem } from 'node:os'
 import { type Clock, systemClock } from '../clock.ts'
-import { groupUse, type MemoryGroup, memoryGroups } from './group-limits.ts'
+import { type GroupUse, groupUse, type MemoryGroup, memoryGroups } from './group-limits.ts'
 import { anonymousBytes } from './process.ts'
 
 export interface MemoryReading {
@@ -38,6 +38,9 @@ const limitReadEveryMs = 1000
 
 /** Reading the statistics of a control group takes a lock that the whole machine shares. */
 const groupReadEveryMs = 20
+
+/** The page tables, stacks and open files of a node, a job and the embedded Postgres take this much. */
+const processesKernelBytes = 10 * 2 ** 20
 
 /** Returns the lowest limit that applies to this process, or infinity. */
 export function memoryLimit(): number {
@@ -76,7 +79,7 @@ export class ContainerMemory {
   /**
    * From the group's last statistics. `otherBytes` is the part that belongs to neither the node nor a job.
    */
-  #use: { otherBytes: number; socketBytes: number; sharedBytes: number } | undefined
+  #use: (GroupUse & { readonly otherBytes: number }) | undefined
   #limitReadAt = Number.NEGATIVE_INFINITY
   #groupReadAt = Number.NEGATIVE_INFINITY
 
@@ -100,7 +103,7 @@ export class ContainerMemory {
       // Without a free file descriptor, the previous figures are the best available.
     }
     const { otherBytes = 0, socketBytes = 0, sharedBytes = fileBytes } = this.#use ?? {}
-    const estimatedBytes = this.#use && this.#group?.version === 2 ? 0 : kernelBytes
+    const estimatedBytes = this.#estimateKernelBytes(kernelBytes)
     const usedBytes = ownBytes + jobBytes + socketBytes + sharedBytes + otherBytes + estimatedBytes
     return { limitBytes: this.#limitBytes, usedBytes, ownBytes, jobBytes, socketBytes, sharedBytes }
   }
@@ -123,6 +126,14 @@ export class ContainerMemory {
     this.#limitBytes = fullest?.limitBytes ?? processBytes
     this.#limitReadAt = this.#clock.monotonic()
     this.#groupReadAt = Number.NEGATIVE_INFINITY
+  }
+
+  /** Returns the kernel's memory that the group's statistics leave out. */
+  #estimateKernelBytes(socketsBytes: number): number {
+    if (!this.#use) return socketsBytes
+    const { kernelBytesMax } = this.#use
+    if (kernelBytesMax === undefined) return 0
+    return Math.max(socketsBytes, Math.min(kernelBytesMax, socketsBytes + processesKernelBytes))
   }
 
   #readGroup(knownBytes: number, isJobEnding: boolean): void {

@@ -21,6 +21,11 @@ export interface GroupUse {
   readonly sharedBytes: number
   /** Version 1 reports 0 unless socket buffers have a limit of their own. */
   readonly socketBytes: number
+  /**
+   * Version 1 does not separate the kernel's own memory from caches that it can reclaim. It leaves both out
+   * of `bytes`, and reports their sum here.
+   */
+  readonly kernelBytesMax?: number
 }
 
 /**
@@ -64,10 +69,10 @@ export function groupUse({ dir, version }: MemoryGroup): GroupUse | undefined {
   const anonymousBytes = read(version === 1 ? 'total_rss' : 'anon')
   if (anonymousBytes === 0) return undefined
   if (version === 1) {
-    // Version 1 does not separate the kernel's own memory from its caches, so that memory is left out.
     const sharedBytes = read('total_shmem') + read('total_unevictable')
     const socketBytes = Number(readOrEmpty(join(dir, 'memory.kmem.tcp.usage_in_bytes')))
-    return { bytes: anonymousBytes + sharedBytes + socketBytes, sharedBytes, socketBytes }
+    const kernelBytesMax = Number(readOrEmpty(join(dir, 'memory.kmem.usage_in_bytes')))
+    return { bytes: anonymousBytes + sharedBytes + socketBytes, sharedBytes, socketBytes, kernelBytesMax }
   }
   // The files of a ramfs are listed only as unevictable.
   const sharedBytes = read('shmem') + read('unevictable')

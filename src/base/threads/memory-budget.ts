@@ -217,22 +217,21 @@ export class MemoryBudget implements Memory {
     return this.usedBytes > this.#filledBytes && taken >= takenMin && !this.#isInGrace
   }
 
-  /** A spike is garbage at once, so it may briefly exceed the last threshold by one reserve. */
+  /** A spike is garbage at once, so it may briefly exceed the critical level. */
   admitsSpike(taken: number, bytes: number): boolean {
-    const { severe, critical } = this.thresholds
+    if (this.pressure === Pressure.none) return true
+    const { severe, critical, extreme } = this.thresholds
     const reserveBytes = critical - severe
     const isTrafficToBlame = taken >= takenMin && this.usedBytes > this.#restingBytes + 2 * reserveBytes
-    if (this.pressure === Pressure.none || !isTrafficToBlame) return true
-    return this.pressure < Pressure.severe && this.usedBytes + bytes <= critical + reserveBytes
+    const fitsBesideTraffic = this.pressure < Pressure.severe && this.usedBytes + bytes <= extreme
+    return (!isTrafficToBlame || fitsBesideTraffic) && this.#makeRoom(bytes)
   }
 
   reserve(bytes: number): Reservation | undefined {
     if (!this.#isLimited) return emptyReservation
     if (bytes > this.reservableBytes) return undefined
     const { ledger } = this
-    const { ceiling } = this.thresholds
-    this.measure()
-    if (this.use.usedBytes + ledger.reservedBytes + bytes > ceiling) {
+    if (this.measure().usedBytes + ledger.reservedBytes + bytes > this.thresholds.ceiling) {
       this.#options.collect?.()
       this.measure()
     }
@@ -242,11 +241,9 @@ export class MemoryBudget implements Memory {
       ledger.addReserved(-bytes)
       this.#validUntil = 0
     }
-    const keptBytes = this.use.writerBytes === undefined ? 0 : writerReserveBytes
-    if (this.use.usedBytes - this.use.jobBytes + keptBytes + ledger.reservedBytes > ceiling)
-      return void release()
-    this.#endJobs()
-    return { release }
+    if (this.#makeRoom(0)) return { release }
+    release()
+    return undefined
   }
 
   track(socket: Socket): void {
@@ -300,7 +297,7 @@ export class MemoryBudget implements Memory {
     const thresholds = thresholdsOf(use.limitBytes)
     // Traffic leaves the room above `severe` free. A writer's reserve comes out of that room first.
     const keptBytes =
-      use.writerBytes === undefined ? 0 : writerReserveBytes - (thresholds.ceiling - thresholds.severe)
+      use.writerBytes === undefined ? 0 : writerReserveBytes - (thresholds.writerCeiling - thresholds.severe)
     const settledBytes = use.usedBytes - use.jobBytes
     this.use = use
     this.thresholds = thresholds
@@ -311,20 +308,33 @@ export class MemoryBudget implements Memory {
     if (this.pressure === Pressure.none && use.usedBytes > thresholds.moderate)
       this.pressure = Pressure.moderate
     if (this.pressure < Pressure.high) this.#hadRoomAt = clock.monotonic()
-    if (use.jobBytes > 0) this.#endJobs()
+    this.#endJobs()
+  }
+
+  /** Returns true if `bytes` fit beside the reservations, and then ends the jobs that are in their way. */
+  #makeRoom(bytes: number): boolean {
+    const { usedBytes, jobBytes, writerBytes } = this.use
+    const keptBytes = writerBytes === undefined ? 0 : writerReserveBytes
+    const fits =
+      usedBytes - jobBytes + keptBytes + this.ledger.reservedBytes + bytes <= this.thresholds.ceiling
+    if (fits) this.#endJobs(bytes)
+    return fits
   }
 
   /**
    * Ends jobs before the kernel has to, because Kubernetes and systemd stop the whole node after an
    * out-of-memory kill. See https://github.com/kubernetes/kubernetes/pull/117793
    */
-  #endJobs(): void {
+  #endJobs(neededBytes = 0): void {
     const { usedBytes, jobBytes, writerBytes = 0, transfers } = this.use
-    const excessBytes = usedBytes + this.ledger.reservedBytes - this.thresholds.ceiling
+    if (jobBytes === 0) return
+    const { ceiling, writerCeiling } = this.thresholds
+    const totalBytes = usedBytes + neededBytes + this.ledger.reservedBytes
     const isRejecting = this.usedBytes > this.#filledBytes && transfers >= takenMin
-    if (excessBytes > 0 || isRejecting) this.ledger.endJob('reader')
-    const readerBytes = jobBytes - writerBytes
-    if (excessBytes > readerBytes || (isRejecting && writerBytes > writerReserveBytes))
+    if (isRejecting || totalBytes > ceiling) this.ledger.endJob('reader')
+    const withoutReader = totalBytes - (jobBytes - writerBytes)
+    const isBeyondReserve = writerBytes > writerReserveBytes
+    if (isBeyondReserve ? isRejecting || withoutReader > ceiling : withoutReader > writerCeiling)
       this.ledger.endJob('writer')
   }
 

@@ -11,17 +11,22 @@ export const Pressure = {
   severe: 3,
   /** Sockets are no longer read at full speed. */
   critical: 4,
+  /** Even transfers that may still be read slowly are ended. */
+  extreme: 5,
 } as const
 
 export type Pressure = (typeof Pressure)[keyof typeof Pressure]
 
 /** The use, in bytes, above which each level applies. `high` is the size of the budget. */
 export interface PressureThresholds extends Readonly<Record<Exclude<keyof typeof Pressure, 'none'>, number>> {
-  /** Only jobs and reservations may use the memory between `critical` and this. */
+  /** Only jobs and reservations may use the memory between `extreme` and this. */
   readonly ceiling: number
+  /** A writer's job may go on up to this, as long as it stays within its reserve. */
+  readonly writerCeiling: number
 }
 
 export function pressureAt(usedBytes: number, thresholds: PressureThresholds): Pressure {
+  if (usedBytes > thresholds.extreme) return Pressure.extreme
   if (usedBytes > thresholds.critical) return Pressure.critical
   if (usedBytes > thresholds.severe) return Pressure.severe
   if (usedBytes > thresholds.high) return Pressure.high

@@ -35,7 +35,7 @@ export class ReadBrake {
   /** Call it after each measurement. */
   follow(budget: Pick<MemoryBudget, 'pressure' | 'usedBytes' | 'use' | 'sockets' | 'thresholds'>): void {
     const { pressure, usedBytes, use, sockets, thresholds } = budget
-    const isCritical = pressure === Pressure.critical
+    const isCritical = pressure >= Pressure.critical
     const mayRebound = isCritical && usedBytes - use.socketBytes < thresholds.high
     const slackBytes = mayRebound ? Math.max(stepBytes, use.socketBytes * reboundPart) : stepBytes
     this.#allowedBytes = Math.min(this.#allowedBytes, trafficBytesOf(use) + slackBytes)

@@ -1,6 +1,7 @@
 // Narrows the kernel's buffers of a worker's sockets under memory pressure. The kernel lets each grow to
 // megabytes, and a paused transfer keeps all of that. Narrowing slows a connection down, so it begins with
-// the connections that hold the most, and reaches all of them only once the budget is full.
+// the connections that hold the most, and reaches all of them only once the budget is full, or has
+// no room for the responses that are on their way.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import {
@@ -21,14 +22,19 @@ const hysteresisBytes = 8 * 2 ** 20
 /** Allows about 50 MB/s within a datacenter, and 1 MB/s at a round-trip time of 50 ms. */
 const narrowBytes = 32 * 1024
 
+/** A response can fill the default receive buffer of its connection before the node reads any of it. */
+const bytesPerResponse = 256 * 1024
+
 export class SocketSqueeze {
   readonly #clock: Clock
+  readonly #awaitedResponses: () => number
   #narrowed = new WeakSet<Socket>()
   #scope: 'none' | 'largest' | 'all' = 'none'
   #nextScanAt = 0
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, awaitedResponses: () => number) {
     this.#clock = clock
+    this.#awaitedResponses = awaitedResponses
   }
 
   /** Call it after each measurement. */
@@ -39,11 +45,11 @@ export class SocketSqueeze {
     sockets,
   }: Pick<MemoryBudget, 'usedBytes' | 'use' | 'thresholds' | 'sockets'>): void {
     const isActive = this.#scope !== 'none'
-    const isNeeded =
-      usedBytes > thresholds.moderate - (isActive ? hysteresisBytes : 0) &&
-      use.socketBytes > thresholds.high * (isActive ? widenPart : narrowPart)
-    if (!isNeeded) this.#widen(sockets)
-    else if (usedBytes > thresholds.high) this.#narrowAll(sockets)
+    const isLargePart = use.socketBytes > thresholds.high * (isActive ? widenPart : narrowPart)
+    if (!isLargePart) this.#widen(sockets)
+    else if (usedBytes + this.#awaitedResponses() * bytesPerResponse > thresholds.high)
+      this.#narrowAll(sockets)
+    else if (usedBytes <= thresholds.moderate - (isActive ? hysteresisBytes : 0)) this.#widen(sockets)
     else this.#narrowLargest(sockets, (thresholds.high - usedBytes) / Math.max(sockets.size, use.transfers))
   }
 

@@ -6,9 +6,10 @@ import { type MemoryMeterOptions, startMemoryBudget } from '../host/memory-watch
 import { ReadBrake } from './read-brake.ts'
 import { SocketSqueeze } from './socket-squeeze.ts'
 
-export function startWorkerMemory(options: MemoryMeterOptions): MemoryBudget {
+/** @param awaitedResponses  returns the node's requests that wait for their service */
+export function startWorkerMemory(options: MemoryMeterOptions, awaitedResponses: () => number): MemoryBudget {
   const brake = new ReadBrake(options.clock)
-  const squeeze = new SocketSqueeze(options.clock)
+  const squeeze = new SocketSqueeze(options.clock, awaitedResponses)
   const usualHighWaterMark = getDefaultHighWaterMark(false)
   const onMeasured = (memory: MemoryBudget) => {
     // New sockets and streams then ask for a pause after one chunk.

@@ -159,12 +159,17 @@ class ProxyWorker implements WorkerMethods {
     const counters = new ProxyCounters(this.#counters)
     this.#memoryRelease = new MemoryRelease({ clock: systemClock, connections: () => counters.get('active') })
     const allCounters = setup.nodeStats.map((buffer) => new ProxyCounters(new Float64Array(buffer)))
-    const memory = startWorkerMemory({
-      clock: systemClock,
-      ledger: new MemoryLedger(setup.memoryLedger, setup.number),
-      counters: () => allCounters,
-      hasFilesInMemory: isInMemory(config.working_dir),
-    })
+    const memory = startWorkerMemory(
+      {
+        clock: systemClock,
+        ledger: new MemoryLedger(setup.memoryLedger, setup.number),
+        counters: () => allCounters,
+        hasFilesInMemory: isInMemory(config.working_dir),
+      },
+      // The first measurement precedes the fair share. The other workers get about as many requests as this
+      // one.
+      () => (this.#fairShare?.waiting ?? 0) * config.workers,
+    )
     this.#memory = memory
     this.#compressors = new Compressors(memory)
     this.#bodyBudget = new BodyBudget({

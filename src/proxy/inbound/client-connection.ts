@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { acceptedBytes } from '../../base/node-internals/accepted-bytes.ts'
+import { unreadBytes } from '../../base/node-internals/socket-buffers.ts'
 import type { RequestHead } from '../access-log/request-head.ts'
 import type { RefusalReason } from '../http/errors.ts'
 import type { GatewayResponse } from '../http/request.ts'
@@ -85,6 +86,10 @@ export class ClientConnection extends SocketOccupant {
   get activity(): Occupant['activity'] {
     if (this.#isDownloading) return 'reads-response'
     return this.#isSilent ? undefined : 'sends-head'
+  }
+
+  get hasUnreadInput(): boolean {
+    return unreadBytes(this.socket) > 0
   }
 
   /** The head of a request is complete. */

@@ -142,7 +142,7 @@ export class ConnectionLimit {
     while (this.isExceeded) {
       if (this.#evictUnused(now, patientIdleAfterMs)) continue
       if (!(this.#isCrowded || this.#lacksMemory) || idle.oldestSince > now - idleAfterMs) return
-      this.#evict(idle)
+      this.#evictIfSilent(idle)
     }
   }
 
@@ -172,6 +172,13 @@ export class ConnectionLimit {
     const slot = opening.oldest as ConnectionSlot
     this.#logRefusal(slot.occupant.peer)
     slot.evict()
+  }
+
+  /** Under critical memory pressure, a request can wait unread for seconds. Its connection is not idle. */
+  #evictIfSilent(idle: SlotQueue): void {
+    const slot = idle.oldest as ConnectionSlot
+    if (slot.occupant.activity === undefined && slot.occupant.hasUnreadInput) slot.markIdle()
+    else this.#evict(idle)
   }
 
   #evict(queue: SlotQueue): void {

@@ -9,6 +9,8 @@ export interface Occupant {
   close(): void
   /** The activity of a client on a connection that counts as idle. Default: no activity. */
   readonly activity?: 'sends-head' | 'reads-response' | undefined
+  /** True if the client has sent bytes that the worker has yet to read. */
+  readonly hasUnreadInput?: boolean
 }
 
 /** All slots of a worker. A connection with a request is in no queue. */

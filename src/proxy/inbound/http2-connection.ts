@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { acceptedBytes, deliveredBytes } from '../../base/node-internals/accepted-bytes.ts'
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
+import { unreadBytes } from '../../base/node-internals/socket-buffers.ts'
 import { freeBytes } from '../../base/spare-bytes.ts'
 import type { WriteBatch } from '../../base/write-batch.ts'
 import { clientClosedRequest } from '../../reports/request-record.ts'
@@ -125,6 +126,10 @@ export class Http2Connection implements SessionOwner, Occupant {
 
   get activity(): Occupant['activity'] {
     return this.#socket.writableLength > 0 ? 'reads-response' : undefined
+  }
+
+  get hasUnreadInput(): boolean {
+    return unreadBytes(this.#socket) > 0
   }
 
   /** Gives up the slot. GOAWAY tells the client that it can repeat a request that was on the way. */

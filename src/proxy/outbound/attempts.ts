@@ -258,7 +258,9 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       return
     }
     // Under critical memory pressure a worker suspends its reads, so the target may have answered in time.
-    const isUnread = this.#context.memory?.pressure === Pressure.critical && error.reason.endsWith('-timeout')
+    const isUnread =
+      (this.#context.memory?.pressure ?? Pressure.none) >= Pressure.critical &&
+      error.reason.endsWith('-timeout')
     if (!isHarmless && !isUnread) this.#balanced?.onFailure(error)
     this.failed ??= []
     this.failed.push({ ...this.#current, failure: { error, at: this.#balancing.clock.monotonic() } })

@@ -3,6 +3,7 @@
 
 import { admits, type Capacity } from '../../base/admission.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
+import { Pressure } from '../../base/threads/memory-pressure.ts'
 import type { NamedRow } from '../../model/entity-rows.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
 import type { Holder } from '../stats/holder.ts'
@@ -60,6 +61,19 @@ export class FairShare {
     let largest: Share | undefined
     for (const share of this.#shares.values()) if (share.open > (largest?.open ?? 0)) largest = share
     return largest
+  }
+
+  /** The open requests that still wait for a response. */
+  get waiting(): number {
+    return this.#shares.values().reduce((sum, share) => sum + share.waiting, 0)
+  }
+
+  /** True if memory pressure is severe, and this destination has more than its share of the requests. */
+  lacksMemoryFor({ open }: Share): boolean {
+    const { memory } = this.#options
+    return (
+      memory !== undefined && memory.pressure >= Pressure.severe && !memory.admits(this.#connections, open)
+    )
   }
 
   /** True if a request for this destination would get a slot now. */
@@ -173,6 +187,14 @@ export class Claim implements Admission {
     this.#isWaiting = this.#share !== undefined
     this.crowdedBy = this.#share ? undefined : this.#fairShare.largest
     return this.#isWaiting
+  }
+
+  /**
+   * True if there is no memory to begin a large download. An HTTP/1 client that reads slowly would fill the
+   * buffers of its connection. An HTTP/2 stream shares those buffers, and flow control bounds it.
+   */
+  get lacksMemoryForDownload(): boolean {
+    return !this.#http2Connection && this.#share !== undefined && this.#fairShare.lacksMemoryFor(this.#share)
   }
 
   /** The response has begun. The request keeps its slot, and the metrics show it as responding. */

@@ -25,7 +25,7 @@ export const stalledSweeps = 12
 
 /**
  * A reader's progress shows only when it reopens its window. At 10 kB/s, it needs up to half a minute to
- * drain its buffers that far. Under critical pressure, the node cannot wait so long.
+ * drain its buffers that far. Under extreme pressure, the node cannot wait so long.
  */
 export const stalledReaderSweeps = 120
 
@@ -73,7 +73,7 @@ export class StalledTransfers {
   }
 
   #patienceFor(transfer: Transfer): number {
-    return this.#memory.pressure === Pressure.critical || transfer.awaitsUpload
+    return this.#memory.pressure >= Pressure.extreme || transfer.awaitsUpload
       ? stalledSweeps
       : stalledReaderSweeps
   }

@@ -102,7 +102,7 @@ describe('the sockets of a worker without memory', () => {
     it('get narrow buffers only under pressure, beginning with those that hold the most', async () => {
       const [paused, quiet, later] = [await connectPair(), await connectPair(), await connectPair()]
       const sockets = [paused.accepted, quiet.accepted]
-      const squeeze = new SocketSqueeze(clock)
+      const squeeze = new SocketSqueeze(clock, () => 0)
       const narrowAt = (level: keyof typeof usedMbOf) => {
         memory.enter(level, 1000)
         squeeze.follow(memory)
@@ -120,11 +120,23 @@ describe('the sockets of a worker without memory', () => {
       expect(isNarrow(later.accepted)).to.equal(true)
     })
 
+    it('get narrow buffers early if the awaited responses would not fit', async () => {
+      const { accepted } = await connectPair()
+      memory.track(accepted)
+      memory.next.socketBytes = 50 * 2 ** 20
+      memory.enter('none')
+      const narrowWith = (responses: number) => {
+        new SocketSqueeze(clock, () => responses).follow(memory)
+        return isNarrow(accepted)
+      }
+      expect([100, 1000].map(narrowWith)).to.deep.equal([false, true])
+    })
+
     it('keep their buffers if those are not what fills the budget', async () => {
       const { accepted } = await connectPair()
       memory.track(accepted)
       memory.enter('critical')
-      new SocketSqueeze(clock).follow(memory)
+      new SocketSqueeze(clock, () => 0).follow(memory)
       expect(isNarrow(accepted)).to.equal(false)
     })
 

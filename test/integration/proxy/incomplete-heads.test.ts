@@ -3,11 +3,15 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { expect } from 'chai'
+import { loadLibc } from '../../../src/base/libc.ts'
+import { unreadBytes } from '../../../src/base/node-internals/socket-buffers.ts'
+import { continueReads, suspendReads } from '../../../src/base/node-internals/suspended-reads.ts'
 import { Pressure } from '../../../src/base/threads/memory-pressure.ts'
 import { evictionSweepMs, idleAfterMs } from '../../../src/proxy/inbound/connection-limit.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 import { ScriptedMemory, usedMbOf } from '../../support/base/scripted-memory.ts'
+import { skipWithout } from '../../support/programs/program.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 import { connect } from '../../support/proxy/raw-http.ts'
 import { until } from '../../support/wait.ts'
@@ -40,6 +44,20 @@ describe('incomplete heads', () => {
     socket.write('GET / HTTP/1.1\r\nHost: te')
     await until(() => memory.pressure >= Pressure.high)
   }
+
+  it('are not taken for idle connections while the worker does not read them', async function () {
+    if (!loadLibc()) skipWithout(this, 'glibc')
+    const [accepted] = [...memory.sockets] as [Socket]
+    memory.isFilledBy = (taken) => taken > 0
+    suspendReads(accepted)
+    socket.write('GET / HTTP/1.1\r\nHost: test\r\n\r\n')
+    await until(() => unreadBytes(accepted) > 0)
+    memory.enter('critical')
+    for (let ms = 0; ms < 2 * idleAfterMs; ms += evictionSweepMs) clock.advance(evictionSweepMs)
+    expect(new ProxyCounters(gateway.counters).get('evicted')).to.equal(0)
+    continueReads(accepted)
+    expect(String(await once(socket, 'data'))).to.match(/^HTTP\/1.1 404/)
+  })
 
   for (const [stage, evicted] of [
     ['severe', 0],

@@ -110,8 +110,8 @@ forEachProtocol('stalled transfers', (way) => {
   }
 
   for (const [level, sweeps] of [
-    ['severe', stalledReaderSweeps],
-    ['critical', stalledSweeps],
+    ['critical', stalledReaderSweeps],
+    ['extreme', stalledSweeps],
   ] as const)
     it(`ends an unread download under ${level} pressure, and spares an idle stream @slow`, async () => {
       forward()
@@ -133,6 +133,27 @@ forEachProtocol('stalled transfers', (way) => {
       expect((await idle.body.toArray()).join('')).equal('first')
       expect(await rest.toArray().catch(() => 'cut')).equal('cut')
     })
+
+  it('rejects only a large HTTP/1 download that has not begun', async () => {
+    forward()
+    memory.enter('none')
+    const responders: (() => void)[] = []
+    upstream.answer = ({ url = '' }, response) =>
+      void responders.push(() =>
+        response.setHeader('Content-Length', url.slice(1)).end('x'.repeat(Number(url.slice(1)))),
+      )
+    const asked = [
+      way.ask(gateway, '/200000'),
+      way.ask(gateway, '/1000'),
+      way.ask(gateway, '/200000', { method: 'POST', body: 'a' }),
+    ]
+    await until(() => responders.length === asked.length)
+    memory.enter('severe')
+    memory.admits = () => false
+    for (const respond of responders) respond()
+    const statuses = (await Promise.all(asked)).map(({ status }) => status)
+    expect(statuses).deep.equal([way.isHttp2 ? 200 : 503, 200, 200])
+  })
 
   it('spares complete requests that wait for their service', async () => {
     forward()

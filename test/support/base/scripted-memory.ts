@@ -10,7 +10,7 @@ import { pressureThresholds } from '../../../src/settings/memory-plan.ts'
 const mb = 2 ** 20
 
 /** The use at each level of pressure, for a node with 256 MB. */
-export const usedMbOf = { none: 100, moderate: 180, high: 198, severe: 210, critical: 220 }
+export const usedMbOf = { none: 100, moderate: 180, high: 198, severe: 210, critical: 220, extreme: 230 }
 
 export class ScriptedMemory extends MemoryBudget {
   /** The result of the next measurement. By default, the node itself holds all that has no other owner. */

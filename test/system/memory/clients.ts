@@ -78,7 +78,10 @@ export class Clients implements Disposable {
 
   openWebSocket(path: string, isSecure = false): WebSocket {
     const createConnection = () => (isSecure ? this.#connectSecurely('http/1.1') : this.connect())
-    return new WebSocket(`ws://localhost${path}`, { createConnection, perMessageDeflate: false })
+    return new WebSocket(`ws://localhost${path}`, { createConnection, perMessageDeflate: false }).on(
+      'error',
+      () => {},
+    )
   }
 
   closeConnections(): void {

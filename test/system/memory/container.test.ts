@@ -13,7 +13,7 @@ import { describeSize, programUnderTest, type Size, sizes } from './limited-node
 import type { Buffers } from './narrow-sockets.ts'
 import { orderOf, untilReleased } from './payload.ts'
 import { type Outcome, tally, transfer } from './transfer.ts'
-import { atOnce, beyondRoom, Trial } from './trial.ts'
+import { atOnce, beyondRoom, inTurns, Trial } from './trial.ts'
 
 const mb = 2 ** 20
 const run = promisify(execFile)
@@ -102,11 +102,9 @@ describe('a node in a container', () => {
   it("leaves a writer's job its reserve while traffic fills the budget", async () => {
     const trial = await start(small)
     const plan = await trial.survive(async () => {
-      const sockets = trial.holdWebSockets(4000, true)
-      await trial.node.process.logged(/the memory is nearly used up/)
-      const plan = await planServices(trial.node, 400)
-      await sockets
-      return plan
+      await inTurns(2500, 25, () => once(trial.clients.openWebSocket('/load/', true), 'open').catch(() => {}))
+      expect((await trial.node.metrics()).value('troop_memory_budget_used_bytes')).to.be.above(185 * mb)
+      return planServices(trial.node, 400)
     })
     expect(plan).to.equal('complete')
   })

@@ -41,9 +41,13 @@ for (const size of sizes)
         }),
       ))
 
-    // With their buffers in the kernel, about 500 of them fit into 256 MB.
+    // With their buffers in the kernel, about 450 of them fit into 256 MB, or 270 without a database.
     it('survives 1000 TLS clients that pause in a download of 1 MB', () =>
-      trial.expectServed(() => trial.pauseDownloads(1000), isSmall ? beyondRoom : undefined))
+      trial.expectServed(
+        () => trial.pauseDownloads(1000),
+        isSmall ? beyondRoom : undefined,
+        size.isDbless ? 1 / 5 : 1 / 3,
+      ))
 
     it('completes 800 concurrent uploads of 300 kB over TLS', () =>
       trial.expectServed(() =>

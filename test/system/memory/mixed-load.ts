@@ -199,6 +199,14 @@ export class MixedLoad {
   #allowedEnd({ order, pace, route }: DrawnTransfer, outcome: Outcome): string | undefined {
     if (outcome === 'complete' || outcome === 'aborted') return outcome
     if (/^(413|503) \S/.test(outcome)) return outcome.slice(0, 3)
+    // AI plugins take a prompt that is nested too deeply for malformed.
+    if (
+      outcome.startsWith('400 ') &&
+      order.fillerBytes > 0 &&
+      order.shape === 'deep' &&
+      route.startsWith('ai-')
+    )
+      return '400'
     const isBroken = outcome.startsWith(noResponse) || outcome.startsWith('cut short')
     const isUnseen = outcome.startsWith(noResponse) && !this.#stage.services.seen.has(order.offset)
     const isStalled = pace.ms === untilReleased && (pace.client !== undefined || pace.service === 'request')

@@ -107,7 +107,7 @@ function outcomeOf(check: PayloadCheck, order: Order): Outcome {
 
 async function rejection(status: number, body: Readable): Promise<Outcome> {
   const text = (await body.toArray()).join('')
-  const [, message = text.trim()] = /"message":\s*"(.*?)"/.exec(text) ?? []
+  const [, message = text.split('\n')[0]] = /"message":\s*"(.*?)"/.exec(text) ?? []
   return `${status} ${message}`
 }
 

@@ -41,8 +41,8 @@ describe('the settings under a memory limit', () => {
   it('leave room for the program beyond the thresholds of the budget', () => {
     const thresholdsMb = (limitMb: number) =>
       Object.values(pressureThresholds(limitMb * mb)).map((bytes) => Math.round(bytes / mb))
-    expect(thresholdsMb(256)).to.deep.equal([168, 196, 206, 216, 240])
-    expect(thresholdsMb(512)).to.deep.equal([408, 446, 459, 472, 496])
+    expect(thresholdsMb(256)).to.deep.equal([168, 196, 206, 216, 226, 240, 248])
+    expect(thresholdsMb(512)).to.deep.equal([408, 446, 459, 472, 482, 496, 504])
   })
 
   it('fit by default from 256 MB on, with the most workers that a machine could get', async () => {

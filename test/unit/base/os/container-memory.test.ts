@@ -9,7 +9,8 @@ interface Group {
   limitMb: number
   usedMb?: number
   sharedMb?: number
-  version?: 1 | 2
+  /** Only version 1 has it. */
+  kernelMb?: number
 }
 
 describe('the memory of a container', () => {
@@ -21,17 +22,17 @@ describe('the memory of a container', () => {
       processLimit: () => state.processLimitMb * mb,
       memoryGroups(): MemoryGroup[] {
         if (!state.hasDescriptors) throw new Error('EMFILE')
-        return groups.map(({ limitMb, version = 2 }, i) => ({
+        return groups.map(({ limitMb }, i) => ({
           dir: `${i}`,
-          version,
+          version: 2,
           limitBytes: limitMb * mb,
         }))
       },
       groupUse({ dir }): GroupUse | undefined {
-        const { usedMb, sharedMb = 0 } = groups[Number(dir)] as Group
-        return usedMb === undefined
-          ? undefined
-          : { bytes: usedMb * mb, sharedBytes: sharedMb * mb, socketBytes: 0 }
+        const { usedMb, sharedMb = 0, kernelMb } = groups[Number(dir)] as Group
+        if (usedMb === undefined) return undefined
+        const kernel = kernelMb !== undefined && { kernelBytesMax: kernelMb * mb }
+        return { bytes: usedMb * mb, sharedBytes: sharedMb * mb, socketBytes: 0, ...kernel }
       },
     })
     const read = (outside?: OutsideUse) => {
@@ -47,8 +48,11 @@ describe('the memory of a container', () => {
     expect(start({ limitMb: 256, usedMb: 129, sharedMb: 26 }).read(estimates)).to.equal('129 of 256')
   })
 
-  it('estimates the memory of the kernel in version 1', () => {
-    expect(start({ limitMb: 256, usedMb: 129, version: 1 }).read(estimates)).to.equal('131 of 256')
+  it("counts the kernel's memory in version 1, but not its large caches", () => {
+    const readings = [0, 8, 90].map((kernelMb) =>
+      start({ limitMb: 256, usedMb: 129, kernelMb }).read(estimates),
+    )
+    expect(readings).to.deep.equal(['131 of 256', '137 of 256', '141 of 256'])
   })
 
   it('is that of the node alone without a limit, or without statistics', () => {

@@ -40,8 +40,14 @@ describe('the use of a group', () => {
     const files = {
       'memory.stat': 'rss 1\ntotal_cache 90000\ntotal_rss 1000\ntotal_rss_huge 500\ntotal_shmem 200',
       'memory.kmem.tcp.usage_in_bytes': '30',
+      'memory.kmem.usage_in_bytes': '4',
     }
-    expect(await useWith(1, files)).to.deep.equal({ bytes: 1230, sharedBytes: 200, socketBytes: 30 })
+    expect(await useWith(1, files)).to.deep.equal({
+      bytes: 1230,
+      sharedBytes: 200,
+      socketBytes: 30,
+      kernelBytesMax: 4,
+    })
   })
 
   it('is unknown without statistics', async () => {

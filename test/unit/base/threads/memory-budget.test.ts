@@ -49,8 +49,13 @@ describe('the memory budget', () => {
     expect(memory.admits(150, 150)).to.equal(false)
   })
 
+  it('admits no spike beyond the limit, even if the node is full without traffic', () => {
+    memory.enter('high', 0)
+    expect([40, 48].map((spikeMb) => memory.admitsSpike(1, spikeMb * mb))).to.deep.equal([true, false])
+  })
+
   it('measures again before traffic can have used up the room', () => {
-    memory.next.usedBytes = 230 * mb
+    memory.next.usedBytes = 220 * mb
     memory.check()
     expect(memory.pressure).to.equal(Pressure.none)
     clock.advance(34)

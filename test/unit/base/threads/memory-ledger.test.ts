@@ -88,6 +88,12 @@ describe('the threads of a node', () => {
       expect(worker.admits(500, 500)).to.equal(true)
     })
 
+    it('end a job before a large body is processed', () => {
+      use(100, { reader: 120 })
+      expect([worker.admitsSpike(1, 10 * mb), ended()]).to.deep.equal([true, []])
+      expect([worker.admitsSpike(1, 48 * mb), ended()]).to.deep.equal([true, ['reader']])
+    })
+
     it('end a job before the container is full, and only once', () => {
       expect(use(100, { writer: 145 })).to.deep.equal(['writer'])
       worker.measure()
@@ -99,11 +105,16 @@ describe('the threads of a node', () => {
       expect(use(150, { reader: 5, writer: 100 })).to.deep.equal(['reader', 'writer'])
     })
 
+    it('let a small job of a writer start after traffic has filled the budget', () => {
+      expect(use(202, { writer: 44 }, 500)).to.deep.equal([])
+      expect(use(206, { writer: 44 }, 500)).to.deep.equal(['writer'])
+    })
+
     it("end jobs once requests are rejected, except a writer's that is within its reserve", () => {
       use(100, {})
-      expect(use(180, { reader: 5, writer: 50 }, 500)).to.deep.equal(['reader'])
+      expect(use(185, { reader: 5, writer: 50 }, 500)).to.deep.equal(['reader'])
       expect(worker.pressure).to.equal(Pressure.high)
-      expect(use(180, { writer: 58 }, 500)).to.deep.equal(['writer'])
+      expect(use(185, { writer: 58 }, 500)).to.deep.equal(['writer'])
     })
   })
 })
