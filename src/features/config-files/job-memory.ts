@@ -13,19 +13,14 @@ const heapMbMax = { writer: 4096, reader: 1024 }
 /** 20,000 entities that all change take this much, and little of it is garbage. */
 const initialHeapMb = 300
 
-/** A smaller heap fails also for small files. */
-const heapMbMin = 64
-
-/** With less room than that, the job spends more time on garbage collection to stay small. */
-const frugalFlags = [
-  '--heap-growing-percent=15',
-  '--initial-old-space-size=8',
-  `--max-old-space-size=${heapMbMin}`,
-  '--max-semi-space-size=1',
-]
+/**
+ * V8 lets garbage fill whatever heap it gets. With this size, an export still fits beside a busy node in 256
+ * MB. It applies even if less is free, because the node then returns its spare pages.
+ */
+const heapMbMin = 52
 
 /** The memory of a job's process outside of its old generation. */
-const overheadMb = 24
+const overheadMb = 20
 
 /** A job grows by a few megabytes at most in this time. An idle node would not measure so often. */
 const checkEveryMs = 5
@@ -50,8 +45,7 @@ export class JobMemory {
   heapFlags(kind: JobKind): readonly string[] {
     const { usedBytes } = this.#memory.measure()
     const freeMb = Math.floor((this.#memory.thresholds.ceiling - usedBytes) / 2 ** 20) - overheadMb
-    const mb = Math.min(heapMbMax[kind], freeMb)
-    if (mb <= heapMbMin) return frugalFlags
+    const mb = Math.min(heapMbMax[kind], Math.max(heapMbMin, freeMb))
     return [
       // V8 would let the heap quadruple between two collections.
       '--heap-growing-percent=50',
