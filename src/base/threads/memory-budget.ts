@@ -38,8 +38,9 @@ export interface Memory {
    * True if a destination may open another request or connection.
    * @param taken  the number that all destinations have open
    * @param held   this destination's part of `taken`
+   * @param isLongLived  true for a WebSocket. It is no passing burst, so it gets no grace period.
    */
-  admits(taken: number, held: number): boolean
+  admits(taken: number, held: number, isLongLived?: boolean): boolean
   /** True if the budget is full, and so many requests or connections can be the cause. */
   isFilledBy(taken: number): boolean
   /**
@@ -206,15 +207,15 @@ export class MemoryBudget implements Memory {
   }
 
   /** As in base/admission.ts, the number that counts as few falls with the square of the free reserve. */
-  admits(taken: number, held: number): boolean {
-    if (!this.isFilledBy(taken)) return true
+  admits(taken: number, held: number, isLongLived = false): boolean {
+    if (!this.#isExceededBy(taken) || (this.#isInGrace && !isLongLived)) return true
     const { high, severe } = this.thresholds
     const freePart = Math.max(0, severe - this.usedBytes) / (severe - high)
     return held < Math.max(heldMin, (taken / 8) * freePart ** 2)
   }
 
   isFilledBy(taken: number): boolean {
-    return this.usedBytes > this.#filledBytes && taken >= takenMin && !this.#isInGrace
+    return this.#isExceededBy(taken) && !this.#isInGrace
   }
 
   /** A spike is garbage at once, so it may briefly exceed the critical level. */
@@ -270,6 +271,10 @@ export class MemoryBudget implements Memory {
       backlog.shrinkTo(this.pressure >= Pressure.high ? shareBytes : Math.max(shareBytes, backlog.size() / 2))
       this.#options.onDropped?.()
     }
+  }
+
+  #isExceededBy(taken: number): boolean {
+    return this.usedBytes > this.#filledBytes && taken >= takenMin
   }
 
   /** The use from which traffic is the cause. Beside a large configuration, it may also use the reserves. */
@@ -330,7 +335,7 @@ export class MemoryBudget implements Memory {
     if (jobBytes === 0) return
     const { ceiling, writerCeiling } = this.thresholds
     const totalBytes = usedBytes + neededBytes + this.ledger.reservedBytes
-    const isRejecting = this.usedBytes > this.#filledBytes && transfers >= takenMin
+    const isRejecting = this.#isExceededBy(transfers)
     if (isRejecting || totalBytes > ceiling) this.ledger.endJob('reader')
     const withoutReader = totalBytes - (jobBytes - writerBytes)
     const isBeyondReserve = writerBytes > writerReserveBytes

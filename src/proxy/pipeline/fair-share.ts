@@ -87,9 +87,10 @@ export class FairShare {
     kind: SubjectKind,
     row: NamedRow,
     http2Connection: object | undefined,
+    isLongLived: boolean,
   ): Share | undefined {
     const share = this.#shareOf(key, kind, row)
-    if (!this.#admits(share, http2Connection)) {
+    if (!this.#admits(share, http2Connection, isLongLived)) {
       this.#options.counters.add('shed', 1)
       share.counts.countShed()
       return undefined
@@ -116,11 +117,18 @@ export class FairShare {
     share.counts.addRequests(open, waiting)
   }
 
-  #admits({ open, waiting }: Pick<Share, 'open' | 'waiting'>, http2Connection: object | undefined): boolean {
+  #admits(
+    { open, waiting }: Pick<Share, 'open' | 'waiting'>,
+    http2Connection: object | undefined,
+    isLongLived = false,
+  ): boolean {
     const taken = http2Connection ? Math.max(this.#connections, this.#http2Requests) : this.#connections
     // A destination that hangs must not fill both limits, since the file descriptors suffice for only one.
     if (!admits(this.#options.capacity, Math.max(taken, waiting), open)) return false
-    return this.#options.memory?.admits(Math.max(this.#connections, this.#http2Requests), open) !== false
+    return (
+      this.#options.memory?.admits(Math.max(this.#connections, this.#http2Requests), open, isLongLived) !==
+      false
+    )
   }
 
   #shareOf(key: string, kind: SubjectKind, row: NamedRow): Share {
@@ -171,10 +179,12 @@ export class Claim implements Admission {
   crowdedBy: Holder | undefined = undefined
   readonly #fairShare: FairShare
   readonly #http2Connection: object | undefined
+  readonly #isLongLived: boolean
   #share: Share | undefined = undefined
   #isWaiting = false
 
-  constructor(fairShare: FairShare, http2Connection?: object) {
+  constructor(fairShare: FairShare, http2Connection?: object, isLongLived = false) {
+    this.#isLongLived = isLongLived
     this.#fairShare = fairShare
     this.#http2Connection = http2Connection
   }
@@ -183,7 +193,7 @@ export class Claim implements Admission {
     const key = shareKey(row, variant)
     if (this.#share?.key === key) return true
     this.release()
-    this.#share = this.#fairShare.take(key, kind, row, this.#http2Connection)
+    this.#share = this.#fairShare.take(key, kind, row, this.#http2Connection, this.#isLongLived)
     this.#isWaiting = this.#share !== undefined
     this.crowdedBy = this.#share ? undefined : this.#fairShare.largest
     return this.#isWaiting

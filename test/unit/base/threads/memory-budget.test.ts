@@ -30,6 +30,11 @@ describe('the memory budget', () => {
     expect([900, 100, 50].map((held) => memory.admits(1000, held))).to.deep.equal([false, false, true])
   })
 
+  it('gives no grace period to connections that would keep the reserve', () => {
+    memory.enter('high')
+    expect([900, 50].map((held) => memory.admits(1000, held, true))).to.deep.equal([false, true])
+  })
+
   it('keeps a few requests for every destination when the reserve is gone', () => {
     memory.enter('critical')
     expect([4, 3].map((held) => memory.admits(1000, held))).to.deep.equal([false, true])
