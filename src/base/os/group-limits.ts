@@ -68,20 +68,29 @@ export function groupUse({ dir, version }: MemoryGroup): GroupUse | undefined {
   const read = (name: string) => Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(statistics)?.[1] ?? 0)
   const anonymousBytes = read(version === 1 ? 'total_rss' : 'anon')
   if (anonymousBytes === 0) return undefined
+  const sharedBytes =
+    version === 1 ? pinnedFileBytes((name) => read(`total_${name}`), 'cache') : pinnedFileBytes(read, 'file')
   if (version === 1) {
-    const sharedBytes = read('total_shmem') + read('total_unevictable')
     const socketBytes = Number(readOrEmpty(join(dir, 'memory.kmem.tcp.usage_in_bytes')))
     const kernelBytesMax = Number(readOrEmpty(join(dir, 'memory.kmem.usage_in_bytes')))
     return { bytes: anonymousBytes + sharedBytes + socketBytes, sharedBytes, socketBytes, kernelBytesMax }
   }
-  // The files of a ramfs are listed only as unevictable.
-  const sharedBytes = read('shmem') + read('unevictable')
   const socketBytes = read('sock')
   // The sum `kernel` exists since Linux 5.18.
   const kernelBytes = read('kernel')
     ? read('kernel') - read('slab_reclaimable')
     : read('kernel_stack') + read('pagetables') + read('percpu') + read('slab_unreclaimable')
   return { bytes: anonymousBytes + sharedBytes + socketBytes + kernelBytes, sharedBytes, socketBytes }
+}
+
+/**
+ * Returns shared memory, and the other files that the kernel cannot evict, such as those of a ramfs.
+ * `unevictable` alone would count twice both locked memory and a tmpfs with `noswap`, as Kubernetes mounts it.
+ * @see https://docs.kernel.org/mm/unevictable-lru.html
+ */
+function pinnedFileBytes(read: (name: string) => number, allFilesName: string): number {
+  const unlistedBytes = read(allFilesName) - read('shmem') - read('active_file') - read('inactive_file')
+  return read('shmem') + Math.min(read('unevictable'), Math.max(0, unlistedBytes))
 }
 
 /** Version 1 also reports the limit of the groups that a container cannot see. */

@@ -50,6 +50,17 @@ describe('the use of a group', () => {
     })
   })
 
+  it('counts a ramfs, but does not count a tmpfs without swap or locked memory twice', async () => {
+    const sharedWith = async (version: 1 | 2, statistics: string) =>
+      (await useWith(version, { 'memory.stat': statistics }))?.sharedBytes
+    const cache = 'anon 1000\nshmem 200\nactive_file 30\ninactive_file 20\n'
+    expect(await sharedWith(2, `${cache}file 250\nunevictable 200`)).to.equal(200)
+    expect(await sharedWith(2, `${cache}file 257\nunevictable 7`)).to.equal(207)
+    expect(await sharedWith(2, `${cache}file 257\nunevictable 1207`)).to.equal(207)
+    const version1 = 'total_rss 1000\ntotal_shmem 200\ntotal_active_file 30\ntotal_inactive_file 20\n'
+    expect(await sharedWith(1, `${version1}total_cache 257\ntotal_unevictable 207`)).to.equal(207)
+  })
+
   it('is unknown without statistics', async () => {
     expect([await useWith(1, {}), await useWith(2, {})]).to.deep.equal([undefined, undefined])
   })
