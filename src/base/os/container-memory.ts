@@ -116,7 +116,8 @@ export class ContainerMemory {
     const processBytes = limitOrInfinity(this.#system.processLimit())
     let fullest: MemoryGroup | undefined
     let leastRoom = processBytes - ownBytes
-    for (const group of this.#system.memoryGroups().filter(({ limitBytes }) => limitBytes < totalmem())) {
+    // LXCFS reports the limit of a container as the machine's memory. See https://github.com/lxc/lxcfs
+    for (const group of this.#system.memoryGroups().filter(({ limitBytes }) => limitBytes <= totalmem())) {
       const room = group.limitBytes - Math.max(ownBytes, this.#system.groupUse(group)?.bytes ?? 0)
       if (room > leastRoom) continue
       fullest = group

@@ -1,3 +1,4 @@
+import { totalmem } from 'node:os'
 import { expect } from 'chai'
 import { ContainerMemory, type OutsideUse } from '../../../../src/base/os/container-memory.ts'
 import type { GroupUse, MemoryGroup } from '../../../../src/base/os/group-limits.ts'
@@ -84,6 +85,11 @@ describe('the memory of a container', () => {
       return read()
     })
     expect(readings).to.deep.equal(['80 of Infinity', '129 of 256', '129 of 512', '80 of Infinity'])
+  })
+
+  it("keeps a limit that LXCFS also reports as the machine's memory", () => {
+    const limitMb = totalmem() / mb
+    expect(start({ limitMb, usedMb: 129 }).read()).to.equal(`129 of ${limitMb}`)
   })
 
   it('goes by the limit with the least room', () => {
