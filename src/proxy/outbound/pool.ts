@@ -201,6 +201,8 @@ export class Pool implements ConnectionOwner {
   sweep(now: number): void {
     for (const connection of this.#connections) connection.checkTimeouts(now)
     for (const waiter of this.#waiters) waiter.checkTimeouts(now)
+    // No event signals the end of the memory pressure that has held back a backlog.
+    if (this.#options.memory.pressure < Pressure.severe) this.#openForWaiters()
     this.#learnIdleTime(now)
     if (this.#options.upstream.target?.memory.isGone) this.closeIdle()
     this.#options.rotation?.sweep(now)

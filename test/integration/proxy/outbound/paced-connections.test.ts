@@ -13,10 +13,9 @@ import { forEachProtocol } from '../../../support/proxy/protocol-variants.ts'
 import { until } from '../../../support/wait.ts'
 
 forEachProtocol('a backlog of requests under severe memory pressure', (way) => {
-  it('gets 503 instead of connections, while the running requests finish', async () => {
+  async function startBacklog(releases: AsyncDisposableStack) {
     const clock = new ManualClock()
     const memory = new ScriptedMemory(clock)
-    await using releases = new AsyncDisposableStack()
     const upstream = releases.adopt(await new Upstream().start(), (one) => one.stop())
     const gateway = await new TestGateway({ lane: way.lane, clock, memory }).start()
     releases.defer(async () => void (await Promise.all([gateway.stop(), clock.advance(1000)])))
@@ -30,6 +29,12 @@ forEachProtocol('a backlog of requests under severe memory pressure', (way) => {
     const asked = Array.from({ length: 80 }, async () => statuses.push((await way.ask(gateway, '/')).status))
     await until(() => new ProxyCounters(gateway.counters).get('open') === 80 && running.length === 8)
     memory.enter('severe')
+    return { clock, memory, upstream, running, statuses, asked }
+  }
+
+  it('gets 503 instead of connections, while the running requests finish', async () => {
+    await using releases = new AsyncDisposableStack()
+    const { clock, memory, upstream, running, statuses, asked } = await startBacklog(releases)
     for (let ms = 0; ms < 1.5 * standstillMs; ms += sweepMs) clock.advance(sweepMs)
     await until(() => statuses.length > 0)
     expect([running.length, [...new Set(statuses)]]).to.deep.equal([8, [503]])
@@ -39,5 +44,18 @@ forEachProtocol('a backlog of requests under severe memory pressure', (way) => {
     for (const response of running) response.end()
     await Promise.all(asked)
     expect(statuses.filter((status) => status === 200).length).to.be.at.least(8)
+  })
+
+  it('gets connections once the pressure is over, even if no running request ends', async () => {
+    await using releases = new AsyncDisposableStack()
+    const { clock, memory, running, statuses, asked } = await startBacklog(releases)
+    for (let ms = 0; ms < 1000; ms += sweepMs) clock.advance(sweepMs)
+    memory.enter('none')
+    for (let ms = 0; ms < 3000; ms += sweepMs) clock.advance(sweepMs)
+    await until(() => running.length === 80)
+
+    for (const response of running) response.end()
+    await Promise.all(asked)
+    expect([...new Set(statuses)]).to.deep.equal([200])
   })
 })
