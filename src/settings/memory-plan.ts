@@ -24,14 +24,19 @@ const cacheMbMin = 8
 /** The caches share the memory beyond this, which a busy node with some connections takes without them. */
 const uncachedMb = 192
 
-/** Without a limit, the thresholds follow the memory of the machine. */
-export function pressureThresholds(limitBytes: number): PressureThresholds {
+/**
+ * Without a limit, the thresholds follow the memory of the machine.
+ * @param otherBytes  the part of the limit that other programs hold
+ */
+export function pressureThresholds(limitBytes: number, otherBytes = 0): PressureThresholds {
   const usableBytes = usableMemory(limitBytes)
-  const marginBytes = Math.max(programBytes, usableBytes / 32)
+  // The margins suit the size of the node. It can be a small part of a group that it shares, such as a slice.
+  const scaleBytes = Math.min(usableBytes, 2 * (usableBytes - otherBytes))
+  const marginBytes = Math.max(programBytes, scaleBytes / 32)
   const critical = usableBytes - marginBytes
-  const reserveBytes = Math.max(10 * mb, usableBytes / 40)
+  const reserveBytes = Math.max(10 * mb, scaleBytes / 40)
   return {
-    moderate: critical - Math.max(48 * mb, usableBytes / 8),
+    moderate: critical - Math.max(48 * mb, scaleBytes / 8),
     high: critical - 2 * reserveBytes,
     severe: critical - reserveBytes,
     critical,

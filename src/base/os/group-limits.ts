@@ -85,7 +85,8 @@ export function groupUse({ dir, version }: MemoryGroup): GroupUse | undefined {
 
 /**
  * Returns shared memory, and the other files that the kernel cannot evict, such as those of a ramfs.
- * `unevictable` alone would count twice both locked memory and a tmpfs with `noswap`, as Kubernetes mounts it.
+ * `unevictable` alone would count twice both locked memory and a tmpfs with `noswap`, as Kubernetes mounts
+ * it.
  * @see https://docs.kernel.org/mm/unevictable-lru.html
  */
 function pinnedFileBytes(read: (name: string) => number, allFilesName: string): number {

@@ -90,7 +90,7 @@ export interface MemoryUse extends MemoryReading {
 }
 
 export interface MemoryBudgetOptions {
-  readonly thresholdsOf: (limitBytes: number) => PressureThresholds
+  readonly thresholdsOf: (limitBytes: number, otherBytes: number) => PressureThresholds
   readonly clock: Clock
   readonly measure: () => MemoryUse
   readonly ledger?: MemoryLedger
@@ -129,8 +129,8 @@ const takenMin = 64
 /** Even under critical pressure, a node serves a destination with fewer open requests. */
 const heldMin = 4
 
-/** No node uses less. */
-const nodeBytesMin = 64 * 2 ** 20
+/** An idle node with one worker uses this much. */
+const nodeBytesMin = 80 * 2 ** 20
 
 /** Enough for a job's process to plan and apply a file with a few hundred routes. */
 const writerReserveBytes = 56 * 2 ** 20
@@ -162,7 +162,7 @@ export class MemoryBudget implements Memory {
     this.#options = options
     this.ledger = options.ledger ?? new MemoryLedger()
     this.use = options.measure()
-    this.thresholds = options.thresholdsOf(this.use.limitBytes)
+    this.thresholds = options.thresholdsOf(this.use.limitBytes, 0)
     this.#untrack = function () {
       sockets.delete(this)
     }
@@ -299,7 +299,10 @@ export class MemoryBudget implements Memory {
   #read(): void {
     const { measure, thresholdsOf, clock } = this.#options
     const use = measure()
-    const thresholds = thresholdsOf(use.limitBytes)
+    const thresholds = thresholdsOf(
+      use.limitBytes,
+      use.usedBytes - use.ownBytes - use.jobBytes - use.socketBytes,
+    )
     // Traffic leaves the room above `severe` free. A writer's reserve comes out of that room first.
     const keptBytes =
       use.writerBytes === undefined ? 0 : writerReserveBytes - (thresholds.writerCeiling - thresholds.severe)

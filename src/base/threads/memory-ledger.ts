@@ -3,7 +3,7 @@
 // thread that takes the memory is the first to notice that it is running out.
 import { anonymousBytesOf, sendSignal } from '../os/process.ts'
 
-/** One job of each kind can run at a time. A reader is a token that may only read. */
+/** One job of each kind can run at a time. A reader's job is one that a read-only token has started. */
 const jobKinds = ['reader', 'writer'] as const
 export type JobKind = (typeof jobKinds)[number]
 

@@ -68,6 +68,12 @@ describe('the memory budget', () => {
     expect(memory.pressure).to.equal(Pressure.critical)
   })
 
+  it('has no pressure with 500 MB left in a large slice that other programs fill', () => {
+    Object.assign(memory.next, { limitBytes: 4096 * mb, usedBytes: 3596 * mb, ownBytes: 90 * mb })
+    memory.measure()
+    expect(memory.pressure).to.equal(Pressure.none)
+  })
+
   it('follows a lower limit within seconds, also while it is idle', () => {
     memory.next.limitBytes = 64 * 1024 * mb
     memory.enter('high')

@@ -70,7 +70,7 @@ describe('the threads of a node', () => {
 
     it('end a job to make room, but only if that is enough', () => {
       use(100, { reader: 100 })
-      expect([worker.reserve(150 * mb), ended()]).to.deep.equal([undefined, []])
+      expect([worker.reserve(145 * mb), ended()]).to.deep.equal([undefined, []])
       expect(worker.reserve(100 * mb)).not.to.equal(undefined)
       expect(ended()).to.deep.equal(['reader'])
     })
