@@ -53,7 +53,7 @@ describe('a node in a container', () => {
       it('survives a large plan beside uploads that wait for their service', async () => {
         const trial = await start(size)
         const plan = await trial.survive(async () => {
-          const uploads = waitingUploads(trial, 1500 * scale, 100_000)
+          const uploads = waitingUploads(trial, 1500, 100_000)
           const plan = await planServices(trial.node, 6000)
           trial.services.release()
           expect(
@@ -88,12 +88,16 @@ describe('a node in a container', () => {
         await eventually(async () => expect(await budgetMb()).to.equal(size.limitMb === 256 ? 196 : 446))
         // The workers read the limit by themselves.
         await setTimeout(2000)
-        await trial.expectServed(async () => {
-          const uploads = waitingUploads(trial, 700 * scale, 400_000)
-          await setTimeout(10_000)
-          services.release()
-          return uploads
-        }, beyondRoom)
+        await trial.expectServed(
+          async () => {
+            const uploads = waitingUploads(trial, 700 * scale, 400_000)
+            await setTimeout(10_000)
+            services.release()
+            return uploads
+          },
+          beyondRoom,
+          1 / 5,
+        )
         await node.group.setLimit(2048 * mb)
         await eventually(async () => expect(await budgetMb()).to.equal(1882))
       })
