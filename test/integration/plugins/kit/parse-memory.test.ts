@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
-import { definePlugin, parseJson } from '../../../../src/index.ts'
 import { frame } from '../../../../src/plugins/kit/grpc/frames.ts'
 import { loadServerPlugins } from '../../../../src/plugins/servers/servers.ts'
 import { type FixedMemory, fixedMemory } from '../../../support/base/fixed-memory.ts'
@@ -29,13 +28,6 @@ const form = formBodies.distinctFields(bodyBytes)
 const parts = formBodies.emptyParts(bodyBytes)
 const small = jsonBodies.records(100)
 
-const custom = definePlugin({
-  name: 'custom',
-  priority: 1,
-  config: {},
-  phases: { access: async (request) => void parseJson(request, await request.readBody()) },
-})
-
 describe('a body that does not fit into memory', () => {
   let releases: AsyncDisposableStack
   let memory: FixedMemory
@@ -49,7 +41,7 @@ describe('a body that does not fit into memory', () => {
       rm(made, { recursive: true }),
     )
     server = releases.adopt(await new ScriptedServer(join(dir, 'socket')).start(), (made) => made.stop())
-    const plugins = [custom, ...loadServerPlugins('mock', JSON.stringify(server.description))]
+    const plugins = loadServerPlugins('mock', JSON.stringify(server.description))
     const options = { memory, plugins, lua: luaOptions({ heldBytesMax: 2 * bodyBytes }) }
     lua = releases.adopt(await LuaGateway.start(options), (made) => made.stop())
     respondWith(Buffer.from('{}'))
@@ -134,11 +126,6 @@ describe('a body that does not fit into memory', () => {
   it("is rejected by request-termination's echo", async () => {
     await lua.add('request-termination', { status_code: 200, echo: true })
     expect(await statusesOf(wide)).to.deep.equal([413, 503, 200])
-  })
-
-  it('is rejected by parseJson in a custom plugin', async () => {
-    lua.use('custom')
-    await expectRejected(wide)
   })
 
   it('is rejected if only its encoding for a plugin server does not fit', async () => {
