@@ -116,7 +116,7 @@ const growthBytesPerMs = 2 * 2 ** 20
 const chunksPerTransfer = 4
 
 /** A connection with the first reads of a body, in the kernel and in node:tls. */
-const bytesPerNewConnection = 384 * 1024
+const bytesPerNewConnection = 448 * 1024
 
 /** The backlogs of a thread share this part of the budget, which they keep however full it is. */
 const backlogPart = 1 / 48

@@ -12,8 +12,10 @@ import { Pressure } from '../../base/threads/memory-pressure.ts'
 /** Enough to keep a worker busy with clients that are 200 ms away. */
 export const handshakesMax = 256
 
-/** Two seconds, in which a client ends its handshake and begins its first request. */
-const newIntervals = 8
+/**
+ * Four seconds, in which even a client that opens hundreds of connections begins its first request on each.
+ */
+const newIntervals = 16
 
 /** A client sends only its hello before the server answers. */
 const helloBytesMax = 64 * 1024

@@ -144,11 +144,11 @@ describe('the memory budget', () => {
     }
 
     it('opens as many as the room allows, and more once those are no longer new', () => {
-      expect(openAll()).to.have.length(256)
+      expect(openAll()).to.have.length(220)
       clock.advance(sweepMs)
       expect(openAll()).to.have.length(8)
       clock.advance(sweepMs)
-      expect(openAll()).to.have.length(248)
+      expect(openAll()).to.have.length(212)
       expect(rooms).to.equal(2)
     })
 
