@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import type { Random } from '../../../src/base/random.ts'
 import { chanceFor, pick } from '../../simulation/chance.ts'
 import { smallRequest } from './bystander.ts'
-import type { Clients } from './clients.ts'
+import { Clients } from './clients.ts'
 import {
   type DrawnTransfer,
   drawRoute,
@@ -35,7 +35,9 @@ const levels = [0.25, 1, 2, 4, 7, 10]
 const stepMs = 3000
 const tickMs = 100
 /** A node that does not respond cannot hold up the load for longer than this in each tick. */
-const turnMsMax = 500
+const turnMsMax = 1000
+/** Each has a connection of its own, so that they are likely to reach every worker. */
+const probesPerTurn = 3
 /** So many stalled transfers begin for each passing one. */
 const stalledPerPassing = 4
 
@@ -54,6 +56,7 @@ export class MixedLoad {
   readonly #stage: Stage
   readonly #random: Random
   readonly #jobRandom: Random
+  readonly #probeClients: Clients
   readonly #open = new Map<DrawnTransfer, Promise<void>>()
   /** The allowed ends, by the level at which their transfers began. */
   readonly #ends = new Map<number, string[]>()
@@ -67,6 +70,7 @@ export class MixedLoad {
   constructor(seed: number, stage: Stage) {
     this.#random = chanceFor(seed, 'mixed load')
     this.#jobRandom = chanceFor(seed, 'jobs')
+    this.#probeClients = new Clients(stage.node.process)
     this.#stage = stage
   }
 
@@ -109,6 +113,7 @@ export class MixedLoad {
 
   /** Needs the route of a running `Bystander`. Returns early if the node is killed. */
   async run(): Promise<void> {
+    using _probeClients = this.#probeClients
     const rising = new AbortController()
     await Promise.all([
       this.#runJobs(rising.signal),
@@ -151,8 +156,10 @@ export class MixedLoad {
 
   /** Keeps the load from outrunning the CPU of a busy machine, which would make every rejection late. */
   #awaitTurn(): Promise<unknown> {
-    const probe = transfer(this.#stage.clients, smallRequest('keep-alive'))
-    return Promise.race([probe, setTimeout(turnMsMax)])
+    const probes = Array.from({ length: probesPerTurn }, () =>
+      transfer(this.#probeClients, smallRequest('keep-alive')),
+    )
+    return Promise.race([Promise.all(probes), setTimeout(turnMsMax)])
   }
 
   async #drain(): Promise<void> {
@@ -199,14 +206,9 @@ export class MixedLoad {
   #allowedEnd({ order, pace, route }: DrawnTransfer, outcome: Outcome): string | undefined {
     if (outcome === 'complete' || outcome === 'aborted') return outcome
     if (/^(413|503) \S/.test(outcome)) return outcome.slice(0, 3)
-    // AI plugins take a prompt that is nested too deeply for malformed.
-    if (
-      outcome.startsWith('400 ') &&
-      order.fillerBytes > 0 &&
-      order.shape === 'deep' &&
-      route.startsWith('ai-')
-    )
-      return '400'
+    // AI plugins take a prompt that is nested too deeply for malformed, and an echo cannot write it.
+    const tooDeep = route.startsWith('ai-') ? '400' : route === 'request-termination' && '500'
+    if (order.fillerBytes > 0 && order.shape === 'deep' && outcome.slice(0, 3) === tooDeep) return tooDeep
     const isBroken = outcome.startsWith(noResponse) || outcome.startsWith('cut short')
     const isUnseen = outcome.startsWith(noResponse) && !this.#stage.services.seen.has(order.offset)
     const isStalled = pace.ms === untilReleased && (pace.client !== undefined || pace.service === 'request')
