@@ -58,7 +58,9 @@ export function collectNow(): void {
 
 /** Like `collectNow`, but also compacts the heap and shrinks its young generation. It takes twice as long. */
 export function shrinkNow(): void {
-  loadCollector()({ type: 'major', execution: 'sync', flavor: 'last-resort' })
+  const collect = loadCollector()
+  collect({ type: 'major', execution: 'sync', flavor: 'last-resort' })
+  collect({ type: 'minor' })
 }
 
 /**

@@ -68,9 +68,14 @@ export class GarbageRelief {
     this.#hasShrunkForJob &&= isJobRunning
     if (!isJobRunning || !isShort || this.#hasShrunkForJob) return false
     this.#hasShrunkForJob = true
+    this.shrink()
+    return true
+  }
+
+  /** Frees more than `collect`, and takes longer. */
+  shrink(): void {
     this.#options.heap.shrinkNow()
     this.#trim()
-    return true
   }
 
   collect(): void {

@@ -96,6 +96,8 @@ export interface MemoryBudgetOptions {
   readonly ledger?: MemoryLedger
   /** Collects this thread's garbage now. */
   readonly collect?: () => void
+  /** Returns the spare pages of this thread's heap. */
+  readonly shrink?: () => void
   /** Called for each measurement. Returns true if it has freed memory, which outdates the result. */
   readonly relieve?: () => boolean
   /** Called when backlogs have dropped records. */
@@ -132,6 +134,9 @@ const heldMin = 4
 /** An idle node with one worker uses this much. */
 const nodeBytesMin = 80 * 2 ** 20
 
+/** Shrinking a heap returns no more than this, so a larger shortage does not justify the pause. */
+const spareBytesMax = 40 * 2 ** 20
+
 /** Enough for a job's process to plan and apply a file with a few hundred routes. */
 const writerReserveBytes = 56 * 2 ** 20
 
@@ -155,6 +160,7 @@ export class MemoryBudget implements Memory {
   #restingBytes = 0
   #validUntil = 0
   #hadRoomAt = Number.NEGATIVE_INFINITY
+  #freedAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
 
   constructor(options: MemoryBudgetOptions) {
@@ -225,17 +231,18 @@ export class MemoryBudget implements Memory {
     const reserveBytes = critical - severe
     const isTrafficToBlame = taken >= takenMin && this.usedBytes > this.#restingBytes + 2 * reserveBytes
     const fitsBesideTraffic = this.pressure < Pressure.severe && this.usedBytes + bytes <= extreme
-    return (!isTrafficToBlame || fitsBesideTraffic) && this.#makeRoom(bytes)
+    if (isTrafficToBlame) return fitsBesideTraffic && this.#makeRoom(bytes)
+    // Waiting bodies ask again and again, and must not cause a collection each time.
+    if (!this.#makeRoom(bytes) && this.#options.clock.monotonic() >= this.#freedAt + graceMs)
+      this.#freeUp(bytes)
+    return this.#makeRoom(bytes)
   }
 
   reserve(bytes: number): Reservation | undefined {
     if (!this.#isLimited) return emptyReservation
     if (bytes > this.reservableBytes) return undefined
     const { ledger } = this
-    if (this.measure().usedBytes + ledger.reservedBytes + bytes > this.thresholds.ceiling) {
-      this.#options.collect?.()
-      this.measure()
-    }
+    this.#freeUp(bytes)
     // Adding before checking keeps two threads from taking the same room.
     ledger.addReserved(bytes)
     const release = () => {
@@ -317,6 +324,21 @@ export class MemoryBudget implements Memory {
       this.pressure = Pressure.moderate
     if (this.pressure < Pressure.high) this.#hadRoomAt = clock.monotonic()
     this.#endJobs()
+  }
+
+  /** Measures, and frees this thread's garbage and spare pages as far as `bytes` need it. */
+  #freeUp(bytes: number): void {
+    const { collect, shrink, clock } = this.#options
+    const measureLack = () =>
+      this.measure().usedBytes + this.ledger.reservedBytes + bytes - this.thresholds.ceiling
+    if (measureLack() <= 0) return
+    collect?.()
+    const lackingBytes = measureLack()
+    if (lackingBytes > 0 && lackingBytes < spareBytesMax) {
+      shrink?.()
+      this.measure()
+    }
+    this.#freedAt = clock.monotonic()
   }
 
   /** Returns true if `bytes` fit beside the reservations, and then ends the jobs that are in their way. */

@@ -53,6 +53,7 @@ export function startMemoryBudget(
     clock,
     ledger,
     collect: () => relief.collect(),
+    shrink: () => relief.shrink(),
     relieve() {
       const { pressure, use, thresholds } = memory
       return (

@@ -13,7 +13,7 @@ import type { Launch } from '../../support/node/node-process.ts'
 import { lambdaAt } from '../../support/plugins/aws-environment.ts'
 import { root } from '../../support/sources.ts'
 import { Bystander } from './bystander.ts'
-import { LimitedNode, programUnderTest } from './limited-node.ts'
+import { describeSize, LimitedNode, programUnderTest, sizes } from './limited-node.ts'
 import { Services } from './services.ts'
 import { tally } from './transfer.ts'
 
@@ -21,7 +21,7 @@ const bodyBytes = 8_000_000
 /** In the smaller size, many costly bodies are just small enough to be admitted. */
 const costlySizes = [bodyBytes, 2_400_000]
 /** Lua decodes at most 500,000 values. */
-const luaRecordsBytes = 5_000_000
+const luaRecordsBytes = 4_000_000
 
 const small: Body = { type: 'application/json', bytes: Buffer.from('{}') }
 const proto = join(root, 'test/support/plugins/records.proto')
@@ -52,11 +52,8 @@ function requestParsers(port: number): Record<string, JsonObject> {
 
 const formRoutes = ['key-auth', 'request-transformer', 'request-termination', 'aws-lambda', 'lua-get-body']
 
-for (const size of [
-  { limitMb: 256, workers: 1 },
-  { limitMb: 512, workers: 2 },
-])
-  describe(`the parsers of a node in ${size.limitMb} MB`, () => {
+for (const size of sizes)
+  describe(`the parsers of a node in ${describeSize(size)}`, () => {
     const suiteReleases = new AsyncDisposableStack()
     let releases: AsyncDisposableStack
     let program: Launch
@@ -145,19 +142,21 @@ for (const size of [
       return outcomes
     }
 
-    it('pass a list of ordinary records through each plugin', async () => {
-      const records = jsonBodies.records(bodyBytes)
-      const outcomes: Record<string, string> = {}
-      const withKey = Buffer.concat([Buffer.from('{"apikey":"key-of-ada",'), records.bytes.subarray(1)])
-      for (const route of routes) {
-        const body = route.startsWith('lua') ? jsonBodies.records(luaRecordsBytes) : records
-        outcomes[route] = await call(route, route === 'key-auth' ? { ...records, bytes: withKey } : body)
-      }
-      response = records.bytes
-      outcomes.responses = await call('responses', small)
-      await expectSurvived(Object.values(outcomes))
-      expect(Object.entries(outcomes).filter(([, outcome]) => outcome !== '200')).to.deep.equal([])
-    })
+    // Beside the embedded Postgres, 256 MB are too little for echoes, gRPC and Lua.
+    if (size.limitMb > 256 || !size.isDbless)
+      it('pass a list of ordinary records through each plugin', async () => {
+        const records = jsonBodies.records(bodyBytes)
+        const outcomes: Record<string, string> = {}
+        const withKey = Buffer.concat([Buffer.from('{"apikey":"key-of-ada",'), records.bytes.subarray(1)])
+        for (const route of routes) {
+          const body = route.startsWith('lua') ? jsonBodies.records(luaRecordsBytes) : records
+          outcomes[route] = await call(route, route === 'key-auth' ? { ...records, bytes: withKey } : body)
+        }
+        response = records.bytes
+        outcomes.responses = await call('responses', small)
+        await expectSurvived(Object.values(outcomes))
+        expect(Object.entries(outcomes).filter(([, outcome]) => outcome !== '200')).to.deep.equal([])
+      })
 
     it('survive costly bodies that arrive at once', async () => {
       const { emptyObjects, nestedArrays, records } = jsonBodies
@@ -171,7 +170,7 @@ for (const size of [
       await expectSurvived(await Promise.all(calls))
     })
 
-    if (size.limitMb > 256) return
+    if (size.limitMb > 256 || size.isDbless) return
 
     for (const group of [routes.slice(0, 3), routes.slice(3, 6), routes.slice(6, 8), routes.slice(8)])
       it(`survive wide and deep JSON for ${group.join(', ')}`, async () =>

@@ -55,6 +55,12 @@ describe('the threads of a node', () => {
       expect(worker.reserve(100 * mb)).not.to.equal(undefined)
     })
 
+    it('collect garbage before they make a large body wait', () => {
+      use(200, {})
+      garbageMb = 20
+      expect(worker.admitsSpike(1, 48 * mb)).to.equal(true)
+    })
+
     it('get back what a dead thread has reserved', () => {
       worker.reserve(100 * mb)
       new MemoryLedger(main.ledger.buffer, 1).clearReserved()
