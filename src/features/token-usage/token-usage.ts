@@ -7,6 +7,7 @@ import { defineFeature } from '../../node/steps/feature.ts'
 import type { FeaturePart } from '../../node/steps/feature-part.ts'
 import type { PeriodUsages } from '../../plugins/api/token-usage.ts'
 import { takesTraffic } from '../../settings/roles.ts'
+import { correctSharedUsage } from './correction.ts'
 import { type AskUsage, usageRoutes } from './routes.ts'
 import { periodUsages, usageCorrection } from './schemas.ts'
 
@@ -45,14 +46,15 @@ export const tokenUsage = defineFeature(({ setup, agent, workers }): FeaturePart
       )
       return { usage: { nodes: Object.fromEntries(nodes) }, delivery: deliveryOf(answers) }
     }
-    // After an outage of the counters, a node's first read restores the count that it knows. So each node
-    // reads before a correction, in case of a past outage, and after it, in case of a later one.
-    const readEverywhere = () => asked.correction && question.ask(cluster, withoutCorrection(asked))
-    await readEverywhere()
-    const periods = await askOne(asked)
-    if (!periods) return undefined
-    const answers = await readEverywhere()
-    return { usage: { periods }, delivery: answers && deliveryOf(answers) }
+    if (!asked.correction) {
+      const periods = await askOne(asked)
+      return periods ? { usage: { periods }, delivery: undefined } : undefined
+    }
+    const corrected = await correctSharedUsage(
+      () => askOne(asked),
+      () => question.ask(cluster, withoutCorrection(asked)),
+    )
+    return corrected && { usage: { periods: corrected.periods }, delivery: corrected.delivery }
   }
 
   return {

@@ -156,8 +156,10 @@ describe("token budgets beside the provider's bill", () => {
     await usage('PATCH', { spent: 5000 })
     await postgres.stop()
     await postgres.start()
-    await until(async () => (await usage('GET')).status === 200)
-    await until(async () => !(await usage('PATCH', { spent: 10 })).headers.has('x-troop-lagging'))
+    await until(async () => {
+      const { status, headers } = await usage('PATCH', { spent: 10 })
+      return status === 200 && !headers.has('x-troop-lagging')
+    })
     for (const node of nodes) expect(await chargeOf(node, 'corrected', 'team')).equal(10)
   })
 
