@@ -4,6 +4,7 @@
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../clock.ts'
 import type { MemoryReading } from '../os/container-memory.ts'
+import { type JobUse, jobsToEnd, keptForWriter, takenByWriter, writerReserveBytes } from './job-limits.ts'
 import { MemoryLedger } from './memory-ledger.ts'
 import { Pressure, type PressureThresholds, pressureAt } from './memory-pressure.ts'
 
@@ -38,7 +39,7 @@ export interface Memory {
    * True if a destination may open another request or connection.
    * @param taken  the number that all destinations have open
    * @param held   this destination's part of `taken`
-   * @param isLongLived  true for a WebSocket. It is no passing burst, so it gets no grace period.
+   * @param isLongLived  true for a WebSocket. It keeps its memory, so it is rejected a little earlier.
    */
   admits(taken: number, held: number, isLongLived?: boolean): boolean
   /** True if the budget is full, and so many requests or connections can be the cause. */
@@ -82,9 +83,7 @@ export const unlimitedMemory: Memory = {
   addBacklog: () => () => {},
 }
 
-export interface MemoryUse extends MemoryReading {
-  /** The part of `jobBytes` that a writer's job holds. Undefined if no such job is running. */
-  readonly writerBytes: number | undefined
+export interface MemoryUse extends MemoryReading, JobUse {
   /** The node's open requests or client connections, whichever is more. */
   readonly transfers: number
 }
@@ -136,9 +135,6 @@ const nodeBytesMin = 80 * 2 ** 20
 
 /** Shrinking a heap returns no more than this, so a larger shortage does not justify the pause. */
 const spareBytesMax = 40 * 2 ** 20
-
-/** Enough for a job's process to plan and apply a file with a few hundred routes. */
-const writerReserveBytes = 56 * 2 ** 20
 
 export class MemoryBudget implements Memory {
   pressure: Pressure = Pressure.none
@@ -214,9 +210,10 @@ export class MemoryBudget implements Memory {
 
   /** As in base/admission.ts, the number that counts as few falls with the square of the free reserve. */
   admits(taken: number, held: number, isLongLived = false): boolean {
-    if (!this.#isExceededBy(taken) || (this.#isInGrace && !isLongLived)) return true
+    const usedBytes = this.usedBytes + (isLongLived ? keptForWriter(this.thresholds) : 0)
+    if (!this.#isExceededBy(taken, usedBytes) || (this.#isInGrace && !isLongLived)) return true
     const { high, severe } = this.thresholds
-    const freePart = Math.max(0, severe - this.usedBytes) / (severe - high)
+    const freePart = Math.max(0, severe - usedBytes) / (severe - high)
     return held < Math.max(heldMin, (taken / 8) * freePart ** 2)
   }
 
@@ -280,8 +277,8 @@ export class MemoryBudget implements Memory {
     }
   }
 
-  #isExceededBy(taken: number): boolean {
-    return this.usedBytes > this.#filledBytes && taken >= takenMin
+  #isExceededBy(taken: number, usedBytes = this.usedBytes): boolean {
+    return usedBytes > this.#filledBytes && taken >= takenMin
   }
 
   /** The use from which traffic is the cause. Beside a large configuration, it may also use the reserves. */
@@ -310,13 +307,10 @@ export class MemoryBudget implements Memory {
       use.limitBytes,
       use.usedBytes - use.ownBytes - use.jobBytes - use.socketBytes,
     )
-    // Traffic leaves the room above `severe` free. A writer's reserve comes out of that room first.
-    const keptBytes =
-      use.writerBytes === undefined ? 0 : writerReserveBytes - (thresholds.writerCeiling - thresholds.severe)
     const settledBytes = use.usedBytes - use.jobBytes
     this.use = use
     this.thresholds = thresholds
-    this.usedBytes = settledBytes + Math.max(0, keptBytes) + this.ledger.reservedBytes
+    this.usedBytes = settledBytes + takenByWriter(use, thresholds) + this.ledger.reservedBytes
     if (use.transfers < takenMin || settledBytes < this.#restingBytes) this.#restingBytes = settledBytes
     this.pressure = pressureAt(this.usedBytes, thresholds)
     // A job can make the node give up what is optional.
@@ -351,21 +345,12 @@ export class MemoryBudget implements Memory {
     return fits
   }
 
-  /**
-   * Ends jobs before the kernel has to, because Kubernetes and systemd stop the whole node after an
-   * out-of-memory kill. See https://github.com/kubernetes/kubernetes/pull/117793
-   */
   #endJobs(neededBytes = 0): void {
-    const { usedBytes, jobBytes, writerBytes = 0, transfers } = this.use
-    if (jobBytes === 0) return
-    const { ceiling, writerCeiling } = this.thresholds
-    const totalBytes = usedBytes + neededBytes + this.ledger.reservedBytes
-    const isRejecting = this.#isExceededBy(transfers)
-    if (isRejecting || totalBytes > ceiling) this.ledger.endJob('reader')
-    const withoutReader = totalBytes - (jobBytes - writerBytes)
-    const isBeyondReserve = writerBytes > writerReserveBytes
-    if (isBeyondReserve ? isRejecting || withoutReader > ceiling : withoutReader > writerCeiling)
-      this.ledger.endJob('writer')
+    const { use, thresholds, ledger } = this
+    if (use.jobBytes === 0) return
+    const totalBytes = use.usedBytes + neededBytes + ledger.reservedBytes
+    for (const kind of jobsToEnd(use, thresholds, totalBytes, this.#isExceededBy(use.transfers)))
+      ledger.endJob(kind)
   }
 
   #sweep(): void {

@@ -107,7 +107,7 @@ describe('a node in a container', () => {
     const trial = await start(small)
     const plan = await trial.survive(async () => {
       await inTurns(2500, 25, () => once(trial.clients.openWebSocket('/load/', true), 'open').catch(() => {}))
-      expect((await trial.node.metrics()).value('troop_memory_budget_used_bytes')).to.be.above(185 * mb)
+      expect((await trial.node.metrics()).value('troop_memory_budget_used_bytes')).to.be.above(180 * mb)
       return planServices(trial.node, 400)
     })
     expect(plan).to.equal('complete')

@@ -30,9 +30,16 @@ describe('the memory budget', () => {
     expect([900, 100, 50].map((held) => memory.admits(1000, held))).to.deep.equal([false, false, true])
   })
 
-  it('gives no grace period to connections that would keep the reserve', () => {
-    memory.enter('high')
-    expect([900, 50].map((held) => memory.admits(1000, held, true))).to.deep.equal([false, true])
+  it("rejects long-lived connections at once, and early enough to leave a writer's job its reserve", () => {
+    memory.enter('moderate')
+    const admittedAt = (usedMb: number) => {
+      memory.next.usedBytes = usedMb * mb
+      memory.measure()
+      return [900, 50].map((held) => memory.admits(1000, held, true))
+    }
+    expect(admittedAt(188)).to.deep.equal([true, true])
+    expect(admittedAt(190)).to.deep.equal([false, true])
+    expect(memory.admits(1000, 900)).to.equal(true)
   })
 
   it('keeps a few requests for every destination when the reserve is gone', () => {
