@@ -12,7 +12,7 @@ const unscannedLengthMax = 16 * 1024
 const unreservedBytesMax = 2 * 2 ** 20
 
 /** Estimates are tight for the worst bodies, and the kernel keeps filling socket buffers during a parse. */
-const safetyFactor = 1.2
+const safetyFactor = 1.1
 
 /** The message of the 413 for a request that could never be parsed. */
 export const tooComplexText = 'The request body needs more memory to parse than the gateway has'

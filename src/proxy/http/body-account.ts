@@ -150,7 +150,7 @@ class Hold implements UploadHold {
   }
 
   needNow(bytes: number): boolean {
-    if (this.#resize(bytes, 'needed')) return true
+    if (this.#resize(bytes, 'generated')) return true
     this.#record('bodiesRefused')
     return false
   }

@@ -68,8 +68,11 @@ export interface Balance {
   bytes: number
 }
 
-/** The request can do without an `optional` body, and a `movable` one can go to disk. */
-export type Urgency = 'needed' | 'optional' | 'movable'
+/**
+ * The request can do without an `optional` body, and a `movable` one can go to disk. A `generated` one is
+ * needed too, but is a response that the gateway has already built.
+ */
+export type Urgency = 'needed' | 'generated' | 'optional' | 'movable'
 
 export class BodyBudget {
   readonly clock: Clock
@@ -153,12 +156,8 @@ export class BodyBudget {
   /** Adds `bytes` to `balance` if there is room for them. */
   tryAdd(balance: Balance, bytes: number, urgency: Urgency): boolean {
     this.memory.check()
-    if (
-      this.memory.pressure >= Pressure.moderate &&
-      urgency !== 'needed' &&
-      bytes > 0 &&
-      this.#isBeyondShare(bytes)
-    )
+    const isNeeded = urgency === 'needed' || urgency === 'generated'
+    if (this.memory.pressure >= Pressure.moderate && !isNeeded && bytes > 0 && this.#isBeyondShare(bytes))
       return false
     if (balance === this.streamable) {
       const isOwned = this.#heldBytes + balance.bytes + bytes <= this.#capacity.limit / 4
@@ -167,9 +166,9 @@ export class BodyBudget {
     }
     // Uploads can stall for minutes, so they leave memory to the bodies that cannot go to disk.
     if (urgency === 'movable' && this.#heldBytes + bytes > this.#capacity.limit / 2) return false
-    if (bytes > 0 && !this.#canProcess(balance.bytes + bytes)) return false
+    if (bytes > 0 && !this.#canProcess(balance.bytes + bytes, urgency)) return false
     const hasRoom = bytes <= 0 || balance === this.#overdrawn || this.#fits(balance.destination, bytes)
-    const mayOverdraw = urgency === 'needed' || balance.bytes === this.#heldBytes
+    const mayOverdraw = isNeeded || balance.bytes === this.#heldBytes
     if (!hasRoom && !(mayOverdraw && this.#overdraw(balance))) return false
     this.add(balance, bytes)
     return true
@@ -198,10 +197,11 @@ export class BodyBudget {
     return admits(capacity, this.#sharedBytes, this.#bytesByDestination.get(destination) ?? 0, bytes)
   }
 
-  #canProcess(bytes: number): boolean {
-    return (
-      bytes <= largeBodyBytes || this.memory.admitsSpike(this.counters.get('open'), bytes * processingFactor)
-    )
+  #canProcess(bytes: number, urgency: Urgency): boolean {
+    if (bytes <= largeBodyBytes) return true
+    // A plugin can still copy a generated response, but the costly steps are over.
+    const spikeBytes = urgency === 'generated' ? bytes : bytes * processingFactor
+    return this.memory.admitsSpike(this.counters.get('open'), spikeBytes)
   }
 
   /** Under memory pressure, a few optional bodies still stay in it, so that light traffic avoids the disk. */

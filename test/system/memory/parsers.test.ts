@@ -21,7 +21,7 @@ const bodyBytes = 8_000_000
 /** In the smaller size, many costly bodies are just small enough to be admitted. */
 const costlySizes = [bodyBytes, 2_400_000]
 /** Lua decodes at most 500,000 values. */
-const luaRecordsBytes = 4_000_000
+const luaRecordsBytes = 5_000_000
 
 const small: Body = { type: 'application/json', bytes: Buffer.from('{}') }
 const proto = join(root, 'test/support/plugins/records.proto')
@@ -49,6 +49,9 @@ function requestParsers(port: number): Record<string, JsonObject> {
     ),
   }
 }
+
+/** Beside the embedded Postgres, 256 MB are too little for the list of records on these routes. */
+const costliest = ['request-termination', 'grpc-gateway', 'lua-get-body', 'lua-cjson']
 
 const formRoutes = ['key-auth', 'request-transformer', 'request-termination', 'aws-lambda', 'lua-get-body']
 
@@ -142,21 +145,23 @@ for (const size of sizes)
       return outcomes
     }
 
-    // Beside the embedded Postgres, 256 MB are too little for echoes, gRPC and Lua.
-    if (size.limitMb > 256 || !size.isDbless)
-      it('pass a list of ordinary records through each plugin', async () => {
-        const records = jsonBodies.records(bodyBytes)
-        const outcomes: Record<string, string> = {}
-        const withKey = Buffer.concat([Buffer.from('{"apikey":"key-of-ada",'), records.bytes.subarray(1)])
-        for (const route of routes) {
-          const body = route.startsWith('lua') ? jsonBodies.records(luaRecordsBytes) : records
-          outcomes[route] = await call(route, route === 'key-auth' ? { ...records, bytes: withKey } : body)
-        }
-        response = records.bytes
-        outcomes.responses = await call('responses', small)
-        await expectSurvived(Object.values(outcomes))
-        expect(Object.entries(outcomes).filter(([, outcome]) => outcome !== '200')).to.deep.equal([])
-      })
+    it('pass a list of ordinary records through each plugin', async () => {
+      const records = jsonBodies.records(bodyBytes)
+      const outcomes: Record<string, string> = {}
+      const withKey = Buffer.concat([Buffer.from('{"apikey":"key-of-ada",'), records.bytes.subarray(1)])
+      for (const route of routes) {
+        const body = route.startsWith('lua') ? jsonBodies.records(luaRecordsBytes) : records
+        outcomes[route] = await call(route, route === 'key-auth' ? { ...records, bytes: withKey } : body)
+      }
+      response = records.bytes
+      outcomes.responses = await call('responses', small)
+      await expectSurvived(Object.values(outcomes))
+      const isExcused = (route: string) => size.limitMb === 256 && size.isDbless && costliest.includes(route)
+      const failures = Object.entries(outcomes).filter(
+        ([route, outcome]) => outcome !== '200' && !(outcome === '503' && isExcused(route)),
+      )
+      expect(failures).to.deep.equal([])
+    })
 
     it('survive costly bodies that arrive at once', async () => {
       const { emptyObjects, nestedArrays, records } = jsonBodies

@@ -16,7 +16,7 @@ describe('reserveToParse', () => {
     const memory = fixedMemory(10e6)
     {
       using _reservation = reserveToParse(memory, large, () => 6e6)
-      expect(memory.reservedBytes).to.equal(7.2e6)
+      expect(memory.reservedBytes).to.be.closeTo(6.6e6, 1)
     }
     expect(memory.reservedBytes).to.equal(0)
   })

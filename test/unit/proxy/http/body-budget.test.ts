@@ -75,6 +75,14 @@ describe('the budget for bodies', () => {
     expect([await medium, await large]).to.deep.equal(['at once', 'waited'])
   })
 
+  it('needs no room to process a response that the gateway has already built', () => {
+    const { clock, counters } = worker
+    const memory = new ScriptedMemory(clock)
+    const budget = new BodyBudget({ bytesMax: 64 * mb, memory, clock, counters })
+    memory.enter('moderate', 1)
+    expect(new BodyAccount(budget, 'a').hold().needNow(17 * mb)).to.equal(true)
+  })
+
   it('refuses a body in a moving queue after 5 s if traffic has filled the memory', async () => {
     const { clock, counters } = worker
     const memory = new ScriptedMemory(clock)
