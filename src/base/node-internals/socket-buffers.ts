@@ -1,5 +1,5 @@
 // Measures and bounds the kernel's buffers for a TCP socket. Node has such calls only for UDP, and does not
-// expose a socket's file descriptor. The numbers are those of Linux: see socket(7) and tcp(7).
+// expose a socket's file descriptor. The constants are for Linux: see socket(7) and tcp(7).
 import type { Socket } from 'node:net'
 import { loadLibc } from '../libc.ts'
 

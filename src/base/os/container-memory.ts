@@ -141,7 +141,7 @@ export class ContainerMemory {
     if (this.#clock.monotonic() < this.#groupReadAt + groupReadEveryMs) return
     const use = this.#group && this.#system.groupUse(this.#group)
     const otherBytes = use ? Math.max(0, use.bytes - use.socketBytes - use.sharedBytes - knownBytes) : 0
-    // The pages of a job that is exiting would look like those of another program.
+    // The pages of an exiting job would otherwise be attributed to other programs.
     this.#use = use && { ...use, otherBytes: isJobEnding ? (this.#use?.otherBytes ?? 0) : otherBytes }
     this.#groupReadAt = this.#clock.monotonic()
   }

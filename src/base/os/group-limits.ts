@@ -84,7 +84,7 @@ export function groupUse({ dir, version }: MemoryGroup): GroupUse | undefined {
 }
 
 /**
- * Returns shared memory, and the other files that the kernel cannot evict, such as those of a ramfs.
+ * Returns shared memory, and the other files that the kernel cannot evict, such as files on a ramfs.
  * `unevictable` alone would count twice both locked memory and a tmpfs with `noswap`, as Kubernetes mounts
  * it.
  * @see https://docs.kernel.org/mm/unevictable-lru.html

@@ -62,7 +62,7 @@ export function exactNumbersCost(text: string, kept = longNumbers): number {
   return count === 0 ? 0 : 2 * text.length + count * 260
 }
 
-/** Yields the numbers that a double would change, and those that could be taken for a placeholder. */
+/** Yields the numbers that a double would change, or that could be mistaken for a placeholder. */
 function* keptNumbersIn(text: string, kept: KeptNumbers): Generator<RegExpExecArray> {
   const token = new RegExp(kept.token)
   for (let found = token.exec(text); found; found = token.exec(text)) {

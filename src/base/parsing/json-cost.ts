@@ -5,7 +5,7 @@ import { endOfString } from './json-syntax.ts'
 import { stringBytesOf } from './text-cost.ts'
 
 export interface JsonCounts {
-  /** All values at any depth, including those of the kinds below. Names are not values. */
+  /** All values at any depth, including the kinds that are counted below. Names are not values. */
   values: number
   /** Objects and arrays. */
   containers: number
@@ -124,7 +124,7 @@ function isDouble(text: string, start: number, end: number): boolean {
 
 /** From this number of members, `JSON.parse` builds a hash table instead of using a hidden class. */
 const hashedMembersMin = 128
-/** V8 links at most 1,536 classes to one parent, and creates further ones anew for each object. */
+/** V8 links at most 1,536 classes to one parent, and gives each further object a class of its own. */
 const sharedShapesMax = 1000
 /** Deeper objects are priced as if their shape were always new. */
 const followedDepthMax = 1024

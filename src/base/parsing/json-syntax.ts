@@ -1,5 +1,5 @@
-// Validates JSON and finds its outermost members without building any value. It accepts what `JSON.parse`
-// accepts (https://www.rfc-editor.org/rfc/rfc8259#section-2), at any depth.
+// Validates JSON and finds its outermost members without building any value. It accepts the same texts as
+// `JSON.parse` (https://www.rfc-editor.org/rfc/rfc8259#section-2), at any depth.
 
 /**
  * Receives a member of the outermost object, or an element of the outermost array.
@@ -35,7 +35,7 @@ export function visitJson(text: string, visit: JsonVisitor): boolean {
   return reader.skipSpace() === text.length
 }
 
-/** Returns the index of the closing quote, or the length of `text` if there is none. Validates nothing. */
+/** Returns the index of the closing quote, or the length of `text` if it is missing. Validates nothing. */
 export function endOfString(text: string, start: number): number {
   for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
     let backslashes = 0

@@ -1,5 +1,5 @@
 // One budget for all that traffic makes a node hold. Its use is measured rather than added up, so it includes
-// TLS buffers, garbage, and whatever plugins keep. Each thread measures the whole container, and reacts to
+// TLS buffers, garbage, and the data of plugins. Each thread measures the whole container, and reacts to
 // the resulting pressure. See docs/reference/overload.md "Memory".
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../clock.ts'
@@ -21,7 +21,7 @@ export interface Backlog {
   shrinkTo(bytes: number): void
 }
 
-/** What the parts of a thread see of the budget. */
+/** The budget's interface for the components of a thread. */
 export interface Memory {
   readonly pressure: Pressure
   /** A reservation above this size can never succeed. Infinity without a memory limit. */
@@ -125,7 +125,7 @@ const backlogPart = 1 / 48
 /** A burst may use the reserve for this long before anything is rejected. */
 export const graceMs = 1000
 
-/** Fewer requests or connections are not what fills a node, so rejecting them would not help. */
+/** Fewer requests or connections cannot fill a node, so rejecting them would not help. */
 const takenMin = 64
 /** Even under critical pressure, a node serves a destination with fewer open requests. */
 const heldMin = 4
@@ -313,7 +313,7 @@ export class MemoryBudget implements Memory {
     this.usedBytes = settledBytes + takenByWriter(use, thresholds) + this.ledger.reservedBytes
     if (use.transfers < takenMin || settledBytes < this.#restingBytes) this.#restingBytes = settledBytes
     this.pressure = pressureAt(this.usedBytes, thresholds)
-    // A job can make the node give up what is optional.
+    // A job can make the node drop optional data.
     if (this.pressure === Pressure.none && use.usedBytes > thresholds.moderate)
       this.pressure = Pressure.moderate
     if (this.pressure < Pressure.high) this.#hadRoomAt = clock.monotonic()

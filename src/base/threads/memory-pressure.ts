@@ -7,7 +7,7 @@ export const Pressure = {
   moderate: 1,
   /** The budget is full. New work is admitted only for destinations that have little. */
   high: 2,
-  /** The reserve for those destinations is used up. Stalled transfers are ended. */
+  /** The reserve for such destinations is used up. Stalled transfers are ended. */
   severe: 3,
   /** Sockets are no longer read at full speed. */
   critical: 4,

@@ -14,7 +14,7 @@ const heapMbMax = { writer: 4096, reader: 1024 }
 const initialHeapMb = 300
 
 /**
- * V8 lets garbage fill whatever heap it gets. With this size, an export still fits beside a busy node in 256
+ * V8 lets garbage fill the whole heap. With this size, an export still fits beside a busy node in 256
  * MB. It applies even if less is free, because the node then returns its spare pages.
  */
 const heapMbMin = 52

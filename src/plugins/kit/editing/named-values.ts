@@ -32,7 +32,7 @@ type Parser = <T>(
   type: string,
 ) => T
 
-/** Returns a reader for the request's Content-Type. Compressed bodies and unknown types have none. */
+/** Returns a reader for the request's Content-Type, or undefined for a compressed body or an unknown type. */
 export function bodyReader(request: Pick<PluginRequest, 'headers'>): BodyReader | undefined {
   const { headers } = request
   const coding = headers.get('content-encoding')?.trim().toLowerCase() ?? 'identity'

@@ -91,7 +91,7 @@ function valueCost(field: Field, content: Buffer, depth: number): number {
   if (type) return messageCost(type, new WireReader(content), depth + 1)
   if (field.type === 'string') return content.length + quotingCost(content)
   if (field.type === 'bytes') return 8 * content.length
-  // What remains is a packed list of numbers.
+  // Any other field is a packed list of numbers.
   const elementBytes = /^(?:double|s?fixed64)$/.test(field.type)
     ? 8
     : /^(?:float|s?fixed32)$/.test(field.type)
