@@ -2,6 +2,7 @@
 // level, while others pass between them. After the last step all peers resume. Jobs run meanwhile.
 import { setTimeout } from 'node:timers/promises'
 import type { Random } from '../../../src/base/random.ts'
+import { roomWaitMs } from '../../../src/proxy/http/body-account.ts'
 import { chanceFor, pick } from '../../simulation/chance.ts'
 import { smallRequest } from './bystander.ts'
 import { Clients } from './clients.ts'
@@ -34,8 +35,10 @@ const fittingTransfers = 1200
 const levels = [0.25, 1, 2, 4, 7, 10]
 const stepMs = 3000
 const tickMs = 100
-/** A node that does not respond cannot hold up the load for longer than this in each tick. */
-const turnMsMax = 1000
+/** So many stalled transfers begin between two probes. They take less than a second of CPU time. */
+const stalledPerTurn = 40
+/** A node that does not respond cannot hold up the load for longer than this in each turn. */
+const turnMsMax = 3000
 /** Each has a connection of its own, so that they are likely to reach every worker. */
 const probesPerTurn = 3
 /** So many stalled transfers begin for each passing one. */
@@ -47,6 +50,8 @@ const jobPauseMs = 2000
 
 /** A rejection is quick within this time, not counting the pauses of its own peers. Timeouts take 60 s. */
 const rejectionMsMax = 10_000
+/** Until the budget is full, a body may wait for memory before it is rejected. */
+const bodyRejectionMsMax = rejectionMsMax + roomWaitMs
 /** A transfer hangs if it is still open this long after all peers have resumed. */
 const drainMsMax = 50_000
 
@@ -141,12 +146,14 @@ export class MixedLoad {
       this.#level = level
       this.#ends.set(level, [])
       for (let ms = tickMs; ms <= stepMs; ms += tickMs) {
+        const tickEnded = setTimeout(tickMs)
         const due = (before + ((level - before) * ms) / stepMs) * fittingTransfers * loadShare
         for (; stalled < due; stalled++) {
           this.#start(pick(this.#random, stalledPaces))
           if (stalled % stalledPerPassing === 0) this.#start(pick(this.#random, passingPaces))
+          if (stalled % stalledPerTurn === 0) await this.#awaitTurn()
         }
-        await Promise.all([setTimeout(tickMs), this.#awaitTurn()])
+        await tickEnded
         if (this.#stage.node.isKilled) return
         this.#inFlight = [...this.#open.keys()]
       }
@@ -193,7 +200,7 @@ export class MixedLoad {
         end === 'refused' ? performance.now() - startMs : this.#waitedMs(plan, startMs),
       )
       if (!end) this.#addFault(outcome, describe(plan))
-      else if (end === outcome || end === 'cut' || waitedMs <= rejectionMsMax) ends.push(end)
+      else if (waitedMs <= patienceMsOf(end, outcome)) ends.push(end)
       else this.#addFault(`late ${outcome}`, `${describe(plan)}, after ${waitedMs} ms`)
     })
     this.#open.set(plan, ended)
@@ -230,6 +237,12 @@ export class MixedLoad {
     examples.push(example)
     this.faults.set(fault, examples)
   }
+}
+
+/** Only a rejection for lack of room has to be quick. */
+function patienceMsOf(end: string, outcome: Outcome): number {
+  if (end !== '503' && end !== 'refused') return Number.POSITIVE_INFINITY
+  return outcome.includes('no memory left for the bodies') ? bodyRejectionMsMax : rejectionMsMax
 }
 
 function describe({ route, protocol, pace, order, isChunked }: DrawnTransfer): string {
