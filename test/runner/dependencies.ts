@@ -83,6 +83,7 @@ export const dependencies = {
   redis: { provides: ['redis-server', 'redis-cli'], packages: ['redis-server'] },
   slapd: debian('slapd'),
   spin: debian('spin'),
+  strace: debian('strace'),
   tusd: goModule('tusd'),
   vault: conda('vault=2.0.1', 'vault'),
   webdav: goModule('webdav'),

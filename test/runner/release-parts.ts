@@ -111,7 +111,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: ['model/model', 'simulation/{mutants,crew}', 'unit/cluster/membership/{agreement,detection}'],
   },
   benchmarks: {
-    needs: ['deck', 'go-guard', 'haproxy', 'nftables', 'nginx', 'python', 'wrk'],
+    needs: ['deck', 'go-guard', 'haproxy', 'nftables', 'nginx', 'python', 'strace', 'wrk'],
     files: ['bench/bench'],
   },
 }
