@@ -91,7 +91,7 @@ export class HandshakeQueue {
     this.#startNext()
   }
 
-  /** The connection on this socket has begun without a large upload, so it leaves its room to others. */
+  /** The connection's first request is small or complete, so it leaves its room to other connections. */
   settle(socket: Socket): void {
     this.#pacer.remove(socket)
     this.#startNext()
@@ -103,7 +103,7 @@ export class HandshakeQueue {
   }
 
   #startNext(): void {
-    if (!this.#hasRoom) return
+    if (this.#ready.size === 0 || !this.#hasRoom) return
     // A queue that memory has slowed can be minutes long, so the newest client goes first.
     for (const [socket, begin] of this.#memory.pressure >= Pressure.moderate
       ? [...this.#ready].reverse()

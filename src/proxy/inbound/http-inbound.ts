@@ -472,6 +472,7 @@ export class HttpInbound implements Inbound {
     const { socket, queue, refusal } = connection
     connection.reply = undefined
     if (socket.destroyed) return
+    if (this.#tlsServer) this.#handshakeQueue.settle(parentOf(socket as TLSSocket))
     connection.expectHead()
     const next = queue.shift()
     // The rest of an aborted request will not arrive.
