@@ -156,7 +156,8 @@ export class MemoryBudget implements Memory {
   #restingBytes = 0
   #validUntil = 0
   #hadRoomAt = Number.NEGATIVE_INFINITY
-  #freedAt = Number.NEGATIVE_INFINITY
+  /** The last size for which a garbage collection could not make room. */
+  #unmetNeed = { bytes: 0, at: Number.NEGATIVE_INFINITY }
   #timer: Timer | undefined
 
   constructor(options: MemoryBudgetOptions) {
@@ -229,9 +230,7 @@ export class MemoryBudget implements Memory {
     const isTrafficToBlame = taken >= takenMin && this.usedBytes > this.#restingBytes + 2 * reserveBytes
     const fitsBesideTraffic = this.pressure < Pressure.severe && this.usedBytes + bytes <= extreme
     if (isTrafficToBlame) return fitsBesideTraffic && this.#makeRoom(bytes)
-    // Waiting bodies ask again and again, and must not cause a collection each time.
-    if (!this.#makeRoom(bytes) && this.#options.clock.monotonic() >= this.#freedAt + graceMs)
-      this.#freeUp(bytes)
+    if (!this.#makeRoom(bytes)) this.#freeUp(bytes)
     return this.#makeRoom(bytes)
   }
 
@@ -326,13 +325,15 @@ export class MemoryBudget implements Memory {
     const measureLack = () =>
       this.measure().usedBytes + this.ledger.reservedBytes + bytes - this.thresholds.ceiling
     if (measureLack() <= 0) return
+    // Waiting bodies ask again and again, and clients retry. They must not stop the thread each time.
+    if (bytes >= this.#unmetNeed.bytes && clock.monotonic() < this.#unmetNeed.at + graceMs) return
     collect?.()
-    const lackingBytes = measureLack()
+    let lackingBytes = measureLack()
     if (lackingBytes > 0 && lackingBytes < spareBytesMax) {
       shrink?.()
-      this.measure()
+      lackingBytes = measureLack()
     }
-    this.#freedAt = clock.monotonic()
+    if (lackingBytes > 0) this.#unmetNeed = { bytes, at: clock.monotonic() }
   }
 
   /** Returns true if `bytes` fit beside the reservations, and then ends the jobs that are in their way. */

@@ -66,6 +66,23 @@ describe('the memory budget', () => {
     expect([40, 48].map((spikeMb) => memory.admitsSpike(1, spikeMb * mb))).to.deep.equal([true, false])
   })
 
+  it('collects at most once a second for sizes that a collection did not make room for', () => {
+    let collections = 0
+    memory = new ScriptedMemory(clock, { collect: () => collections++ })
+    memory.enter('high', 1)
+    const collectionsFor = (sizeMb: number) => {
+      const before = collections
+      expect([memory.reserve(sizeMb * mb), memory.admitsSpike(1, sizeMb * mb)]).to.deep.equal([
+        undefined,
+        false,
+      ])
+      return collections - before
+    }
+    expect([100, 100, 120, 60].map(collectionsFor)).to.deep.equal([1, 0, 0, 1])
+    clock.advance(graceMs)
+    expect(collectionsFor(100)).to.equal(1)
+  })
+
   it('measures again before traffic can have used up the room', () => {
     memory.next.usedBytes = 220 * mb
     memory.check()
