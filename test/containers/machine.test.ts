@@ -174,7 +174,9 @@ describe('on a machine with systemd, Docker and cgroup v2', function () {
     it("serves the file on the published port, and passes the image's health check", async () => {
       expect(await node.call('/first')).to.deep.equal([200])
       const check = await guest.run("docker image inspect --format '{{json .Config.Healthcheck.Test}}' troop")
-      expect(await guest.run(`docker exec troop ${JSON.parse(check).slice(1).join(' ')}`)).to.match(/healthy/)
+      expect(await guest.run(`docker exec troop ${JSON.parse(check).slice(1).join(' ')}`)).to.match(
+        /\bhealthy/,
+      )
     })
 
     it('serves a changed file after "kong reload"', async () => {

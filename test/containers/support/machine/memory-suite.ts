@@ -101,7 +101,7 @@ export function memorySuite({ node, limitCommand }: LimitedNode): void {
     const { status, body } = await plan
     expect(await run('dmesg | grep "Killed process" || true')).to.equal('')
     expect(status, body).to.equal(503)
-    expect(body).to.include('memory')
+    expect(body).to.include('the job ran out of memory')
     expect(await node().counters('memory.events')).to.include({ oom_kill: 0 })
     expect(await node().call('/orders')).to.deep.equal([200])
   })
