@@ -127,7 +127,7 @@ async function setUp(
   }
   // A larger window would let the test's process take whole responses for a client that does not read.
   const clients = releases.use(new Clients(node.process, { streamPort, buffers, windowBytes: 65_535 }))
-  return { node, services, clients, routes }
+  return { node, workers: size.workers, services, clients, routes }
 }
 
 /** Lets the log queues drain, closes all connections, and returns the budget's use once it is steady. */

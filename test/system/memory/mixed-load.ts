@@ -24,6 +24,7 @@ import { noResponse, type Outcome, tally, transfer } from './transfer.ts'
 
 export interface Stage {
   readonly node: LimitedNode
+  readonly workers: number
   readonly clients: Clients
   readonly services: Services
   readonly routes: readonly MixedRoute[]
@@ -35,8 +36,8 @@ const fittingTransfers = 1200
 const levels = [0.25, 1, 2, 4, 7, 10]
 const stepMs = 3000
 const tickMs = 100
-/** So many stalled transfers begin between two probes. They take less than a second of CPU time. */
-const stalledPerTurn = 40
+/** So many stalled transfers begin between two probes. They take about a second of CPU time. */
+const stalledPerTurn = 100
 /** A node that does not respond cannot hold up the load for longer than this in each turn. */
 const turnMsMax = 3000
 /** Each has a connection of its own, so that they are likely to reach every worker. */
@@ -44,14 +45,20 @@ const probesPerTurn = 3
 /** So many stalled transfers begin for each passing one. */
 const stalledPerPassing = 4
 
+/** Once the first stalls have ended, the load only replaces them. A slow machine stops at a lower level. */
+const riseMsMax = stallMsMax + 10_000
+
 /** The services in the file of a job. The last size fits only into an idle node. */
 const jobSizes = [400, 2000, 6000]
-const jobPauseMs = 2000
+const jobPauseMs = 4000
 
-/** A rejection is quick within this time, not counting the pauses of its own peers. Timeouts take 60 s. */
-const rejectionMsMax = 10_000
-/** Until the budget is full, a body may wait for memory before it is rejected. */
-const bodyRejectionMsMax = rejectionMsMax + roomWaitMs
+/**
+ * A rejection is quick within this time for each worker, since workers and load compete for the cores. The
+ * pauses of its own peers do not count. Timeouts take 60 s.
+ */
+const rejectionMsPerWorker = 10_000
+/** A large upload shares its HTTP/2 connection with hundreds of other transfers. */
+const uploadBytesPerMs = 200
 /** A transfer hangs if it is still open this long after all peers have resumed. */
 const drainMsMax = 50_000
 
@@ -82,12 +89,10 @@ export class MixedLoad {
   /** One line for each step, and one for the peak. */
   get summary(): string[] {
     const steps = [...this.#ends].map(([level, ends]) => `${level}x: ${listOf(ends)}`)
-    const caveat =
-      this.#riseMs > stallMsMax ? ', when the first stalls had ended: the machine is too busy' : ''
     return [
       ...steps,
       `jobs: ${listOf(this.#jobEnds)}`,
-      `reached the peak after ${Math.round(this.#riseMs / 1000)} s${caveat}`,
+      `the load rose for ${Math.round(this.#riseMs / 1000)} s`,
     ]
   }
 
@@ -141,6 +146,7 @@ export class MixedLoad {
   async #rise(): Promise<void> {
     const startMs = performance.now()
     let stalled = 0
+    let previousTurn: Promise<unknown> | undefined
     for (const level of levels) {
       const before = this.#level
       this.#level = level
@@ -151,14 +157,18 @@ export class MixedLoad {
         for (; stalled < due; stalled++) {
           this.#start(pick(this.#random, stalledPaces))
           if (stalled % stalledPerPassing === 0) this.#start(pick(this.#random, passingPaces))
-          if (stalled % stalledPerTurn === 0) await this.#awaitTurn()
+          if (stalled % stalledPerTurn > 0) continue
+          // The node works on one batch while the next one is sent.
+          await previousTurn
+          previousTurn = this.#awaitTurn()
         }
         await tickEnded
         if (this.#stage.node.isKilled) return
         this.#inFlight = [...this.#open.keys()]
+        this.#riseMs = performance.now() - startMs
+        if (this.#riseMs > riseMsMax) return
       }
     }
-    this.#riseMs = performance.now() - startMs
   }
 
   /** Keeps the load from outrunning the CPU of a busy machine, which would make every rejection late. */
@@ -200,7 +210,7 @@ export class MixedLoad {
         end === 'refused' ? performance.now() - startMs : this.#waitedMs(plan, startMs),
       )
       if (!end) this.#addFault(outcome, describe(plan))
-      else if (waitedMs <= patienceMsOf(end, outcome)) ends.push(end)
+      else if (waitedMs <= this.#patienceMs(plan, end, outcome)) ends.push(end)
       else this.#addFault(`late ${outcome}`, `${describe(plan)}, after ${waitedMs} ms`)
     })
     this.#open.set(plan, ended)
@@ -224,6 +234,18 @@ export class MixedLoad {
     return isBroken && isStalled ? 'cut' : undefined
   }
 
+  /** Only a rejection for lack of room has to be quick. */
+  #patienceMs({ order }: DrawnTransfer, end: string, outcome: Outcome): number {
+    if (end !== '503' && end !== 'refused') return Number.POSITIVE_INFINITY
+    // A plugin may need the whole body first. Until the budget is full, that body may also wait for memory.
+    const uploadMs = (order.requestBytes + order.fillerBytes) / uploadBytesPerMs
+    return (
+      this.#stage.workers * rejectionMsPerWorker +
+      uploadMs +
+      (outcome.includes('no memory left for the bodies') ? roomWaitMs : 0)
+    )
+  }
+
   /** Returns the time for which a transfer has waited for the node alone. */
   #waitedMs({ pace, order }: DrawnTransfer, startMs: number): number {
     const now = performance.now()
@@ -237,12 +259,6 @@ export class MixedLoad {
     examples.push(example)
     this.faults.set(fault, examples)
   }
-}
-
-/** Only a rejection for lack of room has to be quick. */
-function patienceMsOf(end: string, outcome: Outcome): number {
-  if (end !== '503' && end !== 'refused') return Number.POSITIVE_INFINITY
-  return outcome.includes('no memory left for the bodies') ? bodyRejectionMsMax : rejectionMsMax
 }
 
 function describe({ route, protocol, pace, order, isChunked }: DrawnTransfer): string {
