@@ -262,7 +262,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   get #poolWaitMs(): number {
     const { connectMs } = this.#owner.timeouts
     if (this.#pool.isAtLimit) return connectMs
-    return this.#pool.lacksMemory ? standstillMs : Math.max(connectMs, roomWaitMs)
+    return this.#pool.holdsBack(this) ? standstillMs : Math.max(connectMs, roomWaitMs)
   }
 
   onConnect(): void {

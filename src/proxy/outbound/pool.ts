@@ -90,6 +90,7 @@ export class Pool implements ConnectionOwner {
   #sweptAt = 0
   /** The `answerCount` of the rotation when the connections were last compared with its addresses. */
   #answerCount = 0
+  #heldBack: ReadonlySet<ConnectionWaiter['service']> | undefined
 
   constructor(options: PoolOptions) {
     const { memory, clock } = options
@@ -151,8 +152,13 @@ export class Pool implements ConnectionOwner {
     return this.#connections.size >= this.#options.socketsMax
   }
 
+  /** True if the last sweep found that the waiter's backlog gets no connections, for lack of memory. */
+  holdsBack({ service }: ConnectionWaiter): boolean {
+    return this.#heldBack?.has(service) === true
+  }
+
   /** True if new connections would take the memory that running transfers need. */
-  get lacksMemory(): boolean {
+  get #lacksMemory(): boolean {
     const { memory } = this.#options
     return memory.pressure >= Pressure.severe && memory.isFilledBy(this.openRequests)
   }
@@ -176,11 +182,19 @@ export class Pool implements ConnectionOwner {
    * Without memory, a long backlog gets no connections at all.
    */
   get #waitersOfSmallServicesFirst(): ConnectionWaiter[] {
-    const backlogs = [...Map.groupBy(this.#waiters, ({ service }) => service).values()]
-    return backlogs
-      .filter(({ length }) => !this.lacksMemory || this.#options.memory.admits(this.openRequests, length))
+    const heldBack = this.#findHeldBack()
+    const waiters = [...this.#waiters].filter(({ service }) => !heldBack?.has(service))
+    return [...Map.groupBy(waiters, ({ service }) => service).values()]
       .sort((a, b) => a.length - b.length)
       .flat()
+  }
+
+  /** Returns the services whose backlogs are too long for the memory that is left. */
+  #findHeldBack(): Set<ConnectionWaiter['service']> | undefined {
+    if (this.#waiters.size === 0 || !this.#lacksMemory) return undefined
+    const backlogs = [...Map.groupBy(this.#waiters, ({ service }) => service)]
+    const long = backlogs.filter(([, { length }]) => !this.#options.memory.admits(this.openRequests, length))
+    return new Set(long.map(([service]) => service))
   }
 
   /** Ends the wait of a request that no longer needs a connection. */
@@ -200,9 +214,10 @@ export class Pool implements ConnectionOwner {
   /** Applies all timeouts. One timer for all pools calls it: a timer for each request would cost more. */
   sweep(now: number): void {
     for (const connection of this.#connections) connection.checkTimeouts(now)
+    this.#heldBack = this.#findHeldBack()
     for (const waiter of this.#waiters) waiter.checkTimeouts(now)
     // No event signals the end of the memory pressure that has held back a backlog.
-    if (this.#options.memory.pressure < Pressure.severe) this.#openForWaiters()
+    this.#openForWaiters()
     this.#learnIdleTime(now)
     if (this.#options.upstream.target?.memory.isGone) this.closeIdle()
     this.#options.rotation?.sweep(now)
