@@ -12,12 +12,15 @@ export interface ResultOptions extends DeliveryOptions {
   readonly cluster: Pick<ClusterView, 'failedNodes'>
 }
 
+/** A fault can quote a field's name, which may be megabytes long. */
+const faultLengthMax = 2000
+
 /** @throws {AdminError} 400, with all faults of `input` */
 export function parseRequest<Request>(schema: z.ZodType<Request>, input: unknown): Request {
   const { success, data, error } = schema.safeParse(input)
   if (success) return data
   const faults = error.issues.map(({ path, message }) =>
-    path.length > 0 ? `${path.join('.')}: ${message}` : message,
+    (path.length > 0 ? `${path.join('.')}: ${message}` : message).slice(0, faultLengthMax),
   )
   throw badRequest(faults.join('; '))
 }

@@ -4,7 +4,7 @@ import type { Context } from 'koa'
 import { isObject, type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
 import { type ParseMemory, reserveToParse } from '../../base/parsing/parse-memory.ts'
 import { decodeText, isStorable } from '../../base/text.ts'
-import { inputCost, readBody, readMultipart } from '../server/body.ts'
+import { checkRoomToValidate, inputCost, readBody, readMultipart } from '../server/body.ts'
 import { badRequest, unknownContentType } from '../server/errors.ts'
 import { type Parameter, parseFormBody } from '../server/form.ts'
 import type { Input } from './entity-writer.ts'
@@ -17,8 +17,19 @@ const fieldsMax = 1000
 const levelsMax = 32
 
 /** @throws {AdminError} 400 for a malformed body, 413 for a large one, 415 for an unknown type */
-export async function readInput(ctx: Context, bytesMax?: number): Promise<Input> {
-  const body = await readBody(ctx, bytesMax)
+export async function readInput(ctx: Context): Promise<Input> {
+  const body = await readBody(ctx)
+  const input = await parseInput(ctx, body)
+  checkRoomToValidate(body, ctx.parseMemory)
+  return input
+}
+
+/** Like `readInput`, for a body with configuration files. A job validates them, in its own process. */
+export async function readFilesInput(ctx: Context, bytesMax: number): Promise<Input> {
+  return parseInput(ctx, await readBody(ctx, bytesMax))
+}
+
+function parseInput(ctx: Context, body: Buffer): Input | Promise<Input> {
   const type = ctx.get('Content-Type')
   if (type === '' && body.length === 0) return { input: {}, isForm: false }
   const parse = parsers.find(([media]) => type.toLowerCase().startsWith(media))?.[1]

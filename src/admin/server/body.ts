@@ -5,7 +5,14 @@ import type { Context } from 'koa'
 import { isObject, type JsonObject, tryParseJson } from '../../base/json.ts'
 import { countJson, jsonCost } from '../../base/parsing/json-cost.ts'
 import { multipartCost } from '../../base/parsing/multipart-cost.ts'
-import { type ParseMemory, reserveBytes, reserveToParse } from '../../base/parsing/parse-memory.ts'
+import {
+  checkMemory,
+  needsScan,
+  type ParseMemory,
+  reserveBytes,
+  reserveToParse,
+} from '../../base/parsing/parse-memory.ts'
+import { quotingCost } from '../../base/parsing/text-cost.ts'
 import { decodeText } from '../../base/text.ts'
 import { badRequest, bodyTooLarge, unknownContentType } from './errors.ts'
 import { checkFieldCount, type Parameter, parseForm, parseFormBody } from './form.ts'
@@ -34,7 +41,16 @@ export async function readParameters(ctx: Context, bytesMax = bodyBytesMax): Pro
   if (!parse) throw unknownContentType(type)
   const { form = [], json = {} } = await parse(body, type, ctx.parseMemory)
   checkFieldCount(form.length)
+  checkRoomToValidate(body, ctx.parseMemory)
   return { query, form, json }
+}
+
+/**
+ * Validation copies names and values, and repeats them in its errors. That takes up to 16 times their size.
+ * @throws {ParseRejected}
+ */
+export function checkRoomToValidate(body: Buffer, memory: ParseMemory): void {
+  if (needsScan(memory, body)) checkMemory(memory, 4 * quotingCost(body))
 }
 
 /** Checks Content-Length, before the body is read. */

@@ -8,6 +8,7 @@ import { formBodies, jsonBodies } from '../../support/base/large-bodies.ts'
 
 const bodies = {
   JSON: jsonBodies.emptyObjects(200_000),
+  'a long name': formBodies.controlCharacters(200_000),
   'a form': formBodies.emptyFields(200_000),
   'a multipart body': formBodies.emptyFiles(200_000),
 }

@@ -24,6 +24,7 @@ export const jsonBodies = {
   distinctShapes: (size) =>
     jsonList(size, (index) => `{"${nameOf(index)}":0,${letters.map((name) => `"${name}":0`)}}`),
   manyMembers: (size) => json(`{${prompt},${joined(size, (index) => `"${nameOf(index)}":0`, ',')}}`),
+  longName: (size) => json(`{${prompt},"${'a'.repeat(size)}":1}`),
   rawLineBreaks: (size) => json(`{${prompt},"items":"${'\n'.repeat(size)}"}`),
 } satisfies Record<string, (size: number) => Body>
 
@@ -31,6 +32,7 @@ export const formBodies = {
   emptyFields: (size) => form('&'.repeat(size)),
   distinctFields: (size) => form(joined(size, (index) => `${nameOf(index)}=1`, '&')),
   plusSigns: (size) => form('+'.repeat(size)),
+  controlCharacters: (size) => form('\x01'.repeat(size)),
   nestedBrackets: (size) => form(`a${'[a]'.repeat(size / 3)}=1`),
   emptyParts: (size) => multipart(`${'--b\r\n'.repeat(size / 5)}--b--\r\n`),
   emptyFiles: (size) => multipart(`${joined(size, () => partOf('name="a"; filename="a"'), '')}--b--\r\n`),

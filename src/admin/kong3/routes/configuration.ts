@@ -40,7 +40,7 @@ import {
   statusOf,
 } from '../configuration-results.ts'
 import { sendExport } from '../export-response.ts'
-import { readInput } from '../input.ts'
+import { readFilesInput } from '../input.ts'
 import { queryOf } from '../listing.ts'
 import { ReaderPlans } from '../reader-plans.ts'
 import { momentParameter, parseMoment } from './history.ts'
@@ -232,7 +232,7 @@ function isOn(parameter: string | undefined): boolean {
 }
 
 async function readRequest(ctx: RouterContext): Promise<ConfigurationRequest> {
-  const asked = parseRequest(configurationRequest, (await readInput(ctx, bodyBytesMax)).input)
+  const asked = parseRequest(configurationRequest, (await readFilesInput(ctx, bodyBytesMax)).input)
   // A shadow run shows the paths of requests, and runs the patterns of the files on all nodes.
   if (asked.shadow_ms !== undefined) requireRight(ctx, 'admin')
   return asked
@@ -241,7 +241,7 @@ async function readRequest(ctx: RouterContext): Promise<ConfigurationRequest> {
 /** The file is the body, or its member `config`. */
 async function readFile(ctx: RouterContext): Promise<string> {
   if (/^(multipart\/form-data|application\/x-www-form-urlencoded)/i.test(ctx.get('Content-Type'))) {
-    const { config } = (await readInput(ctx, bodyBytesMax)).input
+    const { config } = (await readFilesInput(ctx, bodyBytesMax)).input
     return typeof config === 'string' ? config : ''
   }
   const body = decodeText(await readBody(ctx, bodyBytesMax))
