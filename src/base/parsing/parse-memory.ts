@@ -11,7 +11,7 @@ const unscannedLengthMax = 16 * 1024
 /** The margin above the budget covers a step of this size, which saves a measurement. */
 const unreservedBytesMax = 2 * 2 ** 20
 
-/** Estimates are tight for the worst bodies, and the kernel keeps filling socket buffers during a parse. */
+/** Estimates are tight for the worst bodies. */
 const safetyFactor = 1.1
 
 /** The message of the 413 for a request that could never be parsed. */

@@ -133,6 +133,10 @@ const heldMin = 4
 /** An idle node with one worker uses this much. */
 const nodeBytesMin = 80 * 2 ** 20
 
+/** The kernel keeps filling the socket buffers of open transfers while a thread is busy with one step. */
+const inflowBytesPerTransfer = 256 * 1024
+const inflowBytesMax = 12 * 2 ** 20
+
 /** Shrinking a heap returns no more than this, so a larger shortage does not justify the pause. */
 const spareBytesMax = 40 * 2 ** 20
 
@@ -238,14 +242,15 @@ export class MemoryBudget implements Memory {
     if (!this.#isLimited) return emptyReservation
     if (bytes > this.reservableBytes) return undefined
     const { ledger } = this
-    this.#freeUp(bytes)
+    const inflowBytes = Math.min(inflowBytesMax, this.use.transfers * inflowBytesPerTransfer)
+    this.#freeUp(bytes + inflowBytes)
     // Adding before checking keeps two threads from taking the same room.
     ledger.addReserved(bytes)
     const release = () => {
       ledger.addReserved(-bytes)
       this.#validUntil = 0
     }
-    if (this.#makeRoom(0)) return { release }
+    if (this.#makeRoom(inflowBytes)) return { release }
     release()
     return undefined
   }

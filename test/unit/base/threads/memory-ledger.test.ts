@@ -49,6 +49,13 @@ describe('the threads of a node', () => {
       expect(worker.reserve(100 * mb)).not.to.equal(undefined)
     })
 
+    it('leave room for the input that arrives on open transfers meanwhile', () => {
+      use(100, {}, 40)
+      expect(worker.reserve(135 * mb)).to.equal(undefined)
+      use(100, {}, 1)
+      expect(worker.reserve(135 * mb)).not.to.equal(undefined)
+    })
+
     it('collect garbage before they reject one', () => {
       use(200, {})
       garbageMb = 80
