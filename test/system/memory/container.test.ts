@@ -42,6 +42,11 @@ describe('a node in a container', () => {
 
       it('turns away the idle TLS WebSockets that do not fit', async () => {
         const trial = await start(size)
+        // A slow machine takes longer to open them all than the default timeout lets the first ones idle.
+        await trial.node.process.askGateway('PATCH', '/services/load', {
+          read_timeout: 600_000,
+          write_timeout: 600_000,
+        })
         await trial.expectServed(() => trial.holdWebSockets(2500 * scale, true), beyondRoom, 1 / 5)
       })
 

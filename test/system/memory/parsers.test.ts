@@ -20,8 +20,8 @@ import { tally } from './transfer.ts'
 const bodyBytes = 8_000_000
 /** In the smaller size, many costly bodies are just small enough to be admitted. */
 const costlySizes = [bodyBytes, 2_400_000]
-/** Lua decodes at most 500,000 values. */
-const luaRecordsBytes = 5_000_000
+/** Lua decodes at most 500,000 values, or 5 MB of records. Encoding that many again barely fits in 256 MB. */
+const luaRecordsBytes = 4_000_000
 
 const small: Body = { type: 'application/json', bytes: Buffer.from('{}') }
 const proto = join(root, 'test/support/plugins/records.proto')
