@@ -66,8 +66,10 @@ describe('distinct data on many connections at once', () => {
     const tlsContext = new UpstreamTlsContext({ authorities: certificate, verify: false })
     gateway = await new TestGateway({ outbound: { tlsContext } }).start()
     releases.defer(() => gateway.stop())
-    await addHttpRoute('http', http.createServer(respond))
-    await addHttpRoute('https', https.createServer(pair, respond))
+    // A POST is not repeated if its service closes an idle connection at the same moment.
+    const patient = { keepAliveTimeout: 0 }
+    await addHttpRoute('http', http.createServer(patient, respond))
+    await addHttpRoute('https', https.createServer({ ...pair, ...patient }, respond))
     streamPorts = {
       plain: await addStreamRoute('tcp', net.createServer({ allowHalfOpen: true }, echo)),
       tls: await addStreamRoute('tls', tls.createServer({ ...pair, allowHalfOpen: true }, echo)),

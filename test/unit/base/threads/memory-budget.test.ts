@@ -69,7 +69,7 @@ describe('the memory budget', () => {
   it('collects at most once a second for sizes that a collection did not make room for', () => {
     let collections = 0
     memory = new ScriptedMemory(clock, { collect: () => collections++ })
-    memory.enter('high', 1)
+    memory.enter('high', 0)
     const collectionsFor = (sizeMb: number) => {
       const before = collections
       expect([memory.reserve(sizeMb * mb), memory.admitsSpike(1, sizeMb * mb)]).to.deep.equal([
