@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import pg from 'pg'
 import type { JsonObject } from '../../src/base/json.ts'
 import { lockKeyOf } from '../../src/datastore/postgres/write-transaction.ts'
+import { subjectOf } from '../../src/model/tables/subjects.ts'
 import { type Answer, NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { untilWhole } from '../support/node/recovery.ts'
 import { checkOutRelease } from '../support/node/released-checkout.ts'
@@ -28,7 +29,8 @@ interface Api {
   readonly listener: 'gatewayAdmin' | 'admin'
   readonly methods: readonly Method[]
   readonly request: (method: Method, entity: Entity, label: string) => Request
-  /** Selects `key` and `label`. */
+  readonly table: string
+  /** The select list for `key` and `label`. */
   readonly labels: string
 }
 
@@ -43,7 +45,8 @@ const keysAt = (list: string, by: keyof Entity): Api => ({
     const whole = method !== 'PATCH' && { ...entity, consumer: { id: ada } }
     return method === 'DELETE' ? [path] : [path, { ...whole, tags: [label] }]
   },
-  labels: 'select key, tags ->> 0 as label from gateway_keyauth_credentials',
+  table: 'gateway_keyauth_credentials',
+  labels: 'key, tags ->> 0 as label',
 })
 const keysById = keysAt('/key-auths', 'id')
 const keysOfAda = keysAt('/consumers/ada/key-auth', 'key')
@@ -56,7 +59,8 @@ const kong08Consumers: Api = {
     if (method === 'PUT') return ['/consumers', { id, username: key, created_at: 1000, ...values }]
     return method === 'PATCH' ? [`/consumers/${id}`, values] : [`/consumers/${id}`]
   },
-  labels: `select username as key, split_part(custom_id, ' ', 1) as label from consumers`,
+  table: 'consumers',
+  labels: `username as key, split_part(custom_id, ' ', 1) as label`,
 }
 
 const memos: Api = {
@@ -66,7 +70,8 @@ const memos: Api = {
     `/memo-pad/${key}`,
     method === 'DELETE' ? {} : { consumer: ada, label },
   ],
-  labels: 'select code as key, label from memos',
+  table: 'memos',
+  labels: 'code as key, label',
 }
 
 interface Trial {
@@ -158,7 +163,14 @@ describe('a write that follows an abandoned one', () => {
     return { status: response.status, text: await response.text() }
   }
 
-  /** Waits until the nodes have taken up all requests, and no transaction has moved for 600 ms. */
+  /** The order of a write is only promised once it has reached Postgres. */
+  async function untilLocked({ table }: Api, { id, key }: Entity): Promise<void> {
+    const keys = [id, key].map((value) => lockKeyOf(subjectOf({ name: table }, value)))
+    const locks = 'select from pg_locks where (classid::bigint << 32 | objid::bigint) = any($1)'
+    await until(async () => (await psql.query(locks, [keys])).rowCount)
+  }
+
+  /** Waits until the nodes respond promptly, and no transaction has moved for 600 ms. */
   async function untilStill(): Promise<void> {
     const moving = `select from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
       and pid in (select pid from pg_locks where locktype = 'advisory' and granted)
@@ -203,7 +215,13 @@ describe('a write that follows an abandoned one', () => {
         const abandoned = cases.map(({ first, entity }) =>
           send(node, firstApi, [first, entity, 'abandoned'], client.signal).catch(() => undefined),
         )
-        await (node === 'hasty' ? Promise.all(abandoned) : untilStill())
+        if (node === 'hasty') await Promise.all(abandoned)
+        else {
+          // A write that changes nothing releases its locks at once.
+          const changes = cases.filter(({ first, exists }) => exists === (first !== 'POST'))
+          for (const { entity } of changes) await untilLocked(firstApi, entity)
+          await untilStill()
+        }
         client.abort()
       }
       answers = cases.map(({ last, entity }) => send(lastNode, lastApi, [last, entity, 'last']))
@@ -216,7 +234,8 @@ describe('a write that follows an abandoned one', () => {
     await company
     await untilStill()
 
-    const labels = new Map((await psql.query(lastApi.labels)).rows.map(({ key, label }) => [key, label]))
+    const { rows } = await psql.query(`select ${lastApi.labels} from ${lastApi.table}`)
+    const labels = new Map(rows.map(({ key, label }) => [key, label]))
     const wrong: string[] = []
     for (const [i, { title, last, entity }] of cases.entries()) {
       const status = statuses[i] as number

@@ -19,7 +19,7 @@ export function subjectsOf(table: Table, values: Readonly<Record<string, Json | 
 }
 
 /** The subject leaves out the column, since a key in a path can be an id or a name. Ids ignore case. */
-export function subjectOf({ name }: Table, key: string): string {
+export function subjectOf({ name }: Pick<Table, 'name'>, key: string): string {
   const lower = key.toLowerCase()
   return `${isUuid(lower) ? 'id' : 'name'} ${name} ${lower}`
 }
