@@ -53,7 +53,11 @@ export class Clients implements Disposable {
   readonly #options: ClientOptions
   readonly #port: number
   readonly #tlsPort: number
-  readonly #secureContext = createSecureContext()
+  /**
+   * The default key shares cost ten times as much. One thread that plays 800 clients would compute them for
+   * seconds, and answer no handshake meanwhile.
+   */
+  readonly #secureContext = createSecureContext({ ecdhCurve: 'X25519' })
   readonly #sockets = new Set<Socket>()
   readonly #agent = new Agent({ keepAlive: true })
   #session: Session | undefined
