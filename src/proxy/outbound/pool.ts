@@ -189,7 +189,7 @@ export class Pool implements ConnectionOwner {
       .flat()
   }
 
-  /** Returns the services whose backlogs are too long for the memory that is left. */
+  /** Returns the services with a backlog that is too long for the memory that is left. */
   #findHeldBack(): Set<ConnectionWaiter['service']> | undefined {
     if (this.#waiters.size === 0 || !this.#lacksMemory) return undefined
     const backlogs = [...Map.groupBy(this.#waiters, ({ service }) => service)]

@@ -44,7 +44,7 @@ export function forEachProtocolAndModel(
     describe(`${title}, ${way.title}, for a route ${slowTag}`, () => suite(way, route))
 }
 
-function http1(lane: Lane): ProtocolVariant {
+export function http1(lane: Lane): ProtocolVariant {
   return {
     title: `${lane} lane`,
     lane,
