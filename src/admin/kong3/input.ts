@@ -4,7 +4,7 @@ import type { Context } from 'koa'
 import { isObject, type Json, type JsonObject, tryParseJson } from '../../base/json.ts'
 import { type ParseMemory, reserveToParse } from '../../base/parsing/parse-memory.ts'
 import { decodeText, isStorable } from '../../base/text.ts'
-import { checkRoomToValidate, inputCost, readBody, readMultipart } from '../server/body.ts'
+import { checkRoomToValidate, inputCost, type RoomCheck, readBody, readMultipart } from '../server/body.ts'
 import { badRequest, unknownContentType } from '../server/errors.ts'
 import { type Parameter, parseFormBody } from '../server/form.ts'
 import type { Input } from './entity-writer.ts'
@@ -17,11 +17,10 @@ const fieldsMax = 1000
 const levelsMax = 32
 
 /** @throws {AdminError} 400 for a malformed body, 413 for a large one, 415 for an unknown type */
-export async function readInput(ctx: Context): Promise<Input> {
+export async function readInput(ctx: Context): Promise<Input & { readonly checkRoom: RoomCheck }> {
   const body = await readBody(ctx)
   const input = await parseInput(ctx, body)
-  checkRoomToValidate(body, ctx.parseMemory)
-  return input
+  return { ...input, checkRoom: checkRoomToValidate(body, ctx.parseMemory) }
 }
 
 /** Like `readInput`, for a body with configuration files. A job validates them, in its own process. */

@@ -25,7 +25,14 @@ export interface SentParameters {
   readonly query: readonly Parameter[]
   readonly form: readonly Parameter[]
   readonly json: JsonObject
+  readonly checkRoom?: RoomCheck
 }
+
+/**
+ * Call it directly before a validation that follows a wait.
+ * @throws {ParseRejected} if the memory is no longer free
+ */
+export type RoomCheck = () => void
 
 /**
  * Any method may have a body.
@@ -41,16 +48,18 @@ export async function readParameters(ctx: Context, bytesMax = bodyBytesMax): Pro
   if (!parse) throw unknownContentType(type)
   const { form = [], json = {} } = await parse(body, type, ctx.parseMemory)
   checkFieldCount(form.length)
-  checkRoomToValidate(body, ctx.parseMemory)
-  return { query, form, json }
+  return { query, form, json, checkRoom: checkRoomToValidate(body, ctx.parseMemory) }
 }
 
 /**
  * Validation copies names and values, and repeats them in its errors. That takes up to 16 times their size.
  * @throws {ParseRejected}
  */
-export function checkRoomToValidate(body: Buffer, memory: ParseMemory): void {
-  if (needsScan(memory, body)) checkMemory(memory, 4 * quotingCost(body))
+export function checkRoomToValidate(body: Buffer, memory: ParseMemory): RoomCheck {
+  const bytes = needsScan(memory, body) ? 4 * quotingCost(body) : 0
+  const check = () => checkMemory(memory, bytes)
+  check()
+  return check
 }
 
 /** Checks Content-Length, before the body is read. */

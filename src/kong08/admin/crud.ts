@@ -96,6 +96,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
   }
 
   const check = (collection: Collection, { sent, input, seals }: Draft, mode: WriteMode): Row => {
+    sent.checkRoom?.()
     const current = 'current' in mode ? mode.current : undefined
     const shape = collection.shapeOf?.({ ...current, ...input }) ?? collection.entity
     const row = validate(shape, { ...nestAttributes(sent, shape.fields), ...collection.scope }, mode, random)

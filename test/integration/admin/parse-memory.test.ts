@@ -16,9 +16,9 @@ const bodies = {
 for (const name of ['the Admin API', "Kong 0.8's Admin API"])
   describe(`${name} with little memory`, () => {
     const memory = fixedMemory(1e9)
+    const store = new MemoryStore()
     let admin: { readonly origin: string; stop(): Promise<void> }
     before(async () => {
-      const store = new MemoryStore()
       admin = await (name.includes('0.8')
         ? startAdmin(store, { memory })
         : startGatewayAdmin({ store, plugins: [], memory }))
@@ -42,4 +42,23 @@ for (const name of ['the Admin API', "Kong 0.8's Admin API"])
         expect(statuses, 'the last body is parsed, and is no consumer').to.deep.equal([413, 503, 400])
         expect(memory.reservedBytes).to.equal(0)
       })
+
+    it('rejects a body with 503 if its memory is taken while it waits for the datastore', async () => {
+      const send = async (method: string, path: string, body: object) => {
+        const request = {
+          method,
+          headers: { 'Content-Type': 'application/json' },
+          body: JSON.stringify(body),
+        }
+        return (await fetch(admin.origin + path, request)).status
+      }
+      Object.assign(memory, { reservableBytes: 1e9, freeBytes: 1e9 })
+      expect(await send('POST', '/consumers', { username: 'ada' })).to.equal(201)
+      const write = store.write.bind(store)
+      store.write = (...call) => {
+        memory.freeBytes = 1
+        return write(...call)
+      }
+      expect(await send('PATCH', '/consumers/ada', { ['x'.repeat(200_000)]: 1 })).to.equal(503)
+    })
   })
