@@ -160,8 +160,8 @@ export class MemoryBudget implements Memory {
   #restingBytes = 0
   #validUntil = 0
   #hadRoomAt = Number.NEGATIVE_INFINITY
-  /** The last size for which a garbage collection could not make room. */
-  #unmetNeed = { bytes: 0, at: Number.NEGATIVE_INFINITY }
+  /** The room after the last garbage collection that did not free enough. */
+  #collectedRoom = { bytes: 0, at: Number.NEGATIVE_INFINITY }
   #timer: Timer | undefined
 
   constructor(options: MemoryBudgetOptions) {
@@ -215,7 +215,9 @@ export class MemoryBudget implements Memory {
 
   /** As in base/admission.ts, the number that counts as few falls with the square of the free reserve. */
   admits(taken: number, held: number, isLongLived = false): boolean {
-    const usedBytes = this.usedBytes + (isLongLived ? keptForWriter(this.thresholds) : 0)
+    // The use already includes the reserve of a writer that is running.
+    const keepsReserve = isLongLived && this.use.writerBytes === undefined
+    const usedBytes = this.usedBytes + (keepsReserve ? keptForWriter(this.thresholds) : 0)
     if (!this.#isExceededBy(taken, usedBytes) || (this.#isInGrace && !isLongLived)) return true
     const { high, severe } = this.thresholds
     const freePart = Math.max(0, severe - usedBytes) / (severe - high)
@@ -331,14 +333,14 @@ export class MemoryBudget implements Memory {
       this.measure().usedBytes + this.ledger.reservedBytes + bytes - this.thresholds.ceiling
     if (measureLack() <= 0) return
     // Waiting bodies ask again and again, and clients retry. They must not stop the thread each time.
-    if (bytes >= this.#unmetNeed.bytes && clock.monotonic() < this.#unmetNeed.at + graceMs) return
+    if (bytes > this.#collectedRoom.bytes && clock.monotonic() < this.#collectedRoom.at + graceMs) return
     collect?.()
     let lackingBytes = measureLack()
     if (lackingBytes > 0 && lackingBytes < spareBytesMax) {
       shrink?.()
       lackingBytes = measureLack()
     }
-    if (lackingBytes > 0) this.#unmetNeed = { bytes, at: clock.monotonic() }
+    if (lackingBytes > 0) this.#collectedRoom = { bytes: bytes - lackingBytes, at: clock.monotonic() }
   }
 
   /** Returns true if `bytes` fit beside the reservations, and then ends the jobs that are in their way. */

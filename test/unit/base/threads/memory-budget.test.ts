@@ -40,6 +40,8 @@ describe('the memory budget', () => {
     expect(admittedAt(188)).to.deep.equal([true, true])
     expect(admittedAt(190)).to.deep.equal([false, true])
     expect(memory.admits(1000, 900)).to.equal(true)
+    memory.next.writerBytes = 0
+    expect(admittedAt(180), 'the reserve of a running job counts once').to.deep.equal([true, true])
   })
 
   it('keeps a few requests for every destination when the reserve is gone', () => {
@@ -78,9 +80,11 @@ describe('the memory budget', () => {
       ])
       return collections - before
     }
-    expect([100, 100, 120, 60].map(collectionsFor)).to.deep.equal([1, 0, 0, 1])
+    expect([100, 100, 120, 99, 60].map(collectionsFor)).to.deep.equal([1, 0, 0, 0, 0])
     clock.advance(graceMs)
     expect(collectionsFor(100)).to.equal(1)
+    memory.enter('extreme', 0)
+    expect(collectionsFor(30), 'a size that did fit, before more garbage came').to.equal(1)
   })
 
   it('measures again before traffic can have used up the room', () => {
