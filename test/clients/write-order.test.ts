@@ -167,7 +167,7 @@ describe('a write that follows an abandoned one', () => {
   async function untilLocked({ table }: Api, { id, key }: Entity): Promise<void> {
     const keys = [id, key].map((value) => lockKeyOf(subjectOf({ name: table }, value)))
     const locks = 'select from pg_locks where (classid::bigint << 32 | objid::bigint) = any($1)'
-    await until(async () => (await psql.query(locks, [keys])).rowCount)
+    await until(async () => (await psql.query(locks, [keys])).rows.length > 0)
   }
 
   /** Waits until the nodes respond promptly, and no transaction has moved for 600 ms. */
