@@ -1,7 +1,7 @@
 // Narrows the kernel's buffers of a worker's sockets under memory pressure. The kernel lets each grow to
 // megabytes, and a paused transfer keeps all of that. Narrowing slows a connection down, so it begins with
 // the connections that hold the most, and reaches all of them only once the budget is full, or has
-// no room for the responses that are on their way.
+// no room for the transfers that are under way.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import {
@@ -25,15 +25,23 @@ const narrowBytes = 32 * 1024
 /** A response can fill the default receive buffer of its connection before the node reads any of it. */
 const bytesPerResponse = 256 * 1024
 
+/** A socket that has begun to queue data can soon hold this much more, even with a peer's small buffers. */
+const bytesPerQueue = 512 * 1024
+
 export class SocketSqueeze {
   readonly #clock: Clock
+  readonly #workers: number
   readonly #awaitedResponses: () => number
   #narrowed = new WeakSet<Socket>()
   #scope: 'none' | 'largest' | 'all' = 'none'
+  /** The sockets that had data queued at the last scan, with its size. */
+  #queues = new Map<Socket, number>()
   #nextScanAt = 0
 
-  constructor(clock: Clock, awaitedResponses: () => number) {
+  /** @param awaitedResponses  returns this worker's requests that wait for their service */
+  constructor(clock: Clock, workers: number, awaitedResponses: () => number) {
     this.#clock = clock
+    this.#workers = workers
     this.#awaitedResponses = awaitedResponses
   }
 
@@ -46,11 +54,15 @@ export class SocketSqueeze {
   }: Pick<MemoryBudget, 'usedBytes' | 'use' | 'thresholds' | 'sockets'>): void {
     const isActive = this.#scope !== 'none'
     const isLargePart = use.socketBytes > thresholds.high * (isActive ? widenPart : narrowPart)
+    if (isLargePart) this.#scan(sockets)
+    else this.#queues.clear()
+    // The other workers have about as many transfers as this one.
+    const comingBytes =
+      (this.#awaitedResponses() * bytesPerResponse + this.#queues.size * bytesPerQueue) * this.#workers
     if (!isLargePart) this.#widen(sockets)
-    else if (usedBytes + this.#awaitedResponses() * bytesPerResponse > thresholds.high)
-      this.#narrowAll(sockets)
+    else if (usedBytes + comingBytes > thresholds.high) this.#narrowAll(sockets)
     else if (usedBytes <= thresholds.moderate - (isActive ? hysteresisBytes : 0)) this.#widen(sockets)
-    else this.#narrowLargest(sockets, (thresholds.high - usedBytes) / Math.max(sockets.size, use.transfers))
+    else this.#narrowLargest((thresholds.high - usedBytes) / Math.max(sockets.size, use.transfers))
   }
 
   /** For a new socket. */
@@ -72,14 +84,19 @@ export class SocketSqueeze {
   }
 
   /** @param shareBytes  each connection's share of the room that is left */
-  #narrowLargest(sockets: ReadonlySet<Socket>, shareBytes: number): void {
+  #narrowLargest(shareBytes: number): void {
+    this.#scope = 'largest'
+    for (const [socket, bytes] of this.#queues) if (bytes > shareBytes) this.#narrow(socket)
+  }
+
+  #scan(sockets: ReadonlySet<Socket>): void {
     // Each socket costs two system calls.
     if (this.#clock.monotonic() < this.#nextScanAt) return
     this.#nextScanAt = this.#clock.monotonic() + sweepMs
-    this.#scope = 'largest'
-    for (const socket of sockets)
-      if (!this.#narrowed.has(socket) && unreadBytes(socket) + unsentBytes(socket) > shareBytes)
-        this.#narrow(socket)
+    const sizes = sockets
+      .values()
+      .map((socket) => [socket, unreadBytes(socket) + unsentBytes(socket)] as const)
+    this.#queues = new Map(sizes.filter(([, bytes]) => bytes > 0))
   }
 
   #narrow(socket: Socket): void {

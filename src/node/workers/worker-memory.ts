@@ -6,10 +6,14 @@ import { type MemoryMeterOptions, startMemoryBudget } from '../host/memory-watch
 import { ReadBrake } from './read-brake.ts'
 import { SocketSqueeze } from './socket-squeeze.ts'
 
-/** @param awaitedResponses  returns the node's requests that wait for their service */
-export function startWorkerMemory(options: MemoryMeterOptions, awaitedResponses: () => number): MemoryBudget {
+/** @param awaitedResponses  returns the worker's requests that wait for their service */
+export function startWorkerMemory(
+  options: MemoryMeterOptions,
+  workers: number,
+  awaitedResponses: () => number,
+): MemoryBudget {
   const brake = new ReadBrake(options.clock)
-  const squeeze = new SocketSqueeze(options.clock, awaitedResponses)
+  const squeeze = new SocketSqueeze(options.clock, workers, awaitedResponses)
   const usualHighWaterMark = getDefaultHighWaterMark(false)
   const onMeasured = (memory: MemoryBudget) => {
     // New sockets and streams then ask for a pause after one chunk.

@@ -166,9 +166,9 @@ class ProxyWorker implements WorkerMethods {
         counters: () => allCounters,
         hasFilesInMemory: isInMemory(config.working_dir),
       },
-      // The first measurement precedes the fair share. The other workers get about as many requests as this
-      // one.
-      () => (this.#fairShare?.waiting ?? 0) * config.workers,
+      config.workers,
+      // The first measurement precedes the fair share.
+      () => this.#fairShare?.waiting ?? 0,
     )
     this.#memory = memory
     this.#compressors = new Compressors(memory)

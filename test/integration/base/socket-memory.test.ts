@@ -102,7 +102,7 @@ describe('the sockets of a worker without memory', () => {
     it('get narrow buffers only under pressure, beginning with those that hold the most', async () => {
       const [paused, quiet, later] = [await connectPair(), await connectPair(), await connectPair()]
       const sockets = [paused.accepted, quiet.accepted]
-      const squeeze = new SocketSqueeze(clock, () => 0)
+      const squeeze = new SocketSqueeze(clock, 1, () => 0)
       const narrowAt = (level: keyof typeof usedMbOf) => {
         memory.enter(level, 1000)
         squeeze.follow(memory)
@@ -126,17 +126,32 @@ describe('the sockets of a worker without memory', () => {
       memory.next.socketBytes = 50 * 2 ** 20
       memory.enter('none')
       const narrowWith = (responses: number) => {
-        new SocketSqueeze(clock, () => responses).follow(memory)
+        new SocketSqueeze(clock, 1, () => responses).follow(memory)
         return isNarrow(accepted)
       }
       expect([100, 1000].map(narrowWith)).to.deep.equal([false, true])
+    })
+
+    it('get narrow buffers early if many have begun to queue data, but not for idle ones', async () => {
+      const [paused, quiet] = [await connectPair(), await connectPair()]
+      const narrowWith = (workers: number) => {
+        new SocketSqueeze(clock, workers, () => 0).follow(memory)
+        return isNarrow(quiet.accepted)
+      }
+      for (const { accepted } of [paused, quiet]) memory.track(accepted)
+      memory.next.socketBytes = 50 * 2 ** 20
+      memory.enter('none')
+      expect(narrowWith(400)).to.equal(false)
+      paused.accepted.on('error', () => {}).write(Buffer.alloc(32 * 2 ** 20))
+      await until(() => unsentBytes(paused.accepted) > 100_000)
+      expect([12, 400].map(narrowWith)).to.deep.equal([false, true])
     })
 
     it('keep their buffers if those are not what fills the budget', async () => {
       const { accepted } = await connectPair()
       memory.track(accepted)
       memory.enter('critical')
-      new SocketSqueeze(clock, () => 0).follow(memory)
+      new SocketSqueeze(clock, 1, () => 0).follow(memory)
       expect(isNarrow(accepted)).to.equal(false)
     })
 

@@ -41,12 +41,14 @@ for (const size of sizes)
         }),
       ))
 
-    // With their buffers in the kernel, about 450 of them fit into 256 MB, or 270 without a database.
+    // With their buffers in the kernel, about 450 of them fit into 256 MB, or 270 without a database. Without
+    // one, 1000 is also just about what fits into 512 MB.
+    const pausedShare = isSmall ? (size.isDbless ? 1 / 5 : 1 / 3) : 4 / 5
     it('survives 1000 TLS clients that pause in a download of 1 MB', () =>
       trial.expectServed(
         () => trial.pauseDownloads(1000),
-        isSmall ? beyondRoom : undefined,
-        size.isDbless ? 1 / 5 : 1 / 3,
+        isSmall || size.isDbless ? beyondRoom : undefined,
+        pausedShare,
       ))
 
     it('completes 800 concurrent uploads of 300 kB over TLS', () =>
