@@ -96,6 +96,8 @@ export class Datastore {
   readonly watchers = new Set<(state: State) => void>()
   /** By how much a replica is behind, in ms. */
   replicaLagMs = 0
+  /** Each one brings another server, which nodes recognise by its `instance`. */
+  failovers = 0
   /** What its clock shows too much. */
   #skewMs = 0
   #condition: Condition = 'whole'
@@ -361,6 +363,7 @@ export class Datastore {
     const lost = this.#history.findIndex((state) => state.position > position && state.first > oldest)
     if (lost < 0) return
     this.#generation++
+    this.failovers++
     this.#history = this.#history.slice(0, lost)
     this.#events = this.#events.filter(({ position: at }) => at <= this.head.position)
     this.#nodes = this.#nodesAt.get(this.head) ?? new Map()

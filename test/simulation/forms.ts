@@ -462,7 +462,7 @@ export class SimulatedRegistry implements Registry {
         state: holding,
         now: datastore.now(),
         credentials: datastore.credentials(''),
-        instance: 'simulated',
+        instance: `server ${datastore.failovers}`,
       }
     })
     this.#watcher.beat(life, standing)
@@ -480,7 +480,7 @@ export class SimulatedRegistry implements Registry {
   }
 
   async instance(): Promise<string> {
-    return 'simulated'
+    return `server ${this.#session.server.datastore.failovers}`
   }
 
   announce(name: string, life: number, { plugins }: Announcement): Promise<void> {

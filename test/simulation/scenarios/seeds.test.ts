@@ -53,6 +53,11 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
+  it('announces its plugins again after a failover that it has not heard of (8025) @slow', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 8025, hybrid: true }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
   it('registers a sponsored data plane only once (2140) @slow', async () => {
     const { violation, lines } = await runPlan(planOf({ seed: 2140, hybrid: true }), 'lines')
     expect(violation, lines.join('\n')).to.equal(undefined)
