@@ -81,6 +81,7 @@ describe('joining nodes', () => {
     expect(String(error)).to.match(
       /another node is already running with the name .*remove its node-name file/s,
     )
+    expect(copy.output).to.include('already running').and.not.include('no leave is announced')
     expect((await one.ask('GET', '/cluster')).body.total).to.equal(1)
     // Its process gone, the name is free: as after a crash.
     one.signal('SIGKILL')
