@@ -21,6 +21,8 @@ const stepMs = { most: 2, slowPart: 0.05, slowMost: 40 } as const
 export class Disk {
   /** The copies that were set aside, oldest first. */
   readonly aside: unknown[] = []
+  /** Changes when another file, or none, takes the place of the copy. */
+  copyInode = 0
   readonly #scheduler: Scheduler
   readonly #random: Random
   /**
@@ -71,6 +73,12 @@ export class Disk {
   overwrite(file: FileName, content: unknown): void {
     this.#versions[file] = [content]
     this.#troubledUntilMs = this.#scheduler.now
+  }
+
+  /** Someone deletes the copy of a running node, or moves another one to its place. */
+  replaceCopy(content: unknown): void {
+    this.overwrite('copy', content)
+    this.copyInode++
   }
 
   /** Returns a healthy disk with the same files. */

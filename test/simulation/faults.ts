@@ -9,6 +9,7 @@ import { cloneOf, type SimulatedNode } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { datastoreHost } from './session.ts'
 import { sponsorFaults } from './sponsor-faults.ts'
+import { tamperFaults } from './tamper-faults.ts'
 import type { World } from './world.ts'
 
 export interface FaultSpec {
@@ -361,6 +362,7 @@ export const faultSpecs = {
   ...fleetFaults,
   ...crowdFaults,
   ...sponsorFaults,
+  ...tamperFaults,
 } as const satisfies Readonly<Record<string, FaultSpec>>
 
 export type FaultKind = keyof typeof faultSpecs

@@ -12,6 +12,7 @@ import type { CopySettings, NodeSettings } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { routeWeights } from './routes.ts'
 import { sponsorFaults } from './sponsor-faults.ts'
+import { tamperFaults } from './tamper-faults.ts'
 import { targetWeights } from './targets.ts'
 import { type OperationKind, operationWeights } from './workload.ts'
 
@@ -67,29 +68,45 @@ export interface PlanOptions {
   readonly unrestMs?: number | undefined
 }
 
+interface FaultGroup {
+  readonly name: string
+  readonly faults: object
+  /** Returns the chance that a plan gets these faults. */
+  readonly share: (plan: Plan) => number
+}
+
 /** Nodes start, meet and load; then it begins. */
 const warmUpMs = 1000
 /** They come on top of a seed's other faults, and more would leave too few nodes that serve. */
 const fleetFaultsMax = 3
-const crowdFaultsMax = 2
-const sponsorFaultsMax = 2
+const addedFaultsMax = 2
+
+/** Each group draws from numbers of its own, so that a new one leaves the other faults of a seed alone. */
+const addedGroups: readonly FaultGroup[] = [
+  { name: 'faults of crowds', faults: crowdFaults, share: () => 0.4 },
+  {
+    name: 'faults of sponsors',
+    faults: sponsorFaults,
+    share: ({ dataPlanes, settings }) => (dataPlanes && settings.copy ? 0.7 : 0),
+  },
+  { name: 'tampering', faults: tamperFaults, share: ({ settings }) => (settings.copy ? 0.4 : 0) },
+]
 
 export function planOf(options: PlanOptions): Plan {
   if (options.plain) return plainPlanOf(options, false)
   // A large seed is costly, so it is not drawn: any hundred seeds in a row have exactly one.
   const isLarge = options.seed % 100 === 20
   const plan = withCrowds(withFleet(plainPlanOf(options, isLarge), isLarge, options))
-  return withTickets(options.faults ? plan : withSponsorFaults(withCrowdFaults(plan)))
+  return withTickets(options.faults ? plan : addedGroups.reduce(withFaults, plan))
 }
 
-function withSponsorFaults(plan: Plan): Plan {
-  const random = chanceFor(plan.seed, 'faults of sponsors')
-  const isDue = plan.dataPlanes && plan.settings.copy && random.fraction() < 0.7
-  const added = faultsOf(random, isDue ? faultKinds.filter(isOfSponsors) : [], plan.unrestMs, plan.operations)
-    .filter(({ id }) => id < sponsorFaultsMax)
+function withFaults(plan: Plan, { name, faults, share }: FaultGroup): Plan {
+  const random = chanceFor(plan.seed, name)
+  const kinds = random.fraction() < share(plan) ? (Object.keys(faults) as FaultKind[]) : []
+  const added = faultsOf(random, kinds, plan.unrestMs, plan.operations)
+    .filter(({ id }) => id < addedFaultsMax)
     .map((fault) => ({ ...fault, id: plan.faults.length + fault.id }))
-  const faults = [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs)
-  return { ...plan, faults }
+  return { ...plan, faults: [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs) }
 }
 
 /** Clients that give up write tickets, which nodes otherwise know only in hybrid mode. */
@@ -113,15 +130,6 @@ function withCrowds(plan: Plan): Plan {
     .filter(({ kind }) => !kind.endsWith('past all nodes'))
     .map((one, i) => ({ ...one, id: plan.operations.length + i }))
   return { ...plan, operations: [...plan.operations, ...added].sort((a, b) => a.atMs - b.atMs) }
-}
-
-function withCrowdFaults(plan: Plan): Plan {
-  const random = chanceFor(plan.seed, 'faults of crowds')
-  const kinds = random.fraction() < 0.4 ? faultKinds.filter(isOfCrowds) : []
-  const added = faultsOf(random, kinds, plan.unrestMs, plan.operations)
-    .filter(({ id }) => id < crowdFaultsMax)
-    .map((fault) => ({ ...fault, id: plan.faults.length + fault.id }))
-  return { ...plan, faults: [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs) }
 }
 
 /** Adds a keyring, a machine that lacks a plugin, the faults of fleets, and a large gateway. */
@@ -222,8 +230,7 @@ function someFaults(random: Random, isRefusing: boolean): FaultKind[] {
       !needsCopy(kind) &&
       !isOfRestores(kind) &&
       !isOfFleets(kind) &&
-      !isOfCrowds(kind) &&
-      !isOfSponsors(kind) &&
+      !addedGroups.some(({ faults }) => kind in faults) &&
       kind !== refusedConnections,
   )
   const chosen = possible.filter(() => random.fraction() < part)
@@ -246,7 +253,10 @@ function someRestoreFaults(random: Random, isRefusing: boolean): FaultKind[] {
 
 /** Half of the seeds have copies, and all that are asked for a fault that needs one. */
 function copySettingsOf(random: Random, { faults = [], hybrid }: PlanOptions): CopySettings | undefined {
-  if (random.fraction() < 0.5 && !faults.some((kind) => needsCopy(kind) || isOfSponsors(kind)))
+  if (
+    random.fraction() < 0.5 &&
+    !faults.some((kind) => kind in { ...copyFaults, ...sponsorFaults, ...tamperFaults })
+  )
     return undefined
   const settings = {
     start: pick(random, ['counted', 'counted', 'counted', 'always'] as const),
@@ -279,14 +289,6 @@ function isOfRestores(kind: FaultKind): boolean {
 
 function isOfFleets(kind: FaultKind): boolean {
   return Object.hasOwn(fleetFaults, kind)
-}
-
-function isOfCrowds(kind: FaultKind): boolean {
-  return Object.hasOwn(crowdFaults, kind)
-}
-
-function isOfSponsors(kind: FaultKind): boolean {
-  return Object.hasOwn(sponsorFaults, kind)
 }
 
 function isAmbush(kind: FaultKind): boolean {

@@ -5,11 +5,13 @@ import type { Stamped } from '../../src/base/stamp.ts'
 import type {
   CopyRows,
   CopyStorage,
+  CopyVersion,
   RowWrite,
   StoredCopy,
   StoredRow,
 } from '../../src/catalog/local-copy/copy-storage.ts'
-import { CopyKeyMissing } from '../../src/catalog/local-copy/errors.ts'
+import { requireVersion } from '../../src/catalog/local-copy/copy-version.ts'
+import { CopyKeyMissing, CopyReplaced } from '../../src/catalog/local-copy/errors.ts'
 import type { Receipt, ReceiptStorage } from '../../src/catalog/local-copy/receipt.ts'
 import { type CopyQuestion, type ReaderPort, toReply } from '../../src/catalog/reader-protocol.ts'
 import type { SponsorshipStorage } from '../../src/cluster/membership/sponsorships.ts'
@@ -42,7 +44,7 @@ export interface CopyWatcher {
 
 export class SimulatedCopyStorage implements CopyStorage {
   readonly former: CopyRows = {
-    commit: (state, writes) => this.#inOrder(() => this.#commitCopy(state, writes)),
+    commit: (...commit) => this.#inOrder(() => this.#commitCopy(...commit)),
     find: async (...query) => findIn(existing(await this.#read()), ...query),
     page: async (...range) => pageOf(existing(await this.#read()), ...range),
   }
@@ -55,6 +57,8 @@ export class SimulatedCopyStorage implements CopyStorage {
    * same.
    */
   #successor: { file?: CopyFile } | undefined
+  /** The inode of the copy that this process has opened. */
+  #inode: number | undefined
   readonly #chance: () => number
   readonly #readers: SimulatedPort[] = []
   #last: Promise<unknown> = Promise.resolve()
@@ -69,8 +73,13 @@ export class SimulatedCopyStorage implements CopyStorage {
 
   async readState(): Promise<StoredCopy | undefined> {
     const state = (await this.#read())?.state
+    if (state) this.#inode ??= this.#disk.copyInode
     if (state?.keyId && !this.#keyring.find(state.keyId)) throw new CopyKeyMissing(state.keyId)
     return state
+  }
+
+  async requireInPlace(): Promise<void> {
+    if (this.#hasMoved) throw new CopyReplaced()
   }
 
   /** A read sees the commit that was the last when it began, so its reply can be overtaken. */
@@ -104,15 +113,17 @@ export class SimulatedCopyStorage implements CopyStorage {
       if (former && !keepsFormer) this.#watcher.onDelete(former, successor)
       await this.#disk.write(this.#process, 'copy', successor)
       this.#successor = undefined
+      this.#inode = this.#disk.copyInode
       const place = former && keepsFormer ? `aside-${this.#disk.aside.push(former)}` : undefined
       await this.#disk.flush(this.#process, 'copy')
       return place
     })
   }
 
-  commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
+  commit(state: StoredCopy, writes: readonly RowWrite[], follows?: CopyVersion): Promise<void> {
     return this.#inOrder(async () => {
-      if (!this.#successor) return this.#commitCopy(state, writes)
+      if (!this.#successor) return this.#commitCopy(state, writes, follows)
+      requireVersion(this.#successor.file?.state, follows)
       const file = { state, tables: written(this.#successor.file?.tables, writes) }
       this.#watcher.onCommit(file)
       await this.#disk.access(this.#process, 'copy', 'write')
@@ -128,22 +139,35 @@ export class SimulatedCopyStorage implements CopyStorage {
     return pageOf(await this.#readNewest(), entity, after, size)
   }
 
-  async #commitCopy(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
-    const file = { state, tables: written(this.#disk.peek<CopyFile>('copy')?.tables, writes) }
+  get #hasMoved(): boolean {
+    return this.#inode !== undefined && this.#inode !== this.#disk.copyInode
+  }
+
+  /** Unlike a real commit, it reaches whatever file has the name now, so that only its check protects it. */
+  async #commitCopy(state: StoredCopy, writes: readonly RowWrite[], follows?: CopyVersion): Promise<void> {
+    const before = this.#disk.peek<CopyFile>('copy')
+    requireVersion(before?.state, follows)
+    const file = { state, tables: written(before?.tables, writes) }
     this.#watcher.onCommit(file)
     await this.#disk.write(this.#process, 'copy', file)
     await this.#disk.flush(this.#process, 'copy')
   }
 
   #read(): Promise<CopyFile | undefined> {
-    return this.#inOrder(() => this.#disk.read<CopyFile>(this.#process, 'copy'))
+    return this.#inOrder(async () => this.#own(await this.#disk.read<CopyFile>(this.#process, 'copy')))
   }
 
   #readNewest(): Promise<CopyFile> {
     return this.#inOrder(async () => {
       const copy = await this.#disk.read<CopyFile>(this.#process, 'copy')
-      return existing(this.#successor ? this.#successor.file : copy)
+      return existing(this.#successor ? this.#successor.file : this.#own(copy))
     })
+  }
+
+  /** The agent never reads a file that has taken the place of its copy. The readers of workers do. */
+  #own(file: CopyFile | undefined): CopyFile | undefined {
+    if (file && this.#hasMoved) throw new CopyReplaced()
+    return file
   }
 
   #inOrder<T>(call: () => Promise<T>): Promise<T> {

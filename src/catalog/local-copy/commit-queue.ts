@@ -2,11 +2,13 @@
 //
 // A commit is sent only after the one before it succeeded. Otherwise a later stamp could cover rows that were
 // lost.
-import type { CopyRows, RowWrite, StoredCopy } from './copy-storage.ts'
+import type { CopyRows, CopyVersion, RowWrite, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
 export interface CommitQueueOptions {
   readonly storage: CopyRows
+  /** The last commit that the storage has. Undefined for a new copy. */
+  readonly stored: CopyVersion | undefined
   /** Returns the state that results from all writes that were added. */
   readonly state: () => StoredCopy
   /** Bounds the images that are not committed yet. */
@@ -23,12 +25,14 @@ export class CommitQueue {
   /** The writes of the commit that is not sent yet, if one is due. */
   #waiting: RowWrite[] | undefined
   #last: Promise<void>
+  #stored: CopyVersion | undefined
   #bytes = 0
   #isClosed = false
 
   /** @param prepared  no commit is sent before it resolves */
   constructor(options: CommitQueueOptions, prepared: Promise<void>) {
     this.#options = options
+    this.#stored = options.stored
     this.#last = prepared.catch((error) => this.#fail(error))
   }
 
@@ -64,7 +68,8 @@ export class CommitQueue {
     if (this.#isClosed) return
     this.#waiting = undefined
     const state = this.#options.state()
-    await this.#options.storage.commit(state, writes)
+    await this.#options.storage.commit(state, writes, this.#stored)
+    this.#stored = { id: state.id, stamp: state.stamp }
     this.#bytes -= bytesOf(writes)
     if (!this.#isClosed) this.#options.onCommit(state)
   }

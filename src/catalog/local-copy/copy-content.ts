@@ -107,6 +107,7 @@ export class CopyContent {
     this.#queue = new CommitQueue(
       {
         storage,
+        stored: isStored ? { id: state.id, stamp: state.stamp } : undefined,
         bytesMax,
         state: () => this.#state(),
         onCommit: (committed) => this.#onCommit(committed),

@@ -33,6 +33,9 @@ export interface StoredCopy {
   readonly purged?: readonly string[]
 }
 
+/** Identifies one commit of one copy. */
+export type CopyVersion = Pick<StoredCopy, 'id' | 'stamp'>
+
 export interface StoredRow {
   readonly id: string
   /** The row as JSON. */
@@ -62,6 +65,8 @@ export interface CopyStorage extends CopyRows {
    * @param only  limits the search for damage to these entities, since it takes seconds for a large file
    */
   readState(only?: readonly string[]): Promise<StoredCopy | undefined>
+  /** Rejects if the copy that is in use was deleted or replaced behind the node's back. */
+  requireInPlace(): Promise<void>
   /**
    * Returns a port for one worker. Its reads see the last commit of the copy, and do not wait for other
    * calls. Must not be called while there is a successor.
@@ -80,8 +85,9 @@ export interface CopyRows {
   /**
    * Stores the state and the writes, in their order, as a whole or not at all. Resolves once they are
    * durable.
+   * @param follows  the last commit, which the storage must have. Only the first commit of a copy has none.
    */
-  commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void>
+  commit(state: StoredCopy, writes: readonly RowWrite[], follows?: CopyVersion): Promise<void>
   /**
    * Returns the images of the rows that have one of the keys, in any order, with the stamp of the last
    * commit.

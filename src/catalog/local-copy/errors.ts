@@ -20,3 +20,10 @@ export class FormerCopyUnreadable extends CopyUnusable {
     super('the previous local copy cannot be read', cause)
   }
 }
+
+/** Someone has deleted or replaced the file of a running node. */
+export class CopyReplaced extends CopyUnusable {
+  constructor() {
+    super('the file was deleted or replaced')
+  }
+}

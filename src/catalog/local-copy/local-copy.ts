@@ -26,7 +26,7 @@ import type { ReaderPort } from '../reader-protocol.ts'
 import { findMissingEntity } from './copied-rows.ts'
 import type { Comparison } from './copy-comparer.ts'
 import { CopyContent, type CopyContentOptions } from './copy-content.ts'
-import type { CopyReads, CopyStorage, StoredCopy } from './copy-storage.ts'
+import type { CopyReads, CopyStorage, CopyVersion, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { FormerCopy } from './former-copy.ts'
 import { type CopyOrigin, Seeding } from './seeding.ts'
@@ -199,7 +199,7 @@ export class LocalCopy implements CatalogCopy {
    * former copy has changes that the new one lacks, so it is set aside.
    * @throws {CopyUnusable} or the error of the storage
    */
-  async seed(origin: CopyOrigin): Promise<Pick<StoredCopy, 'id' | 'stamp'>> {
+  async seed(origin: CopyOrigin): Promise<CopyVersion> {
     const { storage, clock, logger } = this.#options
     const prepared = this.#released.then(() => storage.beginSuccessor())
     const seeding = new Seeding(this.#depsFor(undefined), origin, prepared)
@@ -243,6 +243,18 @@ export class LocalCopy implements CatalogCopy {
     this.#former?.apply(changes, stamp)
     this.#succession?.apply(changes)
     this.#content?.apply(changes, stamp)
+  }
+
+  /**
+   * Discards a copy that has lost its file. It would go on answering correctly, but the next start would have
+   * no copy, or another one.
+   */
+  onHeartbeat(): void {
+    const [content, source] = [this.#content, this.#source]
+    if (!content || !source || this.#succession || this.#isStopped) return
+    this.#options.storage.requireInPlace().catch((error) => {
+      if (this.#content === content) this.#discard(source, error)
+    })
   }
 
   updateEntities(): void {

@@ -17,7 +17,8 @@ import { memoize } from '../../base/memoize.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import type { CopyQuestion } from '../reader-protocol.ts'
 import { CopySealing } from './copy-sealing.ts'
-import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import type { CopiedEntity, CopyVersion, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import { requireVersion } from './copy-version.ts'
 import { CopyUnusable } from './errors.ts'
 
 /** Has one key for each lookup. */
@@ -75,6 +76,8 @@ export class SqliteFile {
   readonly #keys: ReadonlyMap<string, SealingKey>
   readonly #role: 'writer' | 'reader'
   #database: DatabaseSync | undefined
+  /** The inode that the path had when the file was opened. */
+  #inode: bigint | undefined
   /** Belongs to the open file. */
   #knownSealing: CopySealing | undefined
   readonly #statements = new Map<string, StatementSync>()
@@ -104,6 +107,11 @@ export class SqliteFile {
     return existsSync(`${this.path}-wal`)
   }
 
+  /** True if the path no longer leads to the open file. */
+  get hasMoved(): boolean {
+    return this.#database !== undefined && inodeOf(this.path) !== this.#inode
+  }
+
   readState(only?: readonly string[]): StoredCopy | undefined {
     if (!existsSync(this.path)) return undefined
     if (!this.#database || this.#isUnchecked) {
@@ -125,9 +133,11 @@ export class SqliteFile {
     for (const suffix of ['', '-wal', '-journal']) rmSync(this.path + suffix, { force: true })
   }
 
-  commit(state: StoredCopy, writes: readonly RowWrite[]): void {
-    const database = this.#open()
+  commit(state: StoredCopy, writes: readonly RowWrite[], follows?: CopyVersion): void {
+    if (!follows) this.#create()
+    const database = this.open()
     try {
+      requireVersion(this.#version(), follows)
       assert.equal(this.#sealing(state).keyId, state.keyId, 'a copy has one key for life')
       database.exec('begin')
       const { tables, indexes, complete } = layoutOf(state.entities)
@@ -175,6 +185,23 @@ export class SqliteFile {
     return Array.from(rows.take(size), ([, id, image]) => ({ id, image: sealing.open(entity, image) }))
   }
 
+  /** Other calls open the file when they need it. It must exist. */
+  open(): DatabaseSync {
+    if (this.#database) return this.#database
+    const database = new DatabaseSync(uriOf(this.path), { timeout: busyMs })
+    try {
+      // Keys are sorted in temporary files, which belong on the same disk.
+      const temporary = `pragma temp_store_directory = '${dirname(this.path).replaceAll("'", "''")}'`
+      database.exec(this.#role === 'writer' ? `${temporary}; ${settings}` : readerSettings)
+      this.#inode = inodeOf(this.path)
+    } catch (error) {
+      database.close()
+      throw error
+    }
+    this.#database = database
+    return database
+  }
+
   close(): void {
     const database = this.#database
     this.#database = undefined
@@ -215,6 +242,11 @@ export class SqliteFile {
 
   #stamp(): Stamp {
     return JSON.parse(this.#prepare('select stamp from state').get()?.stamp as string) as Stamp
+  }
+
+  #version(): CopyVersion | undefined {
+    const row = this.#prepare(`select stamp, state ->> 'id' as id from state`).get()
+    return row && { id: row.id as string, stamp: JSON.parse(row.stamp as string) as Stamp }
   }
 
   #storedState(): StoredCopy | undefined {
@@ -299,35 +331,25 @@ export class SqliteFile {
 
   #define(statements: string): void {
     if (this.#defined.has(statements)) return
-    this.#open().exec(statements)
+    this.open().exec(statements)
     this.#defined.add(statements)
   }
 
   #prepare(text: string): StatementSync {
-    const statement = this.#statements.get(text) ?? this.#open().prepare(text)
+    const statement = this.#statements.get(text) ?? this.open().prepare(text)
     this.#statements.set(text, statement)
     return statement
   }
 
-  #open(): DatabaseSync {
-    if (this.#database) return this.#database
-    const folder = dirname(this.path)
-    const isWriter = this.#role === 'writer'
-    if (isWriter) mkdirSync(folder, { recursive: true, mode: 0o700 })
+  #create(): void {
+    mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 })
     // The rows hold secrets. SQLite gives its other files the mode of this one.
-    if (isWriter && !existsSync(this.path)) writeFileSync(this.path, '', { mode: 0o600 })
-    const database = new DatabaseSync(uriOf(this.path), { timeout: busyMs })
-    try {
-      // Keys are sorted in temporary files, which belong on the same disk.
-      const temporary = `pragma temp_store_directory = '${folder.replaceAll("'", "''")}'`
-      database.exec(isWriter ? `${temporary}; ${settings}` : readerSettings)
-    } catch (error) {
-      database.close()
-      throw error
-    }
-    this.#database = database
-    return database
+    if (!existsSync(this.path)) writeFileSync(this.path, '', { mode: 0o600 })
   }
+}
+
+function inodeOf(path: string): bigint | undefined {
+  return statSync(path, { bigint: true, throwIfNoEntry: false })?.ino
 }
 
 /**

@@ -7,8 +7,8 @@ import { dirname, join } from 'node:path'
 import type { SealingKey } from '../../base/keyring.ts'
 import { flushSync } from '../../base/os/sync-folder.ts'
 import type { Stamped } from '../../base/stamp.ts'
-import type { CopiedEntity, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
-import { CopyUnusable } from './errors.ts'
+import type { CopiedEntity, CopyVersion, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import { CopyReplaced, CopyUnusable } from './errors.ts'
 import { setAside } from './set-aside.ts'
 import { SqliteFile } from './sqlite-file.ts'
 
@@ -24,6 +24,11 @@ export class SqliteFolder {
   readonly #successor: SqliteFile
   #newest: SqliteFile
   #entities: readonly CopiedEntity[] = []
+  /**
+   * True if another file has taken the place of the copy. It is never read, since SQLite would combine it
+   * with the write-ahead log of ours. It is set aside like a damaged one.
+   */
+  #isForeign = false
 
   /** @param path  of the copy's main file */
   constructor(path: string) {
@@ -41,12 +46,18 @@ export class SqliteFolder {
   }
 
   readState(only?: readonly string[]): StoredCopy | undefined {
+    if (this.#isForeign && existsSync(this.#copy.path)) throw new CopyReplaced()
     return this.#copy.readState(only)
+  }
+
+  requireInPlace(): void {
+    if (this.#copy.hasMoved) throw new CopyReplaced()
   }
 
   beginSuccessor(): void {
     this.#newest = this.#successor
     this.#successor.clear()
+    this.#isForeign ||= this.#copy.hasMoved
     // Closing frees the disk space of the write-ahead log.
     this.#copy.close()
   }
@@ -66,13 +77,16 @@ export class SqliteFolder {
     flushSync(dirname(path))
     renameSync(this.#successor.path, path)
     this.#newest = this.#copy
+    this.#isForeign = false
+    // From now on, reads and commits reach this file, even if it loses its name.
+    this.#copy.open()
     flushSync(dirname(path))
     return folder
   }
 
-  commit(generation: Generation, state: SentState, writes: readonly RowWrite[]): void {
+  commit(generation: Generation, state: SentState, writes: readonly RowWrite[], follows?: CopyVersion): void {
     this.#entities = state.entities ?? this.#entities
-    this.#file(generation).commit({ ...state, entities: this.#entities }, writes)
+    this.#file(generation).commit({ ...state, entities: this.#entities }, writes, follows)
   }
 
   find(

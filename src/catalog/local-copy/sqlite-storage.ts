@@ -8,7 +8,7 @@ import type { Keyring } from '../../base/keyring.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { ReaderPort } from '../reader-protocol.ts'
-import type { CopyRows, CopyStorage, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import type { CopyRows, CopyStorage, StoredCopy, StoredRow } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { ReaderThreads, startCopyThread } from './reader-threads.ts'
 import type { Generation, SqliteFolder } from './sqlite-folder.ts'
@@ -22,6 +22,8 @@ interface Thread {
   /** The entities of the last commit, which the thread remembers. */
   entities?: StoredCopy['entities']
 }
+
+type Commit = Parameters<CopyRows['commit']>
 
 export const rowsFile = 'rows.db'
 
@@ -57,6 +59,10 @@ export class SqliteStorage implements CopyStorage {
     return (await this.#rpc()).call('readState', only)
   }
 
+  async requireInPlace(): Promise<void> {
+    return (await this.#rpc()).call('requireInPlace')
+  }
+
   connect(): ReaderPort {
     return this.#readers.connect()
   }
@@ -70,8 +76,8 @@ export class SqliteStorage implements CopyStorage {
     return (await this.#rpc()).call('promote', keepsFormer, this.#clock.now())
   }
 
-  commit(state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
-    return this.#commit('newest', state, writes)
+  commit(...commit: Commit): Promise<void> {
+    return this.#commit('newest', ...commit)
   }
 
   async find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>> {
@@ -96,11 +102,11 @@ export class SqliteStorage implements CopyStorage {
     void worker.terminate()
   }
 
-  async #commit(generation: Generation, state: StoredCopy, writes: readonly RowWrite[]): Promise<void> {
+  async #commit(generation: Generation, ...[state, writes, follows]: Commit): Promise<void> {
     const thread = this.#runningThread()
     const entities = state.entities === thread.entities ? undefined : state.entities
     thread.entities = state.entities
-    return (await thread.rpc).call('commit', generation, { ...state, entities }, writes)
+    return (await thread.rpc).call('commit', generation, { ...state, entities }, writes, follows)
   }
 
   /** Only the last connection can remove the write-ahead log, so readers close before any later call. */

@@ -4,7 +4,7 @@ import { ageMs, type Clock, readClocks } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import type { StoredCopy } from '../../catalog/local-copy/copy-storage.ts'
+import type { CopyVersion } from '../../catalog/local-copy/copy-storage.ts'
 import { CopyKeyMissing, CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import type { Receipt } from '../../catalog/local-copy/receipt.ts'
@@ -100,7 +100,7 @@ export class SponsoredStart {
     }
   }
 
-  async #transfer({ stamp, keyId }: SponsorOffer): Promise<Pick<StoredCopy, 'id' | 'stamp'>> {
+  async #transfer({ stamp, keyId }: SponsorOffer): Promise<CopyVersion> {
     const { sponsor, copy, entities, keyring, clock, logger } = this.#deps
     if (keyId !== undefined && !keyring.find(keyId)) throw new CopyKeyMissing(keyId)
     await this.onTransfer?.()

@@ -37,10 +37,10 @@ describe('the storage of the local copy', () => {
     await storage.beginSuccessor()
     await Promise.all([
       storage.commit(successor(2), []),
-      storage.former.commit(former(2), []),
-      storage.former.commit(former(3), []),
-      storage.commit(successor(3), []),
-      storage.commit(successor(4), []),
+      storage.former.commit(former(2), [], former(1)),
+      storage.former.commit(former(3), [], former(2)),
+      storage.commit(successor(3), [], successor(2)),
+      storage.commit(successor(4), [], successor(3)),
     ])
     expect(await storage.readState()).to.deep.equal(former(3))
     await storage.promote(false)

@@ -2,6 +2,7 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import { Keyring } from '../../../src/base/keyring.ts'
 import type { CopyRows, CopyStorage } from '../../../src/catalog/local-copy/copy-storage.ts'
+import { requireVersion } from '../../../src/catalog/local-copy/copy-version.ts'
 import type { LocalCopyOptions } from '../../../src/catalog/local-copy/local-copy.ts'
 import { toLoggedChange } from '../../../src/event-log/event-pages.ts'
 import { type CopyFile, findIn, pageOf, replyOf, written } from '../../simulation/storage.ts'
@@ -37,6 +38,7 @@ export class SteppedCopy implements CopyStorage {
     page: (...range) => this.#call(() => pageOf(this.#copy as CopyFile, ...range)),
   }
   readState: CopyStorage['readState'] = () => this.#call(() => this.#copy?.state)
+  requireInPlace: CopyStorage['requireInPlace'] = async () => {}
   find: CopyStorage['find'] = (...query) => this.#call(() => findIn(this.#newest, ...query))
   page: CopyStorage['page'] = (...range) => this.#call(() => pageOf(this.#newest, ...range))
   commit: CopyStorage['commit'] = (...commit) =>
@@ -103,7 +105,11 @@ export class SteppedCopy implements CopyStorage {
     return (this.#successor ? this.#successor.file : this.#copy) as CopyFile
   }
 
-  #committed(before: CopyFile | undefined, ...[state, writes]: Parameters<CopyRows['commit']>): CopyFile {
+  #committed(
+    before: CopyFile | undefined,
+    ...[state, writes, follows]: Parameters<CopyRows['commit']>
+  ): CopyFile {
+    requireVersion(before?.state, follows)
     const file = { state, tables: written(before?.tables, writes) }
     this.commits.push(file)
     return file

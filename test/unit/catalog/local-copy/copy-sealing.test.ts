@@ -96,7 +96,7 @@ describe('a sealed copy', () => {
 
   it('keeps its key for life', async () => {
     folder.commit('newest', sealed, [])
-    expect(() => folder.commit('newest', clear, [write])).to.throw('one key for life')
+    expect(() => folder.commit('newest', clear, [write], sealed)).to.throw('one key for life')
     expect(await diskShowsSecret()).to.equal(false)
   })
 
@@ -107,7 +107,7 @@ describe('a sealed copy', () => {
     const uses = [
       () => folder.readState(),
       () => find('keys:s3cret'),
-      () => folder.commit('newest', sealed, []),
+      () => folder.commit('newest', sealed, [], sealed),
     ]
     for (const use of uses) expect(use).to.throw(`sealed with the key ${keyId}`)
     await folder.addKey(keyText)

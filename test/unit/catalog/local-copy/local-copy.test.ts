@@ -1,7 +1,7 @@
 // The catalog with a copy in the real SQLite, beside a datastore whose answers the tests time.
 
 import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { copyFile, mkdtemp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -54,6 +54,7 @@ class Disk implements CopyStorage {
   }
 
   readState: CopyStorage['readState'] = async () => this.file.readState()
+  requireInPlace: CopyStorage['requireInPlace'] = async () => this.file.requireInPlace()
   connect: CopyStorage['connect'] = () => expect.fail('these tests have no worker')
   beginSuccessor: CopyStorage['beginSuccessor'] = async () => this.file.beginSuccessor()
   promote: CopyStorage['promote'] = async (keepsFormer) => this.file.promote(keepsFormer, 0)
@@ -64,14 +65,14 @@ class Disk implements CopyStorage {
   }
   find: CopyStorage['find'] = async (...query) => this.file.find('newest', ...query)
   page: CopyStorage['page'] = async (...query) => this.file.page('newest', ...query)
-  commit: CopyStorage['commit'] = async (state, writes) => {
+  commit: CopyStorage['commit'] = async (state, writes, follows) => {
     this.commits++
     this.lastState = state
     await this.#stall
     const error = this.commitFails
     this.commitFails = undefined
     if (error) throw error
-    this.file.commit('newest', state, writes)
+    this.file.commit('newest', state, writes, follows)
   }
 }
 
@@ -175,6 +176,55 @@ describe('the local copy', () => {
     await settle()
     expect(disk.lastState?.rows).to.equal(6)
     expect(disk.lastState?.entities).to.equal(before?.entities)
+  })
+
+  describe('that loses its file', () => {
+    const path = () => join(folder, 'rows.db')
+    const losses = {
+      'a deletion': () => Promise.all([path(), `${path()}-wal`].map((file) => rm(file, { force: true }))),
+      'a deletion of the folder': () => rm(folder, { recursive: true }),
+      'an older copy': () => rename(join(folder, 'backup'), path()),
+    }
+
+    /** The backup has the key k1, and the node's new copy has had no read or write yet. */
+    async function nodeWithBackup() {
+      await (await filledNode()).copy.stop()
+      disk.file.close()
+      await copyFile(path(), join(folder, 'backup'))
+      datastore.commit(remove(credential, key(1)))
+      return filledNode()
+    }
+
+    for (const [loss, lose] of Object.entries(losses)) {
+      it(`stays correct after ${loss}, fails at the next heartbeat, and is built again`, async () => {
+        const { copy, write, find, pass } = await nodeWithBackup()
+        const id = copy.completeId
+        await lose()
+        write(create(credential, key(6)))
+        goAway()
+        expect(await Promise.all(['k1', 'k2', 'k6'].map(find))).to.deep.equal([null, 2, 6])
+
+        comeBack()
+        copy.onHeartbeat()
+        await settle()
+        expect(copy.status).to.include({ state: 'failed', reason: 'the file was deleted or replaced' })
+        await pass(2000)
+        copy.onHeartbeat()
+        await settle()
+        expect(copy.status).to.include({ state: 'complete', rows: 5 })
+        expect(disk.file.readState()?.id).to.equal(copy.completeId).and.not.equal(id)
+      })
+
+      it(`commits nothing after ${loss} while the file is closed`, async () => {
+        const { copy, write, find } = await nodeWithBackup()
+        disk.file.close()
+        await lose()
+        write(create(credential, key(6)))
+        await settle()
+        expect(copy.status.state).to.equal('failed')
+        expect(await Promise.all(['k1', 'k2', 'k6'].map(find))).to.deep.equal([null, 2, 6])
+      })
+    }
   })
 
   describe('beside its successor', () => {

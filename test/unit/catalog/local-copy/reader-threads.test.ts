@@ -9,7 +9,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { Keyring } from '../../../../src/base/keyring.ts'
 import { shapeOf, toDeletion, toWrite } from '../../../../src/catalog/local-copy/copied-rows.ts'
-import type { RowWrite } from '../../../../src/catalog/local-copy/copy-storage.ts'
+import type { RowWrite, StoredCopy } from '../../../../src/catalog/local-copy/copy-storage.ts'
 import { SqliteStorage } from '../../../../src/catalog/local-copy/sqlite-storage.ts'
 import { testKey } from '../../../support/node/keyring.ts'
 import { credential, rowOf, uuid } from '../world.ts'
@@ -28,13 +28,18 @@ describe('the readers of the local copy', () => {
   let storage: SqliteStorage
   let keyring: Keyring
   let keyId: string | undefined
+  let last: StoredCopy | undefined
 
-  const commit = (position: number, writes: readonly RowWrite[]) =>
-    storage.commit({ id: 'copy', keyId, stamp: { position, digest: 'd' }, rows: 0, entities }, writes)
+  async function commit(position: number, writes: readonly RowWrite[]): Promise<void> {
+    const state = { id: 'copy', keyId, stamp: { position, digest: 'd' }, rows: 0, entities }
+    await storage.commit(state, writes, last)
+    last = state
+  }
   const connect = () => storage.connect() as MessagePort
 
   async function replaceCopy(position: number, ...numbers: number[]): Promise<void> {
     await storage.beginSuccessor()
+    last = undefined
     await commit(
       position,
       numbers.map((n) => toWrite(credential, key(n))),

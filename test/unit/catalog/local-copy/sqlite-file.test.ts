@@ -98,7 +98,7 @@ describe('SQLite file of the local copy', () => {
   it('deletes a row, or throws, if it is damaged @slow', () => {
     const deletions = rows.map(({ id }) => ({ entity: 'keys', id, row: null }))
     expectNoWrongAnswer((file) => {
-      file.commit(state, deletions)
+      file.commit(state, deletions, state)
       return rowsByKey.keys().every((key) => file.find('keys', 0, [key]).value.length === 0)
     })
   })
@@ -108,7 +108,7 @@ describe('SQLite file of the local copy', () => {
     const entities = state.entities.map((entity) => ({ ...entity, columns }))
     const file = new SqliteFile(join(folder, 'wide.db'))
     const [before, after] = [1, 2].map((position) => {
-      file.commit({ ...state, entities, stamp: { position, digest: 'a' } }, [])
+      file.commit({ ...state, entities, stamp: { position, digest: 'a' } }, [], file.readState())
       return statSync(`${file.path}-wal`).size
     }) as [number, number]
     expect(file.readState()).to.deep.equal({ ...state, entities, stamp: { position: 2, digest: 'a' } })
@@ -136,7 +136,7 @@ describe('SQLite file of the local copy', () => {
     const file = withLostRow()
     const [keys] = state.entities
     const both = { ...state, entities: [keys, { ...keys, name: 'routes' }] } as StoredCopy
-    file.commit(both, [])
+    file.commit(both, [], state)
     file.close()
     expect(file.readState([])).to.deep.equal(both)
     expect(file.readState(['routes'])).to.deep.equal(both)
