@@ -24,6 +24,11 @@ export class Progress {
     this.#step = isWaiting ? `${line.charAt(0).toLowerCase()}${line.slice(1)}, ` : ''
   }
 
+  /** @param text  how much is done, such as `5000 entities` */
+  advance(text: string): void {
+    this.#step = `${text}, `
+  }
+
   /** Removes the line. */
   stop(): void {
     this.#timer.cancel()

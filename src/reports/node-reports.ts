@@ -1,5 +1,6 @@
 // Reports of nodes to each other and to the command line. Wire format: members are only ever added.
 import { z } from 'zod'
+import { copyVerdict } from './copy-comparison.ts'
 import { copyState } from './copy-state.ts'
 
 const closedRows = z.object({ rows: z.int(), missingPlugins: z.array(z.string()).readonly() })
@@ -101,7 +102,7 @@ export const nodeReachability = z.object({
 export type NodeReachability = z.infer<typeof nodeReachability>
 
 const mismatch = z.object({
-  /** `node`, or `worker <i>`: numbered from 1 in start order. */
+  /** `node`, `local copy`, or `worker <i>`: numbered from 1 in start order. */
   where: z.string(),
   /** First part of the cache keys, e.g. `keyauth_credentials`, or the name of a projected table. */
   family: z.string(),
@@ -126,6 +127,8 @@ export const consistencyReport = z.object({
    * keys.
    */
   digests: z.record(z.string(), z.string()),
+  /** Added by the command, which compares the local copies in steps of their own. */
+  copy: copyVerdict.omit({ wrong: true }).exactOptional(),
 })
 export type ConsistencyReport = z.infer<typeof consistencyReport>
 

@@ -10,6 +10,7 @@ import type { Random } from '../../base/random.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import { Throttle } from '../../base/throttle.ts'
 import type { RowChange } from '../../event-log/event.ts'
+import type { RowRange } from '../../reports/copy-comparison.ts'
 import { byCreation } from '../apply.ts'
 import type { CopySource, ReadableCopy } from '../catalog-copy.ts'
 import { cacheKey, copiedKeys, type Query } from '../keys.ts'
@@ -17,7 +18,8 @@ import { CommitQueue } from './commit-queue.ts'
 import { findMissingColumn, findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
 import type { CopiedEntity, CopyReads, CopyRows, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
-import { TableCopy } from './table-copy.ts'
+import { hasRange } from './row-range.ts'
+import { type PagePair, type Pass, TableCopy } from './table-copy.ts'
 
 export interface ContentDeps {
   readonly source: CopySource
@@ -50,6 +52,13 @@ export interface CopyContentOptions extends Omit<ContentDeps, 'source'> {
   readonly onFailure: (error: unknown) => void
 }
 
+/** Records what is applied while a page is being read. */
+interface OpenPage {
+  readonly entity: string
+  readonly digests: Set<string>
+  readonly changed: Set<string>
+}
+
 /**
  * A fill goes on within seconds of Postgres's return. While Postgres is marked down, an attempt costs
  * nothing.
@@ -73,8 +82,7 @@ export class CopyContent {
   #entities: readonly CopiedEntity[] = []
   /** True if the last commit has stored all tables as complete. */
   #isStoredComplete: boolean
-  /** The digests that were applied since the read of the current page was sent. */
-  #digests: Set<string> | undefined
+  readonly #openPages = new Set<OpenPage>()
   #isFilling = false
   #retries = 0
   #retry: Timer | undefined
@@ -190,7 +198,10 @@ export class CopyContent {
       if (this.#tables.has(entity)) this.#rows += Number(row !== null) - Number(old !== null)
     }
     this.#stamp = stamp
-    this.#digests?.add(stamp.digest)
+    for (const page of this.#openPages) {
+      page.digests.add(stamp.digest)
+      for (const { entity, id } of writes) if (entity === page.entity) page.changed.add(id)
+    }
     this.#queue.add(writes)
     if (wasComplete !== this.isComplete || wasLarge !== this.isLarge) this.#options.onChange?.()
     this.fill()
@@ -244,6 +255,26 @@ export class CopyContent {
     const result = await read(this.#options.storage)
     requireComplete()
     return result
+  }
+
+  /**
+   * Returns the number of rows in the range that differ from Postgres, and changes nothing. It reads Postgres
+   * only if the digest differs.
+   * @throws {CopyUnusable} or the error of that read
+   */
+  async countDifferences(range: RowRange): Promise<number> {
+    if (await this.read(range.entity, (storage) => hasRange(storage, range))) return 0
+    const table = this.#tables.get(range.entity) as TableCopy
+    const isInRange = (id: string) => range.end === null || id <= range.end
+    let count = 0
+    let { after } = range
+    do {
+      const page = await this.#withPage(table, after, (pair) => table.compare(pair))
+      if (!page || !table.isComplete) throw new CopyUnusable('the local copy is being rebuilt')
+      count += page.writes.filter(({ id }) => isInRange(id)).length
+      after = page.end
+    } while (after !== null && after !== range.end && isInRange(after))
+    return count
   }
 
   /**
@@ -341,12 +372,8 @@ export class CopyContent {
   async #fillTable(table: TableCopy): Promise<void> {
     for (let isLast = false; !isLast && this.#phase === 'open'; ) {
       const isInBackground = table.isTrusted
-      try {
-        isLast = await this.#fillPage(table)
-      } finally {
-        table.closePage()
-        this.#digests = undefined
-      }
+      const pass = table.openPass()
+      isLast = (await this.#withPage(table, pass.after, (pair) => this.#takePage(table, pass, pair))) ?? true
       await this.#queue.settled
       table.isWriting = false
       if (this.#phase !== 'open') return
@@ -366,20 +393,37 @@ export class CopyContent {
     })
   }
 
+  /**
+   * Reads a page on both sides, for every comparison with Postgres. Returns undefined if the content is
+   * closed or the table is replaced meanwhile.
+   */
+  async #withPage<T>(
+    table: TableCopy,
+    after: string | null,
+    use: (pair: PagePair) => T,
+  ): Promise<T | undefined> {
+    const { source, pageRows: size } = this.#options
+    const { name } = table.entity
+    const page = { entity: name, digests: new Set([this.#stamp.digest]), changed: new Set<string>() }
+    this.#openPages.add(page)
+    try {
+      const { value: read, stamp } = await source.read(table.entity, { after, size })
+      const stored = await this.#readStorage((storage) => storage.page(name, after, size))
+      if (!stored || this.#tables.get(name) !== table) return undefined
+      if (!page.digests.has(stamp.digest))
+        throw new CopyUnusable(`a page of ${name} belongs to a different history`)
+      return use({ after, read, stored, size, changed: page.changed })
+    } finally {
+      this.#openPages.delete(page)
+    }
+  }
+
   /** Returns true if the pass has ended. */
-  async #fillPage(table: TableCopy): Promise<boolean> {
-    const { source, pageRows: size, logger, onDifferences, onRowsMissing } = this.#options
+  #takePage(table: TableCopy, pass: Pass, pair: PagePair): boolean {
+    const { logger, onDifferences, onRowsMissing } = this.#options
     const { entity } = table
-    const pass = table.openPage()
-    const digests = new Set([this.#stamp.digest])
-    this.#digests = digests
-    const { value: read, stamp } = await source.read(entity, { after: pass.after, size })
-    const stored = await this.#readStorage((storage) => storage.page(entity.name, pass.after, size))
-    if (!stored || this.#tables.get(entity.name) !== table) return true
-    if (!digests.has(stamp.digest))
-      throw new CopyUnusable(`a page of ${entity.name} belongs to a different history`)
     const { isComplete: wasComplete, hasPurge: hadPurge } = table
-    const { writes, added } = table.takePage(pass, { read, stored, size })
+    const { writes, added } = table.takePage(pass, pair)
     if (wasComplete && writes.some(({ row }) => row === null)) {
       // A restart resumes from this copy until its successor is complete.
       table.requestReread({ isUrgent: true })

@@ -20,6 +20,7 @@ import type { RowChange } from '../../event-log/event.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
 import type { EventPages } from '../../event-log/event-pages.ts'
 import type { Table } from '../../model/tables/define.ts'
+import type { RowRange } from '../../reports/copy-comparison.ts'
 import type { CatalogCopy, CopySource, ReadableCopy, ScannedCopy } from '../catalog-copy.ts'
 import type { Query } from '../keys.ts'
 import type { ReaderPort } from '../reader-protocol.ts'
@@ -324,6 +325,22 @@ export class LocalCopy implements CatalogCopy {
     const content = this.#holderOf(name) ?? this.#content
     if (!content) throw new CopyUnusable('there is no local copy')
     return withTimeout(this.#options.clock, readLimitMs, content.read(name, read), diskStalls)
+  }
+
+  /**
+   * Returns the number of rows in the range that differ from Postgres. If there are any, lookups ask Postgres
+   * until their table is repaired.
+   * @throws {CopyUnusable} or the error of a read from Postgres
+   */
+  async verify(range: RowRange): Promise<number> {
+    const content = this.#content
+    // The former copy answers for the tables that its successor still lacks.
+    if (!content?.isComplete) throw new CopyUnusable(this.status.reason ?? 'the local copy is being rebuilt')
+    const rows = await content.countDifferences(range)
+    if (rows === 0) return 0
+    content.purge(range.entity)
+    this.#source?.onDifference()
+    return rows
   }
 
   /** Ends the fill, and waits for the commit of all that is applied. Open requests can still look up rows. */

@@ -17,19 +17,29 @@ import { CopyUnusable } from './errors.ts'
  * rows, unless its table ends.
  */
 export interface PagePair {
+  readonly after: string | null
   readonly read: readonly Row[]
   readonly stored: readonly StoredRow[]
   readonly size: number
+  /** The ids that events have changed since the read was sent. */
+  readonly changed: ReadonlySet<string>
+}
+
+export interface PageDifference {
+  /** They make the copy equal to the page, if they are queued in the same tick. */
+  readonly writes: readonly RowWrite[]
+  /** The number of rows that the writes add. */
+  readonly added: number
+  /** The number of rows of Postgres that were compared. */
+  readonly rows: number
+  /** The id up to which both sides are known; null if both tables have ended. */
+  readonly end: string | null
 }
 
 /** One reading of the whole table. */
 export interface Pass {
   /** Rows up to this id are read. Null before the first page. */
   after: string | null
-  /**
-   * The ids that events have changed since the read of the current page was sent. Undefined between pages.
-   */
-  changed: Set<string> | undefined
   readonly reread: Reread | undefined
   /** The rows that the pass has read so far. */
   rows: number
@@ -133,34 +143,36 @@ export class TableCopy {
     this.#rows += Number(row !== null) - Number(old !== null)
     const writes = row ? [toWrite(this.entity, row)] : []
     if (old && old.id !== row?.id) writes.push(toDeletion(this.entity, idOf(old)))
-    for (const { id } of writes) this.#pass?.changed?.add(id)
     return writes
   }
 
-  /** Must be called before the page is read on either side. */
-  openPage(): Pass {
+  /** Returns the running pass, or begins one. */
+  openPass(): Pass {
     if (!this.#pass) {
-      this.#pass = { after: null, changed: undefined, reread: this.#requested, rows: 0 }
+      this.#pass = { after: null, reread: this.#requested, rows: 0 }
       this.#requested = undefined
     }
-    this.#pass.changed = new Set()
     return this.#pass
   }
 
-  closePage(): void {
-    if (this.#pass) this.#pass.changed = undefined
-  }
-
   /**
-   * Returns the writes that make the copy equal to the page, which the caller must queue in the same tick,
-   * and the number of rows that they add.
+   * Advances the pass. The caller must queue the writes in the same tick.
    * @throws {CopyUnusable} if the rows can't be copied
    */
-  takePage(pass: Pass, pair: PagePair): { readonly writes: readonly RowWrite[]; readonly added: number } {
+  takePage(pass: Pass, pair: PagePair): Pick<PageDifference, 'writes' | 'added'> {
     if (pass !== this.#pass) return { writes: [], added: 0 }
-    this.#checkRows(pair, pass.after)
+    const difference = this.compare(pair)
+    pass.after = difference.end
+    pass.rows += difference.rows
+    if (difference.end === null) this.#finish(pass)
+    return difference
+  }
+
+  /** @throws {CopyUnusable} if the rows can't be copied */
+  compare(pair: PagePair): PageDifference {
+    this.#checkRows(pair)
     const end = endOf(pair)
-    const isDue = (id: string) => (end === null || id <= end) && !pass.changed?.has(id)
+    const isDue = (id: string) => (end === null || id <= end) && !pair.changed.has(id)
     const stored = new Map(pair.stored.filter(({ id }) => isDue(id)).map(({ id, image }) => [id, image]))
     const read = pair.read.filter((row) => isDue(idOf(row))).map((row) => toWrite(this.entity, row))
     const added = read.length - stored.size
@@ -169,10 +181,7 @@ export class TableCopy {
     const writes = read.filter(({ id, row }) => !this.isComplete || row?.image !== stored.get(id))
     for (const { id } of read) stored.delete(id)
     for (const id of stored.keys()) writes.push(toDeletion(this.entity, id))
-    pass.after = end
-    pass.rows += read.length
-    if (end === null) this.#finish(pass)
-    return { writes, added }
+    return { writes, added, rows: read.length, end }
   }
 
   #finish({ rows }: Pass): void {
@@ -186,7 +195,7 @@ export class TableCopy {
    * Other ids, such as numbers, can agree within a page and still differ between pages, which would delete
    * rows that exist.
    */
-  #checkRows({ read, stored }: PagePair, after: string | null): void {
+  #checkRows({ after, read, stored }: PagePair): void {
     const { name } = this.entity
     const otherIds = () => new CopyUnusable(`the ids of ${name} are not UUIDs`)
     let last = after ?? ''
@@ -200,7 +209,6 @@ export class TableCopy {
   }
 }
 
-/** Returns the id up to which both sides are known, or null if both tables have ended. */
 function endOf({ read, stored, size }: PagePair): string | null {
   const ends = [read[size - 1]?.id, stored[size - 1]?.id].filter((id) => id !== undefined)
   return ends.map(String).sort()[0] ?? null

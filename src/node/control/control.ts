@@ -5,6 +5,7 @@ import { z } from 'zod'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { parseAddress } from '../../base/net/address.ts'
 import { RpcConnection } from '../../base/rpc/rpc.ts'
+import { copyStep, copyStepRequest } from '../../reports/copy-comparison.ts'
 import { copyState } from '../../reports/copy-state.ts'
 import {
   accessDifference,
@@ -167,6 +168,8 @@ export const controlCommands = {
     reply: nodeReplies.transform(parseReports),
     timeoutMs: clusterTimeoutMs,
   },
+  /** Compares the next rows in the local copy of every node with the datastore. */
+  compareCopies: { params: copyStepRequest, reply: copyStep, timeoutMs: clusterTimeoutMs },
   /** Removes a node from the cluster; with `prune` from the member list too. False if it is unknown. */
   forceLeave: { params: z.object({ name: z.string().min(1), prune: z.boolean() }), reply: z.boolean() },
   /** Removes the failed nodes that are silent, and returns all failed ones. */

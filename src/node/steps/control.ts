@@ -58,6 +58,10 @@ function methodsOf(node: FeatureNode): ControlMethods {
     reachability: () => wholeCluster().query.reachability(),
     explain: (question) => features.named('explain').explain(question),
     verify: async ({ limitMs }) => Object.fromEntries(await wholeCluster().query.verify(limitMs)),
+    compareCopies: (request) => {
+      wholeCluster()
+      return agent.copyVerifier.step(request)
+    },
     forceLeave: ({ name, prune }) => agent.cluster.forceLeave(name, prune),
     removeFailed: ({ prune }) => wholeCluster().removeFailed(prune),
     rotateKey: async () => {

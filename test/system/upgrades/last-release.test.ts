@@ -3,9 +3,11 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { asking, filesOf } from '../../support/admin/users.ts'
 import { addMarkedRows, markedFile } from '../../support/model/marked-secrets.ts'
+import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type Launch, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, lastRelease } from '../../support/node/released-checkout.ts'
+import { runProgram } from '../../support/programs/run-program.ts'
 import { Traffic } from '../../support/proxy/traffic.ts'
 import { version } from '../../support/sources.ts'
 import { eventually } from '../../support/wait.ts'
@@ -50,8 +52,15 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
         await expectRevocation(node)
         expect(await readConfiguration(node)).to.deep.equal(original)
       }
+      if (versions[0] !== versions[1]) await expectVerified(nodes[0])
       expect([...(await traffic.stop()).values()].map(Object.keys)).to.deep.equal([['200'], ['401']])
     })
+
+  /** The command fails unless all nodes agree with Postgres. */
+  async function expectVerified({ configPath }: NodeProcess): Promise<void> {
+    const output = await runProgram(process.execPath, troopProgram, 'cluster', 'verify', '-c', configPath)
+    expect(output).to.match(/all right; copy not compared: .*older than 0\.9\.0/)
+  }
 
   /** Waits until each node lists both as alive, and no further node. */
   async function untilVersions(versions: readonly string[]): Promise<void> {

@@ -13,6 +13,7 @@ import { systemRandom } from '../../../../src/base/random.ts'
 import { DatastoreMarkedDown } from '../../../../src/catalog/errors.ts'
 import type { CopyStorage, StoredCopy } from '../../../../src/catalog/local-copy/copy-storage.ts'
 import { LocalCopy, type LocalCopyOptions } from '../../../../src/catalog/local-copy/local-copy.ts'
+import { rangeOf } from '../../../../src/catalog/local-copy/row-range.ts'
 import { SqliteFolder } from '../../../../src/catalog/local-copy/sqlite-folder.ts'
 import { commonFields, defineEntity, type Table } from '../../../../src/model/tables/define.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
@@ -577,6 +578,56 @@ describe('the local copy', () => {
 
   describe('while the datastore is reachable', () => {
     const loseDeletion = (n: number) => datastore.hide(datastore.commit(remove(credential, key(n))))
+
+    describe('in a comparison with the digests of another node', () => {
+      /** Returns the ranges of three rows that the datastore has now. */
+      async function readRanges({ catalog }: Awaited<ReturnType<typeof filledNode>>) {
+        const ranges = []
+        for (
+          let after: string | null = null;
+          ranges.length === 0 || after;
+          after = ranges.at(-1)?.end ?? null
+        ) {
+          const page = await catalog.copySource.read(credential, { after, size: 3 })
+          ranges.push(rangeOf({ entity: credential.name, after }, page, 3))
+        }
+        return ranges
+      }
+
+      it('reads nothing from the datastore if they are equal', async () => {
+        const node = await filledNode()
+        const ranges = await readRanges(node)
+        datastore.answers = () => new Error('must not be asked')
+        expect(await Promise.all(ranges.map((range) => node.copy.verify(range)))).to.deep.equal([0, 0])
+      })
+
+      it('takes later changes for no difference', async () => {
+        const node = await filledNode()
+        const ranges = await readRanges(node)
+        node.write(
+          remove(credential, key(1)),
+          create(credential, key(4, 'renamed')),
+          create(credential, key(6)),
+        )
+        expect(await Promise.all(ranges.map((range) => node.copy.verify(range)))).to.deep.equal([0, 0])
+      })
+
+      const edits = {
+        deleted: (n: number) => remove(credential, key(n)),
+        changed: (n: number) => create(credential, key(n, 'other')),
+      }
+      for (const [kind, edit] of Object.entries(edits))
+        for (const n of [1, 3, 4, 5])
+          it(`counts row ${n} once if it was ${kind} without an event, and stops answering with it`, async () => {
+            const node = await filledNode()
+            datastore.hide(datastore.commit(edit(n)))
+            node.follower.apply()
+            expect(await node.find(`k${n}`)).to.equal(n)
+            const ranges = await readRanges(node)
+            const counts = await Promise.all(ranges.map((range) => node.copy.verify(range)))
+            expect([counts.sort(), await node.find(`k${n}`)]).to.deep.equal([[0, 1], null])
+          })
+    })
 
     it('answers without the datastore, and its answers are cached', async () => {
       const { find, catalog } = await filledNode()

@@ -101,6 +101,7 @@ describe('the control port', () => {
         b: { error: 'not connected' },
         c: { value: { ...audit, wrong: 'nothing' } },
       }),
+      compareCopies: async () => ({ rows: 0, verdicts: {} }),
       forceLeave: async ({ name }) => name === 'a',
       removeFailed: async ({ prune }) => ({ silent: prune ? ['a'] : [], beating: ['b'] }),
       rotateKey: async () => ({ confirmed: ['a'], lagging: ['b'] }),

@@ -1,0 +1,35 @@
+// Digests of ranges of rows, by which a copy is compared with a page that another node has read.
+//
+// The two need not be at the same position. A row that no event has changed in between is the same at both,
+// and any other row gets its value from that event. So equal digests prove that the copy is right once it has
+// reached the page's position. Unequal ones prove nothing, and the node must read that range itself.
+import { hash } from 'node:crypto'
+import type { Row } from '../../base/json.ts'
+import type { Stamped } from '../../base/stamp.ts'
+import type { CopyCursor, RowRange } from '../../reports/copy-comparison.ts'
+import { idOf } from '../apply.ts'
+import type { CopyReads } from './copy-storage.ts'
+
+/** The page has `size` rows, unless the table ends. */
+export function rangeOf(
+  from: CopyCursor,
+  { value: page, stamp }: Stamped<readonly Row[]>,
+  size: number,
+): RowRange {
+  const last = page[size - 1]
+  const digest = digestOf(page.map((row) => JSON.stringify(row)))
+  return { ...from, end: last ? idOf(last) : null, rows: page.length, digest, position: stamp.position }
+}
+
+export async function hasRange(
+  storage: CopyReads,
+  { entity, after, end, rows, digest }: RowRange,
+): Promise<boolean> {
+  // The further row shows whether the copy has more in this range.
+  const stored = await storage.page(entity, after, rows + 1)
+  return digestOf(stored.filter(({ id }) => end === null || id <= end).map(({ image }) => image)) === digest
+}
+
+function digestOf(images: readonly string[]): string {
+  return hash('sha256', images.join('\n'), 'base64url')
+}

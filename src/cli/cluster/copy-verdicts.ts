@@ -1,0 +1,58 @@
+// Runs the steps that compare the local copies of all nodes with Postgres, and adds up their results.
+import { codeOf, describeError } from '../../base/errors.ts'
+import {
+  type CopyCursor,
+  type CopyStep,
+  type CopyStepRequest,
+  type CopyVerdict,
+  notCompared,
+} from '../../reports/copy-comparison.ts'
+
+export type CopyVerdicts = CopyStep['verdicts']
+type Verdict = CopyVerdicts[string]
+
+const absent = notCompared('the node joined or left during the comparison')
+
+/**
+ * A node drops out at its first error or obstacle, so a verdict without them covers its whole copy.
+ * @param limitMs  for each step
+ * @param onProgress  gets the number of rows so far
+ * @returns a function that gives the verdict of any node
+ */
+export async function compareCopies(
+  step: (request: CopyStepRequest) => Promise<CopyStep>,
+  limitMs: number,
+  onProgress: (rows: number) => void,
+): Promise<(node: string) => Verdict> {
+  const totals = new Map<string, Verdict>()
+  let from: CopyCursor | undefined
+  let rows = 0
+  try {
+    do {
+      const skipped = [...totals].flatMap(([node, total]) => (isOpen(total) ? [] : node))
+      const { next, verdicts, ...read } = await step({ from, skipped, limitMs })
+      if (from) for (const [node, total] of totals) totals.set(node, add(total, verdicts[node] ?? absent))
+      else for (const [node, verdict] of Object.entries(verdicts)) totals.set(node, verdict)
+      rows += read.rows
+      onProgress(rows)
+      from = next
+    } while (from)
+  } catch (error) {
+    const isOld = codeOf(error) === 'control-unknown'
+    return () =>
+      isOld ? notCompared('the command was run on a node older than 0.9.0') : { error: describeError(error) }
+  }
+  return (node) => totals.get(node) ?? absent
+}
+
+function isOpen(verdict: Verdict): verdict is CopyVerdict {
+  return !('error' in verdict) && verdict.obstacle === undefined
+}
+
+function add(total: Verdict, step: Verdict): Verdict {
+  if (!isOpen(total)) return total
+  if ('error' in step) return step
+  const wrong = { ...total.wrong }
+  for (const [table, rows] of Object.entries(step.wrong)) wrong[table] = (wrong[table] ?? 0) + rows
+  return { ...step, rows: total.rows + step.rows, wrong }
+}

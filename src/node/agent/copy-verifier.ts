@@ -1,0 +1,126 @@
+// Compares the local copies of all nodes with Postgres, one step at a time. This node reads a few pages, and
+// sends their digests to all nodes at once, so that few writes come in between. The caller keeps the cursor.
+import { z } from 'zod'
+import { describeError } from '../../base/errors.ts'
+import type { Position } from '../../base/stamp.ts'
+import type { CopySource } from '../../catalog/catalog-copy.ts'
+import { loggedOf } from '../../catalog/local-copy/copied-rows.ts'
+import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
+import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
+import { rangeOf } from '../../catalog/local-copy/row-range.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import { type AskingCluster, isUnknownMethod } from '../../cluster/question.ts'
+import type { Table } from '../../model/tables/define.ts'
+import {
+  type CopyCursor,
+  type CopyStep,
+  type CopyStepRequest,
+  type CopyVerdict,
+  copyVerdict,
+  notCompared,
+  type RowRange,
+  rowRange,
+} from '../../reports/copy-comparison.ts'
+import type { NodeReply } from '../../reports/node-reports.ts'
+
+export interface CopyVerifierDeps {
+  readonly source: Pick<CopySource, 'entities' | 'read'>
+  /** Undefined if this node keeps none. */
+  readonly copy: Pick<LocalCopy, 'verify'> | undefined
+  readonly cluster: AskingCluster
+  readonly waitForPosition: (position: Position, limitMs: number) => Promise<void>
+  /** See `CopyOptions`. */
+  readonly pageRows: number | undefined
+}
+
+const method = 'compare-copy'
+
+/** Wire format: fields may only be added. */
+const question = z.object({
+  ranges: z.array(rowRange),
+  /** The tables that the steps cover together. */
+  tables: z.array(z.string()),
+  limitMs: z.number(),
+})
+
+/** More save round trips, but each write during a step makes all nodes read its page from Postgres. */
+const pagesPerStep = 5
+
+export class CopyVerifier {
+  readonly answers: Answers = { [method]: (params) => this.#answer(question.parse(params)) }
+  readonly #deps: CopyVerifierDeps
+
+  constructor(deps: CopyVerifierDeps) {
+    this.#deps = deps
+  }
+
+  /** @throws the error of a read from the datastore */
+  async step({ from, skipped, limitMs }: CopyStepRequest): Promise<CopyStep> {
+    const { source, cluster } = this.#deps
+    const tables = loggedOf(source.entities()).toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    const ranges = await this.#readRanges(tables, from)
+    const params = { ranges, tables: tables.map(({ name }) => name), limitMs }
+    const replies = await cluster.ask(method, params, {
+      limitMs,
+      only: ({ name }) => !skipped.includes(name),
+    })
+    return {
+      next: cursorAfter(ranges.at(-1), tables),
+      rows: ranges.reduce((sum, { rows }) => sum + rows, 0),
+      verdicts: Object.fromEntries([...replies].map(([node, reply]) => [node, verdictOf(reply)])),
+    }
+  }
+
+  async #readRanges(tables: readonly Table[], from: CopyCursor | undefined): Promise<RowRange[]> {
+    const { source, pageRows: size = 1000 } = this.#deps
+    const ranges: RowRange[] = []
+    let roomRows = pagesPerStep * size
+    for (let cursor = from ?? startOf(tables[0]); cursor && roomRows > 0; ) {
+      const { entity, after } = cursor
+      const table = tables.find(({ name }) => name === entity)
+      if (!table) throw new TypeError(`this node has no table ${entity}`)
+      const range = rangeOf(cursor, await source.read(table, { after, size }), size)
+      ranges.push(range)
+      roomRows -= range.rows
+      cursor = cursorAfter(range, tables)
+    }
+    return ranges
+  }
+
+  async #answer({ ranges, tables, limitMs }: z.infer<typeof question>): Promise<CopyVerdict> {
+    const { source, copy, waitForPosition } = this.#deps
+    if (!copy) return notCompared('the node keeps none')
+    const verdict: CopyVerdict = { rows: 0, wrong: {} }
+    await waitForPosition(Math.max(0, ...ranges.map(({ position }) => position)), limitMs)
+    const own = loggedOf(source.entities()).map(({ name }) => name)
+    for (const range of ranges.filter(({ entity }) => own.includes(entity))) {
+      try {
+        const wrong = await copy.verify(range)
+        if (wrong > 0) verdict.wrong[range.entity] = (verdict.wrong[range.entity] ?? 0) + wrong
+        verdict.rows += range.rows
+      } catch (error) {
+        if (!(error instanceof CopyUnusable)) throw error
+        return { ...verdict, obstacle: describeError(error) }
+      }
+    }
+    const unread = own.find((name) => !tables.includes(name))
+    return unread
+      ? { ...verdict, obstacle: `run the command on a node that has the table ${unread}` }
+      : verdict
+  }
+}
+
+function startOf(table: Table | undefined): CopyCursor | undefined {
+  return table && { entity: table.name, after: null }
+}
+
+function cursorAfter(range: RowRange | undefined, tables: readonly Table[]): CopyCursor | undefined {
+  if (range?.end) return { entity: range.entity, after: range.end }
+  return startOf(range && tables.find(({ name }) => name > range.entity))
+}
+
+function verdictOf(reply: NodeReply): CopyStep['verdicts'][string] {
+  if ('value' in reply)
+    return copyVerdict.safeParse(reply.value).data ?? { error: 'this version cannot understand its response' }
+  return isUnknownMethod(reply.error) ? notCompared('the node is older than 0.9.0') : reply
+}

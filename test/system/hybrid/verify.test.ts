@@ -1,0 +1,114 @@
+// Local copies that differ from Postgres although no event says so. The tests build on each other.
+import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { workingDirAt } from '../../../src/node/host/working-dir.ts'
+import { troopProgram } from '../../support/node/bundle.ts'
+import { applyToAll, untilCurrent, untilResumable, writeToAll } from '../../support/node/far-planes.ts'
+import type { NodeProcess } from '../../support/node/node-process.ts'
+import { Planes } from '../../support/node/planes.ts'
+import { runProgram } from '../../support/programs/run-program.ts'
+import { eventually } from '../../support/wait.ts'
+
+/** With their keys, they need more than one step of the comparison. */
+const consumers = 3000
+
+describe('local copies that nobody has told of a change @slow', () => {
+  let planes: Planes
+  let controlPlane: NodeProcess
+  let dataPlanes: NodeProcess[]
+
+  before(async () => {
+    planes = await Planes.make()
+    controlPlane = await planes.startControlPlane()
+    const plugins = [{ name: 'key-auth' }, { name: 'acl', config: { deny: ['banned'] } }]
+    await applyToAll(controlPlane, {
+      services: [{ name: 'shop', url: planes.group.upstream.url, routes: [{ paths: ['/'] }], plugins }],
+      consumers: [
+        { username: 'eve', acls: [{ group: 'banned' }] },
+        ...Array.from({ length: consumers }, (_, i) => ({
+          username: `user-${i}`,
+          keyauth_credentials: [{ key: `key-${i}` }],
+        })),
+      ],
+    })
+    dataPlanes = [await planes.startDataPlane([controlPlane]), await planes.startDataPlane([controlPlane])]
+    await untilCurrent(controlPlane, 3)
+    for (const node of [controlPlane, ...dataPlanes]) await untilResumable(node)
+  })
+  after(() => planes?.remove())
+
+  const statusesOf = (key: string) =>
+    Promise.all(dataPlanes.map(async (node) => (await node.call(`/?apikey=${key}`)).status))
+
+  async function verify(): Promise<{ code: number; stdout: string }> {
+    return runProgram(
+      process.execPath,
+      troopProgram,
+      'cluster',
+      'verify',
+      '-c',
+      controlPlane.configPath,
+    ).then(
+      (stdout) => ({ code: 0, stdout }),
+      (failure) => failure,
+    )
+  }
+
+  async function expectAllRight(): Promise<void> {
+    const { code, stdout } = await verify()
+    expect(
+      stdout.match(/ 60\d\d entities of its local copy at change \d+: all right$/gm),
+      stdout,
+    ).to.have.length(3)
+    expect(code).to.equal(0)
+  }
+
+  function withoutEvent(statement: string): Promise<unknown> {
+    return planes.group.database.query(`begin; alter table gateway_keyauth_credentials disable trigger log_change;
+      ${statement}; set constraints all immediate;
+      alter table gateway_keyauth_credentials enable always trigger log_change; commit`)
+  }
+
+  it('are compared as a whole, without false alarms beside writes', async () => {
+    let isWriting = true
+    const writers = [0, 1, 2].map(async (writer) => {
+      for (let i = writer; isWriting; i += 3)
+        await writeToAll(controlPlane, `PATCH /consumers/user-${i % consumers}`, { tags: [`round-${i}`] })
+    })
+    await expectAllRight().finally(() => {
+      isWriting = false
+      return Promise.all(writers)
+    })
+  })
+
+  const edits = {
+    changed: `update gateway_keyauth_credentials set key = 'another' where key = 'key-0'`,
+    deleted: `delete from gateway_keyauth_credentials where key = 'key-1'`,
+  }
+  for (const [i, [kind, edit]] of Object.entries(edits).entries())
+    it(`stop accepting a key that was ${kind} and never used, once verify has run`, async () => {
+      await withoutEvent(edit)
+      const { code, stdout } = await verify()
+      expect(stdout.match(/local copy: 1 of gateway_keyauth_credentials/g), stdout).to.have.length(3)
+      expect([code, await statusesOf(`key-${i}`)]).to.deep.equal([1, [401, 401]])
+      await eventually(expectAllRight)
+    })
+
+  it('are built again if they are deleted, and keep a banned consumer out meanwhile', async () => {
+    const [node] = dataPlanes as [NodeProcess]
+    const { copyDir, receiptFile } = workingDirAt(join(node.dir, 'work'))
+    await rm(copyDir, { recursive: true })
+    await writeToAll(controlPlane, 'PATCH /consumers/eve', { tags: ['known'] })
+    await writeToAll(controlPlane, 'POST /consumers/eve/key-auth', { key: 'of-eve' })
+    expect([await statusesOf('of-eve'), await statusesOf('key-2')]).to.deep.equal([
+      [403, 403],
+      [200, 200],
+    ])
+
+    await node.logged(/deleted or replaced.*local copy discarded/)
+    await eventually(() => expect(existsSync(receiptFile)).to.equal(true))
+    await expectAllRight()
+  })
+})

@@ -1,0 +1,51 @@
+import { expect } from 'chai'
+import { compareCopies } from '../../../../src/cli/cluster/copy-verdicts.ts'
+import { ControlUnknown } from '../../../../src/node/control/errors.ts'
+import { type CopyStep, notCompared } from '../../../../src/reports/copy-comparison.ts'
+
+describe('the verdicts about local copies', () => {
+  const right = { rows: 10, wrong: {} }
+  const wrong = { rows: 10, wrong: { keys: 2 } }
+
+  async function run(...steps: (CopyStep['verdicts'] | Error)[]) {
+    const skipped: string[][] = []
+    const progress: number[] = []
+    const verdictOf = await compareCopies(
+      async (request) => {
+        const verdicts = steps[skipped.push(request.skipped) - 1] as (typeof steps)[number]
+        if (verdicts instanceof Error) throw verdicts
+        return {
+          rows: 10,
+          verdicts,
+          ...(skipped.length < steps.length && { next: { entity: 'keys', after: 'a' } }),
+        }
+      },
+      1000,
+      (rows) => progress.push(rows),
+    )
+    return { verdictOf, skipped, progress }
+  }
+
+  it('add up over all steps', async () => {
+    const { verdictOf, progress } = await run({ a: wrong }, { a: right }, { a: wrong })
+    expect([verdictOf('a'), progress]).to.deep.equal([{ rows: 30, wrong: { keys: 4 } }, [10, 20, 30]])
+  })
+
+  it('count no copy as compared that has missed a step, and keep its differences', async () => {
+    const { verdictOf, skipped } = await run(
+      { rebuilt: wrong, silent: right, away: right },
+      { rebuilt: notCompared('it is being rebuilt'), silent: { error: 'silent' }, late: right },
+      { late: right, away: right },
+    )
+    expect(skipped[2]).to.deep.equal(['rebuilt', 'silent', 'away'])
+    expect(verdictOf('rebuilt')).to.deep.equal({ ...wrong, obstacle: 'it is being rebuilt' })
+    expect(verdictOf('silent')).to.deep.equal({ error: 'silent' })
+    for (const node of ['away', 'late'])
+      expect(verdictOf(node)).to.have.property('obstacle').that.includes('joined or left')
+  })
+
+  it('are errors if a step fails, unless the node is too old to run it', async () => {
+    expect((await run({ a: right }, new Error('away'))).verdictOf('a')).to.deep.equal({ error: 'away' })
+    expect((await run(new ControlUnknown('compareCopies'))).verdictOf('a')).to.have.property('obstacle')
+  })
+})
