@@ -12,7 +12,10 @@ export type CacheKey = string
 /** Each has the place of one value. Keys that share a slot replace each other. */
 const slotCount = 2 ** 16
 
-/** Names that share a version cause each other needless misses, and nothing worse. */
+/**
+ * Names share these words. The upper half of each is a version, and the lower half a Bloom filter of the
+ * names that have asked for that version. So a name that no value depends on rarely outdates the others.
+ */
 const versionCount = 2 ** 16
 
 /** Words before the slots, of 64 bits like them. */
@@ -23,8 +26,9 @@ const word = {
   cleared: 1,
   /** Calls of `clear` and `delete`. */
   purges: 2,
-  firstVersion: 3,
-  firstSlot: 3 + versionCount,
+  epoch: 3,
+  firstVersion: 4,
+  firstSlot: 4 + versionCount,
 } as const
 
 const keyBytes = 32
@@ -62,15 +66,42 @@ export class SharedCache {
     return Atomics.load(this.#words, word.purges)
   }
 
+  /** Identifies a name on all nodes, for `outdateHash`. */
+  static hashOf(name: string): number {
+    return crc32(name)
+  }
+
+  /** Values that record it are all outdated by `advanceEpoch`. */
+  get epoch(): number {
+    return Number(Atomics.load(this.#words, word.epoch))
+  }
+
+  advanceEpoch(): void {
+    Atomics.add(this.#words, word.epoch, 1n)
+  }
+
   /**
-   * Returns a number that changes with each `outdate` of the name. Values that depend on the name record it.
+   * Returns a number that changes with each later `outdate` of the name. Values that depend on the name
+   * record it.
    */
   versionOf(name: string): number {
-    return Number(Atomics.load(this.#words, versionWordOf(name)))
+    const hash = SharedCache.hashOf(name)
+    const [index, bits] = [versionWordOf(hash), filterBitsOf(hash)]
+    const stored = Atomics.load(this.#words, index)
+    return Number(((stored & bits) === bits ? stored : Atomics.or(this.#words, index, bits)) >> 32n)
   }
 
   outdate(name: string): void {
-    Atomics.add(this.#words, versionWordOf(name), 1n)
+    this.outdateHash(SharedCache.hashOf(name))
+  }
+
+  outdateHash(hash: number): void {
+    const [index, bits] = [versionWordOf(hash), filterBitsOf(hash)]
+    for (let stored = Atomics.load(this.#words, index); (stored & bits) === bits; ) {
+      const found = Atomics.compareExchange(this.#words, index, stored, ((stored >> 32n) + 1n) << 32n)
+      if (found === stored) return
+      stored = found
+    }
   }
 
   get(key: CacheKey): Buffer | undefined {
@@ -150,8 +181,13 @@ export class SharedCache {
   }
 }
 
-function versionWordOf(name: string): number {
-  return word.firstVersion + (crc32(name) % versionCount)
+function versionWordOf(hash: number): number {
+  return word.firstVersion + (hash % versionCount)
+}
+
+/** Chooses three of 32 bits, by the part of the hash that has not chosen the word. */
+function filterBitsOf(hash: number): bigint {
+  return BigInt(((1 << (hash >>> 16)) | (1 << (hash >>> 21)) | (1 << (hash >>> 26))) >>> 0)
 }
 
 function slotOf(key: CacheKey): number {

@@ -30,6 +30,23 @@ describe('SharedCache', () => {
     }
   })
 
+  it('changes the version of a name with each outdate, whichever names share its word', () => {
+    const cache = new SharedCache(sharedCacheBuffer(1000))
+    const names = Array.from({ length: 150_000 }, (_, i) => `shop/orders/${i}`)
+    const versions = names.map((name) => cache.versionOf(name))
+    const chosen = [...names.entries()].filter(([i]) => i % 3 === 0)
+    for (const [, name] of chosen) cache.outdate(name)
+    expect(chosen.filter(([i, name]) => cache.versionOf(name) === versions[i])).deep.equal([])
+  })
+
+  it('keeps the versions of nearly all names through five minutes of 2,000 other writes a second', () => {
+    const cache = new SharedCache(sharedCacheBuffer(1000))
+    const names = Array.from({ length: 10_000 }, (_, i) => `shop/products/${i}`)
+    const versions = names.map((name) => cache.versionOf(name))
+    for (let i = 0; i < 600_000; i++) cache.outdate(`shop/orders/${i}`)
+    expect(names.filter((name, i) => cache.versionOf(name) !== versions[i]).length).below(100)
+  })
+
   it('ignores values that would take much of the memory', () => {
     const cache = new SharedCache(sharedCacheBuffer(16_000))
     cache.set(a, bytes(cache.bytesMax), cache.purges)
