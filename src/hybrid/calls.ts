@@ -79,6 +79,8 @@ export const calls = {
   'notes.other-cluster': z.tuple([]),
   count: z.tuple([z.array(countRequest)]),
   marks: z.tuple([]),
+  /** See features/cache-invalidation. */
+  invalidate: z.tuple([z.object({ hashes: z.array(z.uint32()).max(4096), hasGap: z.boolean() })]),
   'log.fetch': z.tuple([stamp]),
   'log.head': z.tuple([]),
   /** A data plane of 0.5.0 can send a fraction as its limit of events. */
@@ -114,6 +116,8 @@ export const calls = {
 export type Method = keyof typeof calls
 export type Arguments<M extends Method> = z.output<(typeof calls)[M]>
 
+export type Invalidations = Arguments<'invalidate'>[0]
+
 /** `guard` is the fingerprint of the datastore that the data plane has accepted (postgres/gate.ts). */
 export const request = z.object({ guard: z.string().max(64).optional(), args: z.array(z.unknown()) })
 
@@ -125,6 +129,7 @@ export const unguarded: ReadonlySet<Method> = new Set([
   'notes.other-cluster',
   'count',
   'marks',
+  'invalidate',
   'sponsor.offer',
   'sponsor.page',
   'sponsor.accept',

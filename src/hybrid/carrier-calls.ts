@@ -23,7 +23,15 @@ import type { EventLog } from '../event-log/event-log.ts'
 import type { EventPages, LogPage } from '../event-log/event-pages.ts'
 import type { CountAll } from '../limits/counters/counter-queue.ts'
 import type { Table } from '../model/tables/define.ts'
-import { type Arguments, calls, type Method, request, unguarded, writes } from './calls.ts'
+import {
+  type Arguments,
+  calls,
+  type Invalidations,
+  type Method,
+  request,
+  unguarded,
+  writes,
+} from './calls.ts'
 import { OfferedTables, type OfferedTablesDeps } from './offered-tables.ts'
 import { Parcel } from './parcel.ts'
 import { budgetOf, type Lane, lanesOf } from './pool-share.ts'
@@ -52,6 +60,8 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   readonly countAll: CountAll
   /** Returns the verdicts by hand about targets, as JSON. */
   readonly marks: () => Promise<unknown>
+  /** Resolves once the other nodes have outdated these responses, or have been given up. */
+  readonly invalidate: (batch: Invalidations) => Promise<void>
   /** Undefined without a local copy. */
   readonly sponsor: Sponsoring | undefined
   /** Returns true if the last attempt to reach the datastore failed. */
@@ -166,6 +176,7 @@ function answersOf(deps: CarrierCallsDeps) {
       return counting(size, () => deps.countAll(requests))
     },
     marks: () => shared.read('marks', deps.marks),
+    invalidate: deps.invalidate,
     'log.fetch': (applied) => cluster.log.answerDataPlane(applied),
     // The read of the head bypasses the lanes, so that freshness does not wait for lookups.
     'log.head': () => shared.read('head', () => log.head(), headGapMs),

@@ -84,6 +84,8 @@ export interface InProcessProxyOptions {
   readonly trust?: Pick<NodeHost, 'authorities' | 'verifiesLogReceivers' | 'outgoingProxy'> | undefined
   /** Default: proxy-cache has its own memory. */
   readonly responseCache?: NodeHost['responseCache'] | undefined
+  /** Stands for the other nodes, whose caches a write invalidates. */
+  readonly invalidate?: NodeHost['invalidate']
   /** The settings `lua.*`. */
   readonly lua?: NodeHost['lua'] | undefined
   /** Default: requests are not logged. */
@@ -192,6 +194,7 @@ export class InProcessProxy {
         verifiesLogReceivers: false,
         ...options.trust,
         ...(options.responseCache && { responseCache: options.responseCache }),
+        invalidate: options.invalidate,
         lua: options.lua,
       },
       outbound: this.outbound,

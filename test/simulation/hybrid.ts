@@ -103,6 +103,7 @@ export function carrierOf(
     schema: unsimulated,
     countAll: unsimulated,
     marks: unsimulated,
+    invalidate: async () => {},
     notes: { read: unsimulated, noteOtherCluster: unsimulated },
     suspects: { readAll: unsimulated, readOne: unsimulated },
   })

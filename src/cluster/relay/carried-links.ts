@@ -5,23 +5,21 @@ export interface CarriedLink extends PushTarget {
   readonly name: string
 }
 
+type Watcher = (link: CarriedLink, isOpen: boolean) => void
+
 export class CarriedLinks {
   /** A name has several links while a former one is not closed yet, or if a working directory was copied. */
   readonly #byName = new Map<string, readonly CarriedLink[]>()
-  #onChanged: (() => void) | undefined
+  readonly #watchers: Watcher[] = []
 
-  watch(onChanged: () => void): void {
-    this.#onChanged = onChanged
+  watch(onChanged: Watcher): void {
+    this.#watchers.push(onChanged)
   }
 
   /** Returns a function that removes the link. */
   add(link: CarriedLink): () => void {
-    this.#set(link.name, [...this.named(link.name), link])
-    return () =>
-      this.#set(
-        link.name,
-        this.named(link.name).filter((other) => other !== link),
-      )
+    this.#set(link, true)
+    return () => this.#set(link, false)
   }
 
   named(name: string): readonly CarriedLink[] {
@@ -32,9 +30,11 @@ export class CarriedLinks {
     return [...this.#byName.values()].flat()
   }
 
-  #set(name: string, links: readonly CarriedLink[]): void {
-    if (links.length > 0) this.#byName.set(name, links)
-    else this.#byName.delete(name)
-    this.#onChanged?.()
+  #set(link: CarriedLink, isOpen: boolean): void {
+    const others = this.named(link.name).filter((other) => other !== link)
+    const links = isOpen ? [...others, link] : others
+    if (links.length > 0) this.#byName.set(link.name, links)
+    else this.#byName.delete(link.name)
+    for (const watcher of this.#watchers) watcher(link, isOpen)
   }
 }

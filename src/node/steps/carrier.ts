@@ -71,6 +71,7 @@ function createCalls(node: FeatureNode, database: Database): CarrierCalls {
       }),
     countAll: (requests) => node.counters.count(requests),
     marks: () => node.features.named('targetHealth').collectMarks(),
+    invalidate: (batch) => node.features.named('cacheInvalidation').invalidator.receiveFromDataPlane(batch),
     isAway: () => agent.isAway(),
     fault: () => agent.datastoreFault,
     poolSize: setup.config['postgres.pool_size'],

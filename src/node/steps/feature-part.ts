@@ -9,6 +9,7 @@ import type { GuardOptions } from '../../admin/server/guard.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
+import type { Invalidations } from '../../hybrid/calls.ts'
 import type { Kong08RouteContext } from '../../kong08/admin/admin.ts'
 import type { NodeAbilities } from '../../model/row-needs.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
@@ -57,6 +58,9 @@ export interface FeaturePart {
 export interface NamedParts {
   readonly abilities: { readonly abilities: NodeAbilities }
   readonly activity: { readonly view: ActivityView; load(): NodeLoad | undefined }
+  readonly cacheInvalidation: {
+    readonly invalidator: { receiveFromDataPlane(batch: Invalidations): Promise<void> }
+  }
   readonly configFiles: { readonly runApart: RunApart }
   readonly explain: { explain(question: RequestQuestion): Promise<RequestExplanation> }
   readonly metrics: { text(): Promise<string> }

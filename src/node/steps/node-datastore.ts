@@ -7,6 +7,7 @@ import type { Database } from '../../datastore/postgres/database.ts'
 import type { Notes } from '../../datastore/postgres/notes.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import type { SuspectRows } from '../../datastore/rows/suspect-rows.ts'
+import type { Invalidations } from '../../hybrid/calls.ts'
 import type { Uplink } from '../../hybrid/uplink.ts'
 import type { OnOutcome, PermitDecider } from '../../limits/concurrency/node-permits.ts'
 import type { CountAll } from '../../limits/counters/counter-queue.ts'
@@ -45,6 +46,8 @@ export interface NodeDatastore extends AgentDatastore {
   readonly decidePermits?: (agent: Agent, onOutcome: OnOutcome) => PermitDecider
   /** Returns the verdicts by hand about targets. Default: the node asks the others itself. */
   readonly readMarks?: () => Promise<unknown>
+  /** Undefined unless this node is a data plane. */
+  readonly sendInvalidations?: (batch: Invalidations) => Promise<void>
   /**
    * Changes nothing.
    * @throws unless the node could serve with these plugins

@@ -66,6 +66,7 @@ export function openUplink(node: WithPlugins): NodeDatastore {
     attach: (host) => new LinkPeers({ uplink, calls, clock }, host),
     writerOf: (agent) => remoteWriter(calls, (position) => reach(node, agent, position)),
     decidePermits: (agent, onOutcome) => new UplinkPermits(uplink, agent.cluster, clock, onOutcome),
+    sendInvalidations: (batch) => calls.call('invalidate', [batch]),
     readMarks: () => calls.call('marks', []),
     requireSchema: (plugins) =>
       requireRemoteSchema(calls, neededMigrations(migrationModules(plugins)), () => search.call()),

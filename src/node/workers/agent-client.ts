@@ -1,6 +1,7 @@
 // The agent as a worker calls it: it counts requests for all nodes, writes rows for plugins, and writes the
 // logs.
 
+import { systemClock, waitAtMost } from '../../base/clock.ts'
 import type { LogTarget, WriteLines } from '../../base/logs/line-buffer.ts'
 import { type ThreadPort, ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
@@ -25,6 +26,8 @@ export interface AgentMethods extends RowWriter {
   count(requests: readonly CountRequest[], id: number): Promise<readonly CountOutcome[]>
   readonly writeLines: WriteLines
   orderPermits(orders: readonly PermitOrder[]): void
+  /** See `NodeHost.invalidate`. */
+  invalidate(hash: number): Promise<void>
   log(line: WorkerLogLine): void
 }
 
@@ -38,9 +41,13 @@ export interface AgentClient {
   readonly writer: Writer
   readonly reportFault: AgentMethods['reportFault']
   readonly orderPermits: (orders: readonly PermitOrder[]) => void
+  readonly invalidate: AgentMethods['invalidate']
   /** @throws if a field can't be cloned */
   log(line: WorkerLogLine): void
 }
+
+/** The agent has a limit of its own, but its thread can be busy. */
+const invalidationLimitMs = 1000
 
 /** @param methods  called by the agent */
 export function createAgentClient(port: ThreadPort, methods: object = {}): AgentClient {
@@ -60,6 +67,12 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
     onCountLate: (id, failures) => lateListeners.get(id)?.(failures),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
     orderPermits: (orders) => agent.notify('orderPermits', orders),
+    invalidate: (hash) =>
+      waitAtMost(
+        systemClock,
+        invalidationLimitMs,
+        agent.call('invalidate', hash).catch(() => undefined),
+      ),
     reportFault: (key, fault) => agent.notify('reportFault', key, fault),
     postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),

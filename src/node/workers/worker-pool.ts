@@ -128,6 +128,8 @@ export class WorkerPool {
   readonly #luaMemory = sharedDictionaryBuffer()
   /** Responses that proxy-cache stores, shared by all workers. */
   readonly responseCache: SharedCache
+  /** Takes an invalidation of that cache to the other nodes. A feature sets it. */
+  invalidate = async (_hash: number): Promise<void> => {}
   readonly #subjectSlots: WorkerSetup['subjectSlots']
   readonly #series: Readonly<Record<SubjectKind, SubjectSeries>>
   #proxy: ProxySetup
@@ -411,6 +413,7 @@ export class WorkerPool {
       },
       permits: this.#options.permits,
       countBatch,
+      invalidate: (hash) => this.invalidate(hash),
       rowWriter,
       writeLines,
       clock,

@@ -33,6 +33,7 @@ export interface WorkerThreadOptions {
   readonly setup: Omit<WorkerSetup, 'catalog' | 'pluginActivity'>
   readonly permits: NodePermits
   readonly countBatch: CountBatch
+  readonly invalidate: AgentMethods['invalidate']
   readonly rowWriter: RowWriter
   readonly writeLines: WriteLines
   readonly clock: Clock
@@ -73,6 +74,7 @@ export class WorkerThread implements WatchedThread {
     setup,
     permits,
     countBatch,
+    invalidate,
     rowWriter,
     writeLines,
     clock,
@@ -102,6 +104,7 @@ export class WorkerThread implements WatchedThread {
       reportFault: (key, fault) =>
         fault ? this.pluginFaults.set(key, fault) : this.pluginFaults.delete(key),
       orderPermits: ownPermits.order,
+      invalidate,
       writeLines,
       log: ({ level, scope, sentence, fields }) =>
         logger.scope(scope)[level](sentence, { ...fields, thread: threadId }),

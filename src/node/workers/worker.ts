@@ -138,6 +138,7 @@ class ProxyWorker implements WorkerMethods {
   /** Gateways that a reload has replaced, until their last requests finish. */
   readonly #replaced = new Map<Gateway, Promise<void>>()
   readonly #reportFault: AgentClient['reportFault']
+  readonly #invalidate: AgentClient['invalidate']
   /** Counts the gateways, whose plugins overlap during a reload. */
   #generations = 0
   #pair: KeyPair
@@ -216,6 +217,7 @@ class ProxyWorker implements WorkerMethods {
     }
     this.#writer = agent.writer
     this.#reportFault = agent.reportFault
+    this.#invalidate = agent.invalidate
     this.#permits = new PermitClient(agent.orderPermits)
     this.#writeLines = lineRelay(agent, common)
     this.#accessLog = this.#openAccessLog(config)
@@ -448,6 +450,7 @@ class ProxyWorker implements WorkerMethods {
         memory: this.#memory,
         cacheShare: cacheShare(),
         responseCache: new SharedCache(this.#setup.responseCache),
+        invalidate: this.#invalidate,
         hasUpstream: (name) => this.#balancing.find(name) !== undefined,
         isUpstreamDown: (name) => this.#balancing.find(name)?.hasUntried([]) === false,
         countDiverted: (route) => this.#diverted.set(route, (this.#diverted.get(route) ?? 0) + 1),

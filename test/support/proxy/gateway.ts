@@ -26,6 +26,7 @@ export interface TestGatewayOptions
     | 'callsMax'
     | 'freshness'
     | 'headers'
+    | 'invalidate'
     | 'lua'
     | 'reserve'
     | 'responseCache'

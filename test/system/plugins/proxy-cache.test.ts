@@ -49,4 +49,19 @@ describe('proxy-cache on several nodes', () => {
     expect((await admin(0, 'DELETE', paths[0] as string)).status).equal(404)
     expect(await statuses()).deep.equal(filled)
   })
+
+  it('drops one URL on every node, with each query, and keeps the others', async () => {
+    const purge = (url: string) => admin(1, 'DELETE', `/proxy-cache?url=${encodeURIComponent(url)}`)
+    const paths = ['/cached/caf%C3%A9', '/cached/caf%C3%A9?page=2', '/cached/other']
+    const firstStatuses = async () =>
+      (await Promise.all(paths.map(statuses))).map((all) => [...new Set(all)].join())
+    await firstStatuses()
+    for (const url of ['http://127.0.0.1:8000/cached/café?page=1', ' 127.0.0.1/Cached/caf%c3%a9 ']) {
+      const dropped = await purge(url)
+      expect([dropped.status, dropped.headers.get('x-troop-applied')]).deep.equal([204, '3/3'])
+      expect(await firstStatuses(), url).deep.equal(['Miss,Hit', 'Miss,Hit', 'Hit'])
+    }
+    for (const url of ['', '/cached/other', 'http://']) expect((await purge(url)).status, url).equal(400)
+    expect(await firstStatuses()).deep.equal(['Hit', 'Hit', 'Hit'])
+  })
 })

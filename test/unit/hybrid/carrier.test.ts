@@ -450,6 +450,7 @@ describe('a carrier', () => {
       },
       countAll: (all: { table: string }[]) => use('count', ...all.map(({ table }) => table)),
       marks: () => use('marks'),
+      invalidate: async () => {},
       schema: () => use('schema'),
       notes: { read: () => use('notes'), noteOtherCluster: () => use('note') },
       writer: () => ({ exchange: (from: string, _: unknown, to: string) => use('exchange', from, to) }),

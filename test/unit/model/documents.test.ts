@@ -177,6 +177,7 @@ function withOwnFields(plugin: string, document: JsonObject): JsonObject {
   const added: Record<string, JsonObject[]> = {
     opentelemetry: [{ sampling_strategy: { type: 'string', one_of } }],
     'ai-proxy': schemaDocument({ fields: { fallbacks, include_usage } }).fields as JsonObject[],
+    'proxy-cache': [{ invalidation: { type: 'string', one_of: ['node', 'cluster'] } }],
     acl: [{ include_consumer_groups: { type: 'boolean', required: false, default: false } }],
   }
   const fields = (document.fields as readonly JsonObject[]).map((field) => {

@@ -1,6 +1,7 @@
 // The stored responses in the Admin API: they are read from this node, and dropped on all nodes.
 import type { AdminReply, AdminResponse, AdminRoute } from '../../api/admin.ts'
 import type { NodeAdminHost } from '../../api/shipped.ts'
+import { resourcesOfUrl } from './cache-key.ts'
 import { type CachedResponse, isKept, readResponse, showResponse } from './cached-response.ts'
 import { purgeAll } from './purges.ts'
 
@@ -16,15 +17,23 @@ const stored: AdminResponse = {
 }
 const dropped: AdminResponse = { description: 'Purged on all nodes', namesNodes: true }
 
+const noUrl: AdminReply = {
+  status: 400,
+  body: { message: 'url: expected a host and a path, such as https://shop.example/orders/7' },
+}
 const notFound: AdminReply = { status: 404, body: { message: 'Not found' } }
 
 export const adminRoutes: readonly AdminRoute[] = [
   {
     method: 'delete',
     path: '/proxy-cache',
-    summary: 'Purges all cached responses on all nodes',
-    responses: { 204: dropped },
-    handle: async (_, host) => ({ status: 204, nodes: (await purgeAll(host)).nodes }),
+    summary: 'Purges all cached responses on all nodes, or those of the URL in the query parameter `url`',
+    responses: { 204: dropped, 400: '`url` is not a URL with a host' },
+    async handle({ query: { url } }, host) {
+      const resources = url === undefined ? undefined : resourcesOfUrl(url.trim())
+      if (resources?.length === 0) return noUrl
+      return { status: 204, nodes: (await purgeAll(host, resources && { resources })).nodes }
+    },
   },
   ...entryRoutes('/proxy-cache/:key'),
   ...entryRoutes('/proxy-cache/:plugin/caches/:key'),
@@ -54,7 +63,7 @@ function entryRoutes(path: string): readonly AdminRoute[] {
       parameters,
       responses: { 204: dropped, 404: 'The response is not cached on any node' },
       async handle({ params }, host) {
-        const { isFound, nodes } = await purgeAll(host, params.key)
+        const { isFound, nodes } = await purgeAll(host, { key: params.key as string })
         return isFound ? { status: 204, nodes } : notFound
       },
     },
@@ -64,5 +73,10 @@ function entryRoutes(path: string): readonly AdminRoute[] {
 /** The memory keeps a response that has expired or is outdated, until newer ones need its place. */
 function isCurrent(found: CachedResponse, { responseCache, clock }: NodeAdminHost): boolean {
   const storedSeconds = (clock.now() - found.storedAtMs) / 1000
-  return isKept(storedSeconds, found.keptSeconds) && found.version === responseCache.versionOf(found.resource)
+  const { version, resource, keptSeconds, epoch = responseCache.epoch } = found
+  return (
+    isKept(storedSeconds, keptSeconds) &&
+    version === responseCache.versionOf(resource) &&
+    epoch === responseCache.epoch
+  )
 }

@@ -57,7 +57,21 @@ export function cacheKeyOf(
  * strings.
  */
 export function resourceOf(request: PluginRequest): string {
-  const { host, path } = clientUrlOf(request)
+  return resourceAt(clientUrlOf(request))
+}
+
+/**
+ * Returns the resources that a typed URL can stand for: its path as it is, and as a browser would send it.
+ * The list is empty if the text is no URL.
+ */
+export function resourcesOfUrl(text: string): string[] {
+  const target = /^https?:\/\//i.test(text) ? text : `http://${text}`
+  const url = /^https?:\/\/[^/]/i.test(target) ? URL.parse(target) : null
+  if (!url) return []
+  return [...new Set([target, url.origin + url.pathname].map((one) => resourceAt(splitTarget(one, ''))))]
+}
+
+function resourceAt({ host, path }: Url): string {
   return `${host}${path.toLowerCase()}`
 }
 
@@ -70,9 +84,13 @@ export function headerText({ incoming, headers, clientAddress }: PluginRequest, 
 
 type Url = Pick<PluginRequest, 'host' | 'path' | 'query'>
 
-/** The host has no port, so that nodes on different ports have the same keys. */
 function clientUrlOf({ incoming: { target, headers } }: PluginRequest): Url {
-  const [, authority = headers.get('host') ?? '', path = '', query] =
+  return splitTarget(target, headers.get('host') ?? '')
+}
+
+/** The host has no port, so that nodes on different ports have the same keys. */
+function splitTarget(target: string, hostHeader: string): Url {
+  const [, authority = hostHeader, path = '', query] =
     /^(?:https?:\/\/([^/?]*))?([^?]*)(?:\?(.*))?$/is.exec(target) ?? []
   return { host: authority.toLowerCase().replace(/:\d*$/, ''), path, query }
 }

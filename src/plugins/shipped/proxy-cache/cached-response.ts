@@ -17,6 +17,8 @@ export interface CachedHead extends Freshness {
   readonly resource: string
   /** Version of its resource before the request went upstream. */
   readonly version: number
+  /** The cache's epoch at the same time. Only with `invalidation: cluster`. */
+  readonly epoch?: number | undefined
 }
 
 export interface CachedResponse extends CachedHead {

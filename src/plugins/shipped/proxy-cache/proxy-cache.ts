@@ -2,6 +2,7 @@
 
 import { SharedCache, sharedCacheBuffer } from '../../../base/threads/shared-cache.ts'
 import {
+  added,
   described,
   flag,
   integer,
@@ -14,7 +15,7 @@ import {
 import { smallBodyBytes, uncountedHold } from '../../api/body-hold.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest, ResponseObserver } from '../../api/request.ts'
-import { defineShippedPlugin, holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
+import { defineShippedPlugin, holdBodyOf, type NodeHost, type TypedRequest } from '../../api/shipped.ts'
 import { isSourceFinal } from '../../api/stand-in.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../kit/schema-fields.ts'
@@ -109,6 +110,11 @@ export const proxyCache = defineShippedPlugin({
             'each node has a single cache for all names',
           ),
         }),
+        // The field has no default, since Kong 3.9 would refuse a dump that has it.
+        invalidation: described(
+          added(text({ one_of: ['node', 'cluster'] })),
+          'Whether a write invalidates cached responses only on the node that proxied it, which is the default, or on all nodes.',
+        ),
       }),
     },
     // Kong's schema document lists its check of `dictionary_name`, which every name passes here.
@@ -116,23 +122,27 @@ export const proxyCache = defineShippedPlugin({
   },
   adminRoutes,
   answers,
-  open: ({ clock, responseCache: cache = new SharedCache(sharedCacheBuffer(ownBytes)) }) => ({
+  open: ({ clock, invalidate, responseCache: cache = new SharedCache(sharedCacheBuffer(ownBytes)) }) => ({
     access(request, config, tools) {
       if (isSourceFinal(request)) return undefined
       const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives
       const outcome: Outcome = { status: 'Bypass' }
       outcomes.set(request, outcome)
-      if (isWrite(request, config.request_method)) request.observeResponse(outdating(request, cache))
+      const isClustered = config.invalidation === 'cluster'
+      if (isWrite(request, config.request_method))
+        request.observeResponse(outdating(request, cache, isClustered ? invalidate : undefined))
       if (!isCacheable(request, config.request_method, directives)) return undefined
       const { purges } = cache
       const id = tools.plugin.id
       return andThen(keyOf(request, config, tools), (key) => {
         outcome.key = key
         const version = cache.versionOf(resourceOf(request))
+        const epoch = isClustered ? cache.epoch : undefined
         const found = readResponse(cache, key)
         const storedSeconds = found ? Math.max(0, Math.floor((clock.now() - found.storedAtMs) / 1000)) : 0
         const isKnown =
           found?.version === version &&
+          found.epoch === epoch &&
           isKept(storedSeconds, config.storage_ttl) &&
           isSameVariant(found, request)
         if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
@@ -167,6 +177,7 @@ export const proxyCache = defineShippedPlugin({
             key,
             purges,
             version,
+            epoch,
             plugin: id,
             askedAt: clock.monotonic(),
             nowMs: () => clock.now(),
@@ -231,10 +242,17 @@ function isWrite({ method }: PluginRequest, cached: readonly string[]): boolean 
 }
 
 /** A write that succeeds outdates the stored responses of its resource (RFC 9111, 4.4). */
-function outdating(request: PluginRequest, cache: SharedCache): ResponseObserver {
+function outdating(
+  request: TypedRequest,
+  cache: SharedCache,
+  onOtherNodes: NodeHost['invalidate'],
+): ResponseObserver {
   return {
     onHead(status) {
-      if (status < 400) cache.outdate(resourceOf(request))
+      if (status >= 400) return
+      const hash = SharedCache.hashOf(resourceOf(request))
+      cache.outdateHash(hash)
+      if (onOtherNodes) request.headDelay = onOtherNodes(hash)
     },
     onData() {},
     onEnd() {},

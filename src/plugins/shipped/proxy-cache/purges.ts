@@ -4,8 +4,9 @@ import type { AdminHost, Answer, NodeAnswers } from '../../api/admin.ts'
 import type { NodeAdminHost } from '../../api/shipped.ts'
 
 /**
- * Wire format, which nodes of 0.2.0 know, so fields may only be added. The question has `key`, without which
- * all responses are dropped, and `nodes`, without which it is for all nodes. The answer has `isFound`.
+ * Wire format, which nodes of 0.2.0 know, so fields may only be added. The question has `key` or
+ * `resources`, without which all responses are dropped, and `nodes`, without which it is for all nodes. Nodes
+ * before 0.9.0 drop all responses for `resources`. The answer has `isFound`.
  */
 const question = 'purge-responses'
 
@@ -22,20 +23,24 @@ export interface Purge {
 }
 
 export const answers: Readonly<Record<string, Answer>> = {
-  [question]({ key, nodes }, { nodeName, responseCache }: NodeAdminHost) {
+  [question]({ key, resources, nodes }, { nodeName, responseCache }: NodeAdminHost) {
     if (Array.isArray(nodes) && !nodes.includes(nodeName)) return { isFound: false }
     if (typeof key === 'string') return { isFound: responseCache.delete(key) }
-    responseCache.clear()
+    if (Array.isArray(resources)) for (const resource of resources) responseCache.outdate(String(resource))
+    else responseCache.clear()
     return { isFound: true }
   },
 }
 
 /**
- * Drops one response, or all without `key`. Nodes that miss the purge drop everything once they can be
+ * Drops the chosen responses, by default all. Nodes that miss the purge drop everything once they can be
  * reached.
  */
-export async function purgeAll(host: AdminHost, key?: string): Promise<Purge> {
-  const nodes = await host.askAll(question, key === undefined ? {} : { key })
+export async function purgeAll(
+  host: AdminHost,
+  chosen: { readonly key?: string; readonly resources?: string[] } = {},
+): Promise<Purge> {
+  const nodes = await host.askAll(question, chosen)
   for (const name of nodes.unanswered) askLater(host, name)
   const isFound = Object.values(nodes.answers).some((answer) => isObject(answer) && answer.isFound === true)
   return { isFound, nodes }

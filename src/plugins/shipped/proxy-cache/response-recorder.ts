@@ -27,6 +27,8 @@ export interface RecorderOptions {
   readonly purges: bigint
   /** That of the resource at the same time. */
   readonly version: number
+  /** See `CachedHead`. */
+  readonly epoch: number | undefined
   /** Id of the plugin's row. */
   readonly plugin: string
   /** See `CachedHead`. */
@@ -66,7 +68,7 @@ export class ResponseRecorder implements ResponseObserver {
   }
 
   onHead(status: number, headers: PluginHeaders): void {
-    const { request, config, cache, plugin, version, nowMs, onStored } = this.#options
+    const { request, config, cache, plugin, version, epoch, nowMs, onStored } = this.#options
     const storedAtMs = nowMs()
     const freshness = configuredFreshness(freshnessOf(headers, storedAtMs), config)
     const vary = headers.all('vary').flatMap((value) => value.toLowerCase().split(/[\s,]+/))
@@ -82,6 +84,7 @@ export class ResponseRecorder implements ResponseObserver {
       headers: sharedHeaders(headers, request.method),
       plugin,
       version,
+      epoch,
       storedAtMs,
       askedAt: this.#options.askedAt,
       keptSeconds: config.storage_ttl ?? freshness.ttlSeconds,

@@ -64,7 +64,7 @@ describe('purges of proxy-cache', () => {
 
   it('drops responses everywhere, and names who cannot be reached', async () => {
     node('b').isAway = true
-    const purge = await purgeAll(node('a').host, key)
+    const purge = await purgeAll(node('a').host, { key })
     expect(purge).deep.equal({
       isFound: true,
       nodes: { answers: { a: { isFound: true }, c: { isFound: true } }, unanswered: ['b'] },
@@ -81,7 +81,7 @@ describe('purges of proxy-cache', () => {
         return { isFound: false }
       },
     }
-    await purgeAll(node('a').host, key)
+    await purgeAll(node('a').host, { key })
     expect(received).deep.equal([{ key }])
   })
 

@@ -1,0 +1,55 @@
+// Makes a write through this node outdate the cached responses of all nodes, with `invalidation: cluster`.
+import { withTimeout } from '../../base/clock.ts'
+import { defineFeature, type FeatureMetric, type FeatureNode } from '../../node/steps/feature.ts'
+import { ClusterInvalidator } from './cluster-invalidator.ts'
+
+export const cacheInvalidation = defineFeature(createInvalidation, [
+  counter(
+    'sent',
+    'total',
+    'Writes through this node that have invalidated a URL of proxy-cache on all nodes.',
+  ),
+  counter(
+    'incomplete',
+    'incomplete_total',
+    'Waits for such invalidations that ended without a node, because it was too slow or has disconnected.',
+  ),
+  counter(
+    'gaps',
+    'gaps_total',
+    'Times that this node has missed such invalidations, and has purged the responses.',
+  ),
+])
+
+function createInvalidation({ agent: { cluster }, workers, datastore, services, life }: FeatureNode) {
+  const { clock, random } = services
+  const invalidator = new ClusterInvalidator({ cache: workers.responseCache, id: random.uuid(), clock })
+  const { links, sendInvalidations } = datastore
+  workers.invalidate = (hash) => invalidator.publish(hash)
+  cluster.watchPeers((name) => invalidator.setPeer(name, cluster.peer(name)))
+  links?.watch((link, isOpen) => invalidator.setDataPlane(link, isOpen))
+  if (sendInvalidations)
+    invalidator.setCarrier((batch, limitMs) =>
+      withTimeout(clock, limitMs, sendInvalidations(batch), () => new Error('no response')),
+    )
+  return {
+    invalidator,
+    answers: invalidator.answers,
+    start: () => life.resources.use('cache invalidation', invalidator),
+  }
+}
+
+function counter(
+  count: keyof ClusterInvalidator['counts'],
+  suffix: string,
+  help: string,
+): FeatureMetric<{ readonly invalidator: ClusterInvalidator }> {
+  return {
+    group: 'Plugins',
+    name: `troop_cache_invalidations_${suffix}`,
+    type: 'counter',
+    help,
+    labels: [],
+    read: async ({ invalidator }) => [{ labels: {}, value: invalidator.counts[count] }],
+  }
+}

@@ -1,0 +1,172 @@
+// Carries the invalidations of proxy-cache to all nodes; see DESIGN.md.
+import QuickLRU from 'quick-lru'
+import { z } from 'zod'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { SharedCache } from '../../base/threads/shared-cache.ts'
+import type { Answers } from '../../cluster/cluster-query.ts'
+import type { PushTarget } from '../../cluster/delivery/change-pusher.ts'
+import { type Batch, InvalidationStream, logMax, type Send } from './invalidation-stream.ts'
+
+export interface ClusterInvalidatorDeps {
+  readonly cache: Pick<SharedCache, 'outdateHash' | 'advanceEpoch'>
+  /** Differs for each run of each node. */
+  readonly id: string
+  readonly clock: Clock
+}
+
+type Peer = Pick<PushTarget, 'call'>
+
+/** Wire format: fields may only be added. */
+const methods = { batch: 'invalidate-responses', ends: 'invalidation-ends' }
+const streamId = z.string().max(64)
+const batch = z.object({ stream: streamId, from: z.int(), hashes: z.array(z.uint32()).max(logMax) })
+const ends = z.array(z.tuple([streamId, z.int()]))
+
+/** Each hop waits less than the one before it, so that one slow node makes no other node seem slow. */
+const limitsMs = { carrier: 1000, mesh: 850, dataPlanes: 700 }
+
+/** A node that lacks what another has had for this long has missed it. */
+const settleMs = 1000
+/**
+ * The streams that a node reports. It remembers ten times as many, so it takes none of them for a new one.
+ */
+const reportedMax = 100
+
+export class ClusterInvalidator {
+  readonly answers: Answers = {
+    [methods.batch]: (params) => this.#onBatch(batch.parse(params)),
+    [methods.ends]: (params) => this.#onEnds(ends.parse(params)),
+  }
+  readonly counts = { sent: 0, incomplete: 0, gaps: 0 }
+  readonly #deps: ClusterInvalidatorDeps
+  readonly #toCarrier: InvalidationStream
+  readonly #toMesh: InvalidationStream
+  readonly #toDataPlanes: InvalidationStream
+  readonly #peers = new Map<string, Peer>()
+  /** By stream, the end up to which this node's cache has no outdated response. */
+  readonly #applied = new QuickLRU<string, number>({ maxSize: 10 * reportedMax })
+  /** The ends of the streams that this node has received itself, the latest last. */
+  readonly #received = new Map<string, number>()
+  /** `#received` as it was at least `settleMs` ago. */
+  #settled: z.infer<typeof ends> = []
+  #settling: Timer | undefined
+
+  constructor(deps: ClusterInvalidatorDeps) {
+    this.#deps = deps
+    this.#toCarrier = new InvalidationStream(limitsMs.carrier, deps.clock)
+    this.#toMesh = new InvalidationStream(limitsMs.mesh, deps.clock)
+    this.#toDataPlanes = new InvalidationStream(limitsMs.dataPlanes, deps.clock)
+  }
+
+  /** @param peer  undefined once the connection to this node of the mesh has closed */
+  setPeer(name: string, peer: Peer | undefined): void {
+    if (peer) {
+      this.#peers.set(name, peer)
+      this.#toMesh.connect(name, senderTo(peer, this.#deps.id))
+      this.#tellEnds(peer)
+    } else {
+      this.#peers.delete(name)
+      this.#toMesh.disconnect(name)
+    }
+  }
+
+  setDataPlane(link: Peer, isOpen: boolean): void {
+    if (isOpen) this.#toDataPlanes.connect(link, senderTo(link, `${this.#deps.id} links`))
+    else this.#toDataPlanes.disconnect(link)
+  }
+
+  /** @param send  reaches whichever control plane this data plane is linked to */
+  setCarrier(send: Send): void {
+    this.#toCarrier.connect('carrier', send)
+  }
+
+  /** Sends an invalidation that a worker has applied. Resolves when its response may go. Never rejects. */
+  async publish(hash: number): Promise<void> {
+    this.counts.sent++
+    await this.#waitFor([this.#toCarrier, this.#toMesh, this.#toDataPlanes].map((to) => to.append([hash])))
+  }
+
+  /** The control plane passes the invalidations of a data plane on as its own. */
+  async receiveFromDataPlane({ hashes, hasGap }: Omit<Batch, 'from'>): Promise<void> {
+    await this.#apply(hashes, hasGap, [this.#toMesh, this.#toDataPlanes])
+  }
+
+  stop(): void {
+    this.#settling?.cancel()
+    this.#peers.clear()
+    for (const stream of [this.#toCarrier, this.#toMesh, this.#toDataPlanes]) stream.stop()
+  }
+
+  async #onBatch({ stream, from, hashes }: z.infer<typeof batch>): Promise<null> {
+    const end = from + hashes.length
+    const hasGap = this.#advance(stream, from, end)
+    this.#record(stream, end)
+    await this.#apply(hashes, hasGap, [this.#toDataPlanes])
+    return null
+  }
+
+  #onEnds(reported: z.infer<typeof ends>): null {
+    const missed = reported.filter(
+      ([stream, end]) => stream !== this.#deps.id && this.#advance(stream, end, end),
+    )
+    if (missed.length > 0) void this.#apply([], true, [this.#toDataPlanes])
+    return null
+  }
+
+  /** Returns true if this node lacks invalidations before `from`. */
+  #advance(stream: string, from: number, end: number): boolean {
+    const applied = this.#applied.get(stream) ?? 0
+    this.#applied.set(stream, Math.max(applied, end))
+    return from > applied
+  }
+
+  async #apply(
+    hashes: readonly number[],
+    hasGap: boolean,
+    next: readonly InvalidationStream[],
+  ): Promise<void> {
+    const { cache } = this.#deps
+    for (const hash of hashes) cache.outdateHash(hash)
+    if (hasGap) {
+      this.counts.gaps++
+      cache.advanceEpoch()
+    } else if (hashes.length === 0) return
+    // Responses of plugins with `invalidation: node` outlast a gap, and need the hashes all the same.
+    await this.#waitFor(next.flatMap((to) => [...(hasGap ? [to.skip()] : []), to.append(hashes)]))
+  }
+
+  async #waitFor(waits: readonly Promise<boolean>[]): Promise<void> {
+    if ((await Promise.all(waits)).includes(false)) this.counts.incomplete++
+  }
+
+  #record(stream: string, end: number): void {
+    const newest = Math.max(end, this.#received.get(stream) ?? 0)
+    this.#received.delete(stream)
+    this.#received.set(stream, newest)
+    if (this.#received.size > reportedMax) this.#received.delete(this.#received.keys().next().value as string)
+    this.#settle()
+  }
+
+  /** Tells the other nodes what this one has received, in case its sender cannot reach them or has ended. */
+  #settle(): void {
+    if (this.#settling) return
+    const received = [...this.#received]
+    this.#settling = this.#deps.clock.after(settleMs, () => {
+      this.#settling = undefined
+      this.#settled = received
+      for (const peer of this.#peers.values()) this.#tellEnds(peer)
+      if (String(received) !== String([...this.#received])) this.#settle()
+    })
+  }
+
+  /**
+   * A call that fails is not repeated: a node that is paused still reads it, and a new connection gets one.
+   */
+  #tellEnds(peer: Peer): void {
+    if (this.#settled.length > 0) peer.call(methods.ends, this.#settled, settleMs).catch(() => undefined)
+  }
+}
+
+function senderTo(peer: Peer, stream: string): Send {
+  return ({ from, hashes }, limitMs) => peer.call(methods.batch, { stream, from, hashes }, limitMs)
+}

@@ -1,0 +1,173 @@
+// Sends numbered invalidations to a set of receivers, and tells when those that keep up have them.
+//
+// All receivers share one bounded log. A receiver that falls behind its start gets a message with a gap.
+import type { Clock, Timer } from '../../base/clock.ts'
+import { nextTurn } from '../../base/event-loop.ts'
+
+export interface Batch {
+  /** The number of invalidations in the stream before these. */
+  readonly from: number
+  /** See `SharedCache.hashOf`. */
+  readonly hashes: number[]
+  /** True if the log no longer has all that this receiver lacks. */
+  readonly hasGap: boolean
+}
+
+/** Resolves when the receiver has applied the batch. It must reject after `limitMs`. */
+export type Send = (batch: Batch, limitMs: number) => Promise<unknown>
+
+interface Receiver {
+  readonly send: Send
+  /** The next batch begins here. */
+  sent: number
+  inFlight: number
+  /** True from a missed wait or a failed call until the next call that succeeds. No write waits for it. */
+  isBehind: boolean
+  /** True if it gets a message even without new invalidations. */
+  isDue: boolean
+  isConnected: boolean
+  retry?: Timer | undefined
+}
+
+interface Wait {
+  readonly end: number
+  readonly pending: Set<Receiver>
+  isComplete: boolean
+  readonly finish: () => void
+}
+
+/** A message of this many invalidations takes 45 kB, so it holds up no other message for long. */
+export const logMax = 4096
+/** With one, a write would wait for up to two round trips. The mesh allows 64 calls for all purposes. */
+const inFlightMax = 4
+const retryMs = 250
+
+export class InvalidationStream {
+  readonly #limitMs: number
+  readonly #clock: Clock
+  readonly #receivers = new Map<unknown, Receiver>()
+  readonly #waits = new Set<Wait>()
+  readonly #log: number[] = []
+  /** The number of invalidations before the log. */
+  #start = 0
+  #nextBatch: Promise<boolean> | undefined
+
+  /** @param limitMs  of each wait */
+  constructor(limitMs: number, clock: Clock) {
+    this.#limitMs = limitMs
+    this.#clock = clock
+  }
+
+  /** Adds or replaces a receiver. It is told where the stream stands, so that it can see a gap. */
+  connect(key: unknown, send: Send): void {
+    this.disconnect(key)
+    const sent = this.#end
+    const receiver = { send, sent, inFlight: 0, isBehind: false, isDue: sent > 0, isConnected: true }
+    this.#receivers.set(key, receiver)
+    if (!this.#nextBatch) this.#sendTo(receiver)
+  }
+
+  disconnect(key: unknown): void {
+    const receiver = this.#receivers.get(key)
+    if (!receiver) return
+    this.#receivers.delete(key)
+    receiver.isConnected = false
+    receiver.retry?.cancel()
+    this.#giveUp(receiver)
+  }
+
+  stop(): void {
+    for (const key of this.#receivers.keys()) this.disconnect(key)
+  }
+
+  /** Resolves with true once each receiver that keeps up has the hashes, or with false if one misses them. */
+  append(hashes: readonly number[]): Promise<boolean> {
+    this.#log.push(...hashes)
+    return this.#sendSoon()
+  }
+
+  /** Makes all receivers see a gap. */
+  skip(): Promise<boolean> {
+    this.#start += this.#log.splice(0).length + 1
+    return this.#sendSoon()
+  }
+
+  get #end(): number {
+    return this.#start + this.#log.length
+  }
+
+  #sendSoon(): Promise<boolean> {
+    this.#nextBatch ??= nextTurn().then(() => {
+      this.#nextBatch = undefined
+      this.#start += this.#log.splice(0, this.#log.length - logMax).length
+      for (const receiver of this.#receivers.values()) this.#sendTo(receiver)
+      return this.#wait()
+    })
+    return this.#nextBatch
+  }
+
+  #wait(): Promise<boolean> | true {
+    const pending = new Set(this.#receivers.values().filter(({ isBehind }) => !isBehind))
+    if (pending.size === 0) return true
+    return new Promise((resolve) => {
+      const finish = () => {
+        timer.cancel()
+        this.#waits.delete(wait)
+        resolve(wait.isComplete)
+      }
+      const wait = { end: this.#end, pending, isComplete: true, finish }
+      const timer = this.#clock.after(this.#limitMs, () => {
+        for (const receiver of pending) this.#giveUp(receiver)
+      })
+      this.#waits.add(wait)
+    })
+  }
+
+  #sendTo(receiver: Receiver): void {
+    const { sent, inFlight, isBehind, isDue, isConnected, retry } = receiver
+    const end = this.#end
+    if (!isConnected || retry || inFlight >= (isBehind ? 1 : inFlightMax) || (sent === end && !isDue)) return
+    const from = Math.max(sent, this.#start)
+    receiver.sent = end
+    receiver.isDue = false
+    receiver.inFlight++
+    void receiver
+      .send({ from, hashes: this.#log.slice(from - this.#start), hasGap: from > sent }, this.#limitMs)
+      .then(
+        () => this.#onAcknowledged(receiver, end),
+        () => this.#onFailed(receiver, sent),
+      )
+      .then(() => {
+        receiver.inFlight--
+        // A wait must exist before its batch can be acknowledged.
+        if (!this.#nextBatch) this.#sendTo(receiver)
+      })
+  }
+
+  #onAcknowledged(receiver: Receiver, end: number): void {
+    if (!receiver.retry) receiver.isBehind = false
+    for (const wait of this.#waits)
+      if (wait.end <= end && wait.pending.delete(receiver) && wait.pending.size === 0) wait.finish()
+  }
+
+  /** The batch may have arrived, but applying it twice does no harm. */
+  #onFailed(receiver: Receiver, from: number): void {
+    if (!receiver.isConnected) return
+    receiver.sent = Math.min(receiver.sent, from)
+    receiver.isDue = true
+    receiver.retry ??= this.#clock.after(retryMs, () => {
+      receiver.retry = undefined
+      if (!this.#nextBatch) this.#sendTo(receiver)
+    })
+    this.#giveUp(receiver)
+  }
+
+  #giveUp(receiver: Receiver): void {
+    receiver.isBehind = true
+    for (const wait of this.#waits) {
+      if (!wait.pending.delete(receiver)) continue
+      wait.isComplete = false
+      if (wait.pending.size === 0) wait.finish()
+    }
+  }
+}

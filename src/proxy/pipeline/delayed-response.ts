@@ -1,0 +1,25 @@
+// Keeps the start of an upstream's response while a plugin delays its head. The upstream is paused at the
+// first chunk, so this holds one read at most.
+import type { ResponseWriter } from './response-writer.ts'
+
+export class DelayedResponse {
+  readonly #chunks: Uint8Array[] = []
+  #trailers: readonly string[] | undefined
+
+  /** Returns false, to pause the upstream. */
+  write(chunk: Uint8Array): false {
+    this.#chunks.push(chunk)
+    return false
+  }
+
+  end(trailers: readonly string[]): void {
+    this.#trailers = trailers
+  }
+
+  /** Returns true if the upstream must be resumed. */
+  passTo(writer: Pick<ResponseWriter, 'write' | 'end'>): boolean {
+    const wantsMore = this.#chunks.length > 0 && writer.write(Buffer.concat(this.#chunks), false)
+    if (this.#trailers) writer.end(this.#trailers)
+    return wantsMore && !this.#trailers
+  }
+}

@@ -1,0 +1,113 @@
+// The response to a write waits until the other nodes have invalidated its URL.
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
+import { expect } from 'chai'
+import { SharedCache, sharedCacheBuffer } from '../../../../src/base/threads/shared-cache.ts'
+import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
+import { Upstream } from '../../../../src/testing/upstream.ts'
+import { TestGateway } from '../../../support/proxy/gateway.ts'
+import { route } from '../../../support/proxy/models.ts'
+import { forEachProtocol } from '../../../support/proxy/protocol-variants.ts'
+import { until } from '../../../support/wait.ts'
+
+forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
+  const json = { 'Content-Type': 'application/json' }
+  let releases: AsyncDisposableStack
+  let gateway: TestGateway
+  let upstream: Upstream
+  let cache: SharedCache
+  /** Each function lets one response go. */
+  let acknowledgements: (() => void)[]
+
+  beforeEach(async () => {
+    releases = new AsyncDisposableStack()
+    cache = new SharedCache(sharedCacheBuffer(2 ** 18))
+    acknowledgements = []
+    upstream = releases.adopt(await new Upstream().start(), (one) => one.stop())
+    const invalidate = () => new Promise<void>((resolve) => acknowledgements.push(resolve))
+    gateway = await new TestGateway({ lane: way.lane, responseCache: cache, invalidate }).start()
+    releases.defer(() => gateway.stop())
+    for (const invalidation of ['cluster', 'node']) {
+      const config = await route.complete('proxy-cache', { strategy: 'memory', invalidation })
+      route.forward(gateway, { path: `/${invalidation}`, url: upstream.url }).addPlugin('proxy-cache', config)
+    }
+    answerWith((response) => response.writeHead(200, json).end('{}'))
+  })
+  afterEach(() => releases.disposeAsync())
+
+  function answerWith(answer: (response: ServerResponse) => void): void {
+    upstream.answer = (request, response) => request.resume().on('end', () => answer(response))
+  }
+
+  const put = (path: string) => way.ask(gateway, path, { method: 'PUT', body: '{}' })
+  const cacheStatusOf = async (path: string) => (await way.ask(gateway, path)).headers['x-cache-status']
+  const openRequests = () => new ProxyCounters(gateway.counters).get('open')
+
+  for (const bytes of [0, 10, 3_000_000])
+    it(`holds a response of ${bytes} bytes back until they have, and then sends all of it`, async () => {
+      const body = 'x'.repeat(bytes)
+      answerWith((response) => response.writeHead(bytes ? 200 : 204).end(body))
+      let hasAnswer = false
+      const answered = put('/cluster').finally(() => {
+        hasAnswer = true
+      })
+      await until(() => acknowledgements.length === 1)
+      await put('/node')
+      expect([hasAnswer, acknowledgements.length]).to.deep.equal([false, 1])
+      acknowledgements[0]?.()
+      expect(String((await answered).body)).to.equal(body)
+    })
+
+  it('does not wait for a write that the service has rejected', async () => {
+    answerWith((response) => response.writeHead(409).end())
+    expect([(await put('/cluster')).status, acknowledgements]).to.deep.equal([409, []])
+  })
+
+  it('responds once, with 502, if the response breaks off meanwhile', async () => {
+    const begun = Promise.withResolvers<ServerResponse>()
+    answerWith((response) => begun.resolve(response.writeHead(200, { 'Content-Length': 10 })))
+    const answered = put('/cluster')
+    const response = await begun.promise
+    response.flushHeaders()
+    await until(() => acknowledgements.length === 1)
+    response.destroy()
+    expect((await answered).status).to.equal(502)
+    acknowledgements[0]?.()
+    await until(() => openRequests() === 0)
+  })
+
+  it('ends the exchange of a client that leaves meanwhile', async () => {
+    const begun = Promise.withResolvers<ServerResponse>()
+    answerWith((response) => response.writeHead(200).write('begun', () => begun.resolve(response)))
+    const { answer, abandon } = way.begin(gateway, '/cluster', { method: 'DELETE' })
+    answer.catch(() => undefined)
+    const closed = once(await begun.promise, 'close')
+    await until(() => acknowledgements.length === 1)
+    abandon()
+    await closed
+    acknowledgements[0]?.()
+    await until(() => openRequests() === 0)
+  })
+
+  it('drops only the responses of such plugins after a gap', async () => {
+    const statuses = async () => [await cacheStatusOf('/cluster'), await cacheStatusOf('/node')]
+    await statuses()
+    expect(await statuses()).to.deep.equal(['Hit', 'Hit'])
+    cache.advanceEpoch()
+    expect(await statuses()).to.deep.equal(['Miss', 'Hit'])
+  })
+
+  const misses = {
+    'an invalidation': () => cache.outdate('test/cluster'),
+    'a gap': () => cache.advanceEpoch(),
+  }
+  for (const [event, happen] of Object.entries(misses))
+    it(`serves no response that was requested before ${event} and arrived after it`, async () => {
+      answerWith((response) => {
+        if (upstream.requests === 1) happen()
+        response.writeHead(200, json).end('{}')
+      })
+      const get = () => cacheStatusOf('/cluster')
+      expect([await get(), await get(), await get()]).to.deep.equal(['Miss', 'Miss', 'Hit'])
+    })
+})
