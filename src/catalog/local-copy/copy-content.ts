@@ -258,13 +258,13 @@ export class CopyContent {
   }
 
   /**
-   * Returns the number of rows in the range that differ from Postgres, and changes nothing. It reads Postgres
-   * only if the digest differs.
+   * Returns the number of rows in the range that differ from Postgres. It reads Postgres only if the digest
+   * differs. A damaged copy is discarded.
    * @throws {CopyUnusable} or the error of that read
    */
   async countDifferences(range: RowRange): Promise<number> {
-    if (await this.read(range.entity, (storage) => hasRange(storage, range))) return 0
     const table = this.#tables.get(range.entity) as TableCopy
+    if ((await this.#readStorage((storage) => hasRange(storage, range))) && table.isComplete) return 0
     const isInRange = (id: string) => range.end === null || id <= range.end
     let count = 0
     let { after } = range

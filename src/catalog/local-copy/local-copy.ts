@@ -334,8 +334,8 @@ export class LocalCopy implements CatalogCopy {
    */
   async verify(range: RowRange): Promise<number> {
     const content = this.#content
-    // The former copy answers for the tables that its successor still lacks.
-    if (!content?.isComplete) throw new CopyUnusable(this.status.reason ?? 'the local copy is being rebuilt')
+    if (!content?.table(range.entity)?.isComplete)
+      throw new CopyUnusable(this.status.reason ?? 'the local copy is being rebuilt')
     const rows = await content.countDifferences(range)
     if (rows === 0) return 0
     content.purge(range.entity)

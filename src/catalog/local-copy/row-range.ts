@@ -6,8 +6,8 @@
 import { hash } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
 import type { Stamped } from '../../base/stamp.ts'
+import { isUuid } from '../../model/tables/uuid.ts'
 import type { CopyCursor, RowRange } from '../../reports/copy-comparison.ts'
-import { idOf } from '../apply.ts'
 import type { CopyReads } from './copy-storage.ts'
 
 /** The page has `size` rows, unless the table ends. */
@@ -16,9 +16,10 @@ export function rangeOf(
   { value: page, stamp }: Stamped<readonly Row[]>,
   size: number,
 ): RowRange {
-  const last = page[size - 1]
+  // No copy has a table with other ids, so its further pages need not be read.
+  const lastId = page[size - 1]?.id
   const digest = digestOf(page.map((row) => JSON.stringify(row)))
-  return { ...from, end: last ? idOf(last) : null, rows: page.length, digest, position: stamp.position }
+  return { ...from, end: isUuid(lastId) ? lastId : null, rows: page.length, digest, position: stamp.position }
 }
 
 export async function hasRange(

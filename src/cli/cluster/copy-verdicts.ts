@@ -4,7 +4,6 @@ import {
   type CopyCursor,
   type CopyStep,
   type CopyStepRequest,
-  type CopyVerdict,
   notCompared,
 } from '../../reports/copy-comparison.ts'
 
@@ -14,7 +13,8 @@ type Verdict = CopyVerdicts[string]
 const absent = notCompared('the node joined or left during the comparison')
 
 /**
- * A node drops out at its first error or obstacle, so a verdict without them covers its whole copy.
+ * A verdict without an error or an obstacle covers the node's whole copy. A node drops out at its first
+ * error.
  * @param limitMs  for each step
  * @param onProgress  gets the number of rows so far
  * @returns a function that gives the verdict of any node
@@ -29,10 +29,12 @@ export async function compareCopies(
   let rows = 0
   try {
     do {
-      const skipped = [...totals].flatMap(([node, total]) => (isOpen(total) ? [] : node))
+      const skipped = [...totals].flatMap(([node, total]) => ('error' in total ? node : []))
       const { next, verdicts, ...read } = await step({ from, skipped, limitMs })
-      if (from) for (const [node, total] of totals) totals.set(node, add(total, verdicts[node] ?? absent))
-      else for (const [node, verdict] of Object.entries(verdicts)) totals.set(node, verdict)
+      for (const node of new Set([...totals.keys(), ...Object.keys(verdicts)])) {
+        const total = totals.get(node) ?? (from ? absent : { rows: 0, wrong: {} })
+        totals.set(node, add(total, verdicts[node] ?? absent))
+      }
       rows += read.rows
       onProgress(rows)
       from = next
@@ -45,14 +47,10 @@ export async function compareCopies(
   return (node) => totals.get(node) ?? absent
 }
 
-function isOpen(verdict: Verdict): verdict is CopyVerdict {
-  return !('error' in verdict) && verdict.obstacle === undefined
-}
-
 function add(total: Verdict, step: Verdict): Verdict {
-  if (!isOpen(total)) return total
+  if ('error' in total) return total
   if ('error' in step) return step
   const wrong = { ...total.wrong }
   for (const [table, rows] of Object.entries(step.wrong)) wrong[table] = (wrong[table] ?? 0) + rows
-  return { ...step, rows: total.rows + step.rows, wrong }
+  return { ...step, ...total, rows: total.rows + step.rows, wrong }
 }

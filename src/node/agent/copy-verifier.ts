@@ -100,7 +100,8 @@ export class CopyVerifier {
         verdict.rows += range.rows
       } catch (error) {
         if (!(error instanceof CopyUnusable)) throw error
-        return { ...verdict, obstacle: describeError(error) }
+        // The other tables may decide requests all the same.
+        verdict.obstacle ??= describeError(error)
       }
     }
     const unread = own.find((name) => !tables.includes(name))

@@ -612,6 +612,17 @@ describe('the local copy', () => {
         expect(await Promise.all(ranges.map((range) => node.copy.verify(range)))).to.deep.equal([0, 0])
       })
 
+      it('compares a table although another one cannot be copied', async () => {
+        datastore.commit(create(token, { ...rowOf(6, { value: 'v' }), id: 1000 }))
+        const node = await filledNode()
+        node.catalog.addEntities([token])
+        await settle()
+        loseDeletion(5)
+        node.follower.apply()
+        const counts = await Promise.all((await readRanges(node)).map((range) => node.copy.verify(range)))
+        expect([counts, await node.find('k5')]).to.deep.equal([[0, 1], null])
+      })
+
       const edits = {
         deleted: (n: number) => remove(credential, key(n)),
         changed: (n: number) => create(credential, key(n, 'other')),

@@ -35,10 +35,14 @@ describe('the verdicts about local copies', () => {
     const { verdictOf, skipped } = await run(
       { rebuilt: wrong, silent: right, away: right },
       { rebuilt: notCompared('it is being rebuilt'), silent: { error: 'silent' }, late: right },
-      { late: right, away: right },
+      { rebuilt: wrong, late: right, away: right },
     )
-    expect(skipped[2]).to.deep.equal(['rebuilt', 'silent', 'away'])
-    expect(verdictOf('rebuilt')).to.deep.equal({ ...wrong, obstacle: 'it is being rebuilt' })
+    expect(skipped[2]).to.deep.equal(['silent'])
+    expect(verdictOf('rebuilt')).to.deep.equal({
+      rows: 20,
+      wrong: { keys: 4 },
+      obstacle: 'it is being rebuilt',
+    })
     expect(verdictOf('silent')).to.deep.equal({ error: 'silent' })
     for (const node of ['away', 'late'])
       expect(verdictOf(node)).to.have.property('obstacle').that.includes('joined or left')
