@@ -42,6 +42,8 @@ export interface CarrierDeps {
   readonly links: CarriedLinks
   /** Returns the name of this node. */
   readonly self: () => string
+  /** See `welcome`. */
+  readonly run?: string
   readonly applied: () => Position
   readonly isAway: () => boolean
   readonly clock: Clock
@@ -172,13 +174,13 @@ export class Carrier {
   }
 
   #welcome(session: Session, version: number): z.infer<typeof welcome> {
-    const { streams, self, isAway } = this.#deps
+    const { streams, self, isAway, run } = this.#deps
     if (version !== linkVersion)
       throw new RpcProtocol(`expected protocol version ${linkVersion}, got ${version}`)
     if (this.#sessions.size > linksMax) throw new RpcBusy(`this node already serves ${linksMax} data planes`)
     streams.markAuthenticated(session.from)
     session.isWelcome = true
-    return { name: self(), hasDatastore: !isAway() }
+    return { name: self(), hasDatastore: !isAway(), run }
   }
 
   /** An invalid message throws, which closes the link. Notices of newer versions are ignored. */

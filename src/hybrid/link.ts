@@ -31,7 +31,12 @@ export const linkMethods = {
 export const linkVersion = 1
 
 export const hello = z.object({ version: z.int() })
-export const welcome = z.object({ name: z.string().max(255), hasDatastore: z.boolean() })
+export const welcome = z.object({
+  name: z.string().max(255),
+  hasDatastore: z.boolean(),
+  /** Differs for each run of each carrier. Versions before 0.9.0 send none. */
+  run: z.string().max(64).optional(),
+})
 export const introduction = z.object({ name: nodeName, life: z.int().nonnegative() })
 
 /** Two pings may be lost. NAT gateways and load balancers keep a connection with this much traffic. */

@@ -41,12 +41,15 @@ const retry: BackoffOptions = { initialMs: 100, maxMs: 5000 }
 const dialLimit = { initialMs: 3000, maxMs: 12_000 }
 
 export class Uplink {
+  /** Called when a link leads to another carrier than the last one, or to a new run of it. */
+  onOtherCarrier: (() => void) | undefined
   readonly #deps: UplinkDeps
   readonly #stopping = new AbortController()
   readonly #firstSearch = Promise.withResolvers<void>()
   /** The present link, and former ones that finish their calls. */
   readonly #links = new Set<CarrierLink>()
   #link: CarrierLink | undefined
+  #carrierRun: string | undefined
   /** Why the node looks for another carrier although it has one. */
   #complaint: 'no-datastore' | 'outdated' | undefined
   /** Why the last dial to each address failed, since the last link was opened. */
@@ -207,6 +210,8 @@ export class Uplink {
     void this.#link?.retire(this.#stopping.signal)
     this.#link = link
     this.#links.add(link)
+    if (link.carrier.run !== this.#carrierRun) this.onOtherCarrier?.()
+    this.#carrierRun = link.carrier.run
     this.#complaint = link.carrier.hasDatastore ? undefined : 'no-datastore'
     if (this.#self) link.connection.notify(linkMethods.introduce, this.#self)
     this.#failures.clear()

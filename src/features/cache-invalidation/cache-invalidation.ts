@@ -24,10 +24,12 @@ export const cacheInvalidation = defineFeature(createInvalidation, [
 function createInvalidation({ agent: { cluster }, workers, datastore, services, life }: FeatureNode) {
   const { clock, random } = services
   const invalidator = new ClusterInvalidator({ cache: workers.responseCache, id: random.uuid(), clock })
-  const { links, sendInvalidations } = datastore
+  const { links, uplink, sendInvalidations } = datastore
   workers.invalidate = (hash) => invalidator.publish(hash)
   cluster.watchPeers((name) => invalidator.setPeer(name, cluster.peer(name)))
   links?.watch((link, isOpen) => invalidator.setDataPlane(link, isOpen))
+  // The new carrier's stream does not show what this node has missed of the last one.
+  if (uplink) uplink.onOtherCarrier = () => workers.responseCache.advanceEpoch()
   if (sendInvalidations)
     invalidator.setCarrier((batch, limitMs) =>
       withTimeout(clock, limitMs, sendInvalidations(batch), () => new Error('no response')),

@@ -17,7 +17,7 @@ export interface Batch {
 export type Send = (batch: Batch, limitMs: number) => Promise<unknown>
 
 interface Receiver {
-  readonly send: Send
+  send: Send
   /** The next batch begins here. */
   sent: number
   inFlight: number
@@ -58,11 +58,12 @@ export class InvalidationStream {
     this.#clock = clock
   }
 
-  /** Adds or replaces a receiver. It is told where the stream stands, so that it can see a gap. */
+  /** Adds a receiver, or replaces its connection. It is told where the stream stands, to see a gap. */
   connect(key: unknown, send: Send): void {
-    this.disconnect(key)
-    const sent = this.#end
-    const receiver = { send, sent, inFlight: 0, isBehind: false, isDue: sent > 0, isConnected: true }
+    const added = { send, sent: this.#end, inFlight: 0, isBehind: false, isDue: false, isConnected: true }
+    const receiver = this.#receivers.get(key) ?? added
+    receiver.send = send
+    receiver.isDue = this.#end > 0
     this.#receivers.set(key, receiver)
     if (!this.#nextBatch) this.#sendTo(receiver)
   }

@@ -28,6 +28,7 @@ export async function openCarrier(node: FeatureNode): Promise<void> {
     calls: createCalls(node, database),
     links,
     self: () => agent.cluster.name,
+    run: node.services.random.uuid(),
     applied: () => agent.events.applied().position,
     isAway: () => agent.isAway(),
     clock,

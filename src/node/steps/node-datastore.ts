@@ -34,7 +34,7 @@ export interface NodeDatastore extends AgentDatastore {
   /** Undefined unless this node is a control plane. */
   readonly links?: CarriedLinks | undefined
   /** Undefined unless this node is a data plane. */
-  readonly uplink?: Pick<Uplink, 'carrier' | 'failure'>
+  readonly uplink?: Pick<Uplink, 'carrier' | 'failure' | 'onOtherCarrier'>
   readonly notes: Notes
   readonly suspects: SuspectRows
   readonly countAll: CountAll

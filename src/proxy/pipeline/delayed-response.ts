@@ -1,8 +1,11 @@
 // Keeps the start of an upstream's response while a plugin delays its head. The upstream is paused at the
 // first chunk, so this holds one read at most.
+import type { UpstreamFailed } from '../http/errors.ts'
 import type { ResponseWriter } from './response-writer.ts'
 
 export class DelayedResponse {
+  /** Set if the response has broken off. The client gets its start all the same, as without the delay. */
+  failure: UpstreamFailed | undefined
   readonly #chunks: Uint8Array[] = []
   #trailers: readonly string[] | undefined
 
@@ -20,6 +23,6 @@ export class DelayedResponse {
   passTo(writer: Pick<ResponseWriter, 'write' | 'end'>): boolean {
     const wantsMore = this.#chunks.length > 0 && writer.write(Buffer.concat(this.#chunks), false)
     if (this.#trailers) writer.end(this.#trailers)
-    return wantsMore && !this.#trailers
+    return wantsMore && !this.#trailers && !this.failure
   }
 }

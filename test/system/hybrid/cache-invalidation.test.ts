@@ -148,6 +148,20 @@ describe('proxy-cache with invalidation: cluster, on three nodes and two data pl
     await untilRead(three, '/far', ofFar)
   })
 
+  it('makes up for a write that a data plane has missed before its control plane restarted', async () => {
+    const [one, two, three, near, far] = nodes
+    await fillAll('/restart')
+    wire.isolate()
+    wire.cut()
+    const version = await write(near, '/restart')
+    // No node of the mesh remembers the invalidation.
+    for (const node of [one, two, three]) node.signal('SIGKILL')
+    for (const node of [one, two, three]) await node.revive()
+    wire.mend()
+    await untilRead(far, '/restart', version)
+    await untilCurrent(one, nodes.length)
+  })
+
   it('answers writes after a node was killed, and invalidates its cache again after its restart', async () => {
     const [, , killed, writer] = nodes
     killed.signal('SIGKILL')

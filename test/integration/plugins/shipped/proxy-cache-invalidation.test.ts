@@ -63,16 +63,19 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
     expect([(await put('/cluster')).status, acknowledgements]).to.deep.equal([409, []])
   })
 
-  it('responds once, with 502, if the response breaks off meanwhile', async () => {
+  it('sends the status of a response that breaks off meanwhile, and then breaks off too', async () => {
     const begun = Promise.withResolvers<ServerResponse>()
-    answerWith((response) => begun.resolve(response.writeHead(200, { 'Content-Length': 10 })))
-    const answered = put('/cluster')
-    const response = await begun.promise
-    response.flushHeaders()
+    answerWith((response) => {
+      response.writeHead(200).flushHeaders()
+      begun.resolve(response)
+    })
+    const { answer } = way.begin(gateway, '/cluster', { method: 'DELETE' })
     await until(() => acknowledgements.length === 1)
-    response.destroy()
-    expect((await answered).status).to.equal(502)
+    await begun.promise.then((response) => response.destroy())
+    await until(() => new ProxyCounters(gateway.counters).get('upstreamOpen') === 0)
     acknowledgements[0]?.()
+    const { status, body } = await answer
+    expect([status, await body.toArray().catch(() => 'broken')]).to.deep.equal([200, 'broken'])
     await until(() => openRequests() === 0)
   })
 
