@@ -6,16 +6,6 @@ import { z } from 'zod'
 export const copyCursor = z.object({ entity: z.string(), after: z.string().nullable() })
 export type CopyCursor = z.infer<typeof copyCursor>
 
-/** The rows of a table with an id above `after` and up to `end`. Null stands for no bound. */
-export const rowRange = copyCursor.extend({
-  end: z.string().nullable(),
-  rows: z.int().nonnegative().max(10_000),
-  digest: z.string(),
-  /** The position at which the rows were read. */
-  position: z.int(),
-})
-export type RowRange = z.infer<typeof rowRange>
-
 /** The result of one node, for one step or for all. */
 export const copyVerdict = z.object({
   /** The rows that were compared. */

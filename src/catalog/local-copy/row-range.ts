@@ -5,14 +5,24 @@
 // reached the page's position. Unequal ones prove nothing, and the node must read that range itself.
 import { hash } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
-import type { Stamped } from '../../base/stamp.ts'
+import type { Position, Stamped } from '../../base/stamp.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
-import type { CopyCursor, RowRange } from '../../reports/copy-comparison.ts'
 import type { CopyReads } from './copy-storage.ts'
+
+/** The rows of a table with an id above `after` and up to `end`. Null stands for no bound. */
+export interface RowRange {
+  readonly entity: string
+  readonly after: string | null
+  readonly end: string | null
+  readonly rows: number
+  readonly digest: string
+  /** The position at which the rows were read. */
+  readonly position: Position
+}
 
 /** The page has `size` rows, unless the table ends. */
 export function rangeOf(
-  from: CopyCursor,
+  from: Pick<RowRange, 'entity' | 'after'>,
   { value: page, stamp }: Stamped<readonly Row[]>,
   size: number,
 ): RowRange {

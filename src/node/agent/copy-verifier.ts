@@ -7,7 +7,7 @@ import type { CopySource } from '../../catalog/catalog-copy.ts'
 import { loggedOf } from '../../catalog/local-copy/copied-rows.ts'
 import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
-import { rangeOf } from '../../catalog/local-copy/row-range.ts'
+import { type RowRange, rangeOf } from '../../catalog/local-copy/row-range.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import { type AskingCluster, isUnknownMethod } from '../../cluster/question.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -16,10 +16,9 @@ import {
   type CopyStep,
   type CopyStepRequest,
   type CopyVerdict,
+  copyCursor,
   copyVerdict,
   notCompared,
-  type RowRange,
-  rowRange,
 } from '../../reports/copy-comparison.ts'
 import type { NodeReply } from '../../reports/node-reports.ts'
 
@@ -37,7 +36,14 @@ const method = 'compare-copy'
 
 /** Wire format: fields may only be added. */
 const question = z.object({
-  ranges: z.array(rowRange),
+  ranges: z.array(
+    copyCursor.extend({
+      end: z.string().nullable(),
+      rows: z.int().min(0).max(10_000),
+      digest: z.string(),
+      position: z.int(),
+    }),
+  ),
   /** The tables that the steps cover together. */
   tables: z.array(z.string()),
   limitMs: z.number(),
