@@ -22,10 +22,14 @@ export interface NewerRows {
 }
 
 export async function requireVersion(db: Kysely<unknown>, rows: NewerRows): Promise<void> {
-  const { version, table, key = 'id', view, subject, condition } = rows
+  const { version, table, key = 'id', view, condition } = rows
   await sql.raw(`create view ${view} as select ${key} from ${table} where ${condition(table)}`).execute(db)
   await sql`insert into required_versions values (${view}, ${version})`.execute(db)
+  await createTriggers(db, rows)
+}
 
+export async function createTriggers(db: Kysely<unknown>, rows: NewerRows): Promise<void> {
+  const { version, table, view, subject, condition } = rows
   const [was, is] = ['old', 'new'].map((row) => `coalesce(${condition(row)}, false)`)
   const [adding, removing] = [`'${version}', '${subject}'`, `'${version}'`]
   const triggers = [
@@ -41,9 +45,13 @@ export async function requireVersion(db: Kysely<unknown>, rows: NewerRows): Prom
   }
 }
 
-export async function dropRequirement(db: Kysely<unknown>, { table, view }: NewerRows): Promise<void> {
+export async function dropRequirement(db: Kysely<unknown>, rows: NewerRows): Promise<void> {
+  await dropTriggers(db, rows)
+  await sql`delete from required_versions where name = ${rows.view}`.execute(db)
+  await sql`drop view ${sql.table(rows.view)}`.execute(db)
+}
+
+export async function dropTriggers(db: Kysely<unknown>, { table, view }: NewerRows): Promise<void> {
   for (const suffix of ['insert', 'enter', 'leave', 'delete'])
     await sql.raw(`drop trigger require_${view}_${suffix} on ${table}`).execute(db)
-  await sql`delete from required_versions where name = ${view}`.execute(db)
-  await sql`drop view ${sql.table(view)}`.execute(db)
 }

@@ -53,6 +53,8 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
         expect(await readConfiguration(node)).to.deep.equal(original)
       }
       if (versions[0] !== versions[1]) await expectVerified(nodes[0])
+      if (versions[index] === version)
+        await expectClusterInvalidation(nodes[index], versions[1 - index] === version)
       expect([...(await traffic.stop()).values()].map(Object.keys)).to.deep.equal([['200'], ['401']])
     })
 
@@ -60,6 +62,12 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
   async function expectVerified({ configPath }: NodeProcess): Promise<void> {
     const output = await runProgram(process.execPath, troopProgram, 'cluster', 'verify', '-c', configPath)
     expect(output).to.match(/all right; copy not compared: .*older than 0\.9\.0/)
+  }
+
+  async function expectClusterInvalidation(node: NodeProcess, isAllowed: boolean): Promise<void> {
+    const plugin = { name: 'proxy-cache', config: { strategy: 'memory', invalidation: 'cluster' } }
+    const { status, text } = await node.askGateway('POST', '/plugins', plugin)
+    expect([status === 201, text.includes('before 0.9.0')], text).to.deep.equal([isAllowed, !isAllowed])
   }
 
   /** Waits until each node lists both as alive, and no further node. */
