@@ -160,11 +160,17 @@ describe('reads of the local copy', () => {
       const entities = [{ name: 'rows', version: 1, columns: [], lookups: [], isComplete: true }]
       // Each commit rewrites one of the parts, and is large enough that SQLite begins a new log after it.
       const [partCount, partRows] = [4, 50]
+      const stateAt = (position: number) => ({
+        id: 'busy',
+        stamp: { position, digest: '' },
+        rows: 0,
+        entities,
+      })
       const commit = (position: number) => {
         const row = { image: JSON.stringify({ position, filling: 'x'.repeat(90_000) }), keys: [] }
         const ids = Array.from({ length: partRows }, (_, i) => `${position % partCount} ${i}`)
         const writes = ids.map((id) => ({ entity: 'rows', id, row }))
-        return storage.commit({ id: 'busy', stamp: { position, digest: '' }, rows: 0, entities }, writes)
+        return storage.commit(stateAt(position), writes, position > 1 ? stateAt(position - 1) : undefined)
       }
       let position = 0
       while (position < partCount) await commit(++position)
