@@ -388,6 +388,8 @@ describe('Postgres database', () => {
     const database = open({ user: 'few', password: 'few', poolSize: 4 })
     const sleep = () => sql`select pg_sleep(0.01)`.execute(database.primary)
     const many = () => Promise.all(Array.from({ length: 8 }, sleep))
+    // Postgres may refuse all of several logins that compete for the last connection.
+    await sleep()
     await many()
     // A connection counts as used until the server has refused it.
     await until(() => database.pools().primary?.inUse === 0)

@@ -74,6 +74,9 @@ function usedBytes(): number {
   return process.memoryUsage().heapUsed
 }
 
+// Memory from the start of the process can be freed during the first measurement, which makes it too low.
+measure('credentials', 'parsed')
+
 const uses: HeapUse[] = []
 for (const kind of Object.keys(kinds))
   for (const made of ['parsed', 'cloned'] as const) uses.push(measure(kind, made))
