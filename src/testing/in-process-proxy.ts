@@ -84,7 +84,7 @@ export interface InProcessProxyOptions {
   readonly trust?: Pick<NodeHost, 'authorities' | 'verifiesLogReceivers' | 'outgoingProxy'> | undefined
   /** Default: proxy-cache has its own memory. */
   readonly responseCache?: NodeHost['responseCache'] | undefined
-  /** Stands for the other nodes, whose caches a write invalidates. */
+  /** A test double for cluster-wide proxy-cache invalidation. */
   readonly invalidate?: NodeHost['invalidate']
   /** The settings `lua.*`. */
   readonly lua?: NodeHost['lua'] | undefined

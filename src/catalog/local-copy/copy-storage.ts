@@ -85,7 +85,7 @@ export interface CopyRows {
   /**
    * Stores the state and the writes, in their order, as a whole or not at all. Resolves once they are
    * durable.
-   * @param follows  the last commit, which the storage must have. Only the first commit of a copy has none.
+   * @param follows  the `CopyVersion` that the storage must be at. Undefined for a copy's first commit.
    */
   commit(state: StoredCopy, writes: readonly RowWrite[], follows?: CopyVersion): Promise<void>
   /**

@@ -28,7 +28,7 @@ function createInvalidation({ agent: { cluster }, workers, datastore, services, 
   workers.invalidate = (hash) => invalidator.publish(hash)
   cluster.watchPeers((name) => invalidator.setPeer(name, cluster.peer(name)))
   links?.watch((link, isOpen) => invalidator.setDataPlane(link, isOpen))
-  // The new carrier's stream does not show what this node has missed of the last one.
+  // Another control plane's stream cannot replay missed invalidations, so purge the response cache.
   if (uplink) uplink.onOtherCarrier = () => workers.responseCache.advanceEpoch()
   if (sendInvalidations)
     invalidator.setCarrier((batch, limitMs) =>

@@ -147,7 +147,7 @@ export class ClusterInvalidator {
     this.#settle()
   }
 
-  /** Tells the other nodes what this one has received, in case its sender cannot reach them or has ended. */
+  /** Reports received invalidations to the peers, in case the sender is partitioned or has stopped. */
   #settle(): void {
     if (this.#settling) return
     const received = [...this.#received]

@@ -1,4 +1,4 @@
-// Sends numbered invalidations to a set of receivers, and tells when those that keep up have them.
+// Sends proxy-cache invalidations in sequence, and waits for every receiver that is not lagging.
 //
 // All receivers share one bounded log. A receiver that falls behind its start gets a message with a gap.
 import type { Clock, Timer } from '../../base/clock.ts'

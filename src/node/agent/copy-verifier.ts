@@ -24,7 +24,7 @@ import type { NodeReply } from '../../reports/node-reports.ts'
 
 export interface CopyVerifierDeps {
   readonly source: Pick<CopySource, 'entities' | 'read'>
-  /** Undefined if this node keeps none. */
+  /** Undefined if this node has no local copy. */
   readonly copy: Pick<LocalCopy, 'verify'> | undefined
   readonly cluster: AskingCluster
   readonly waitForPosition: (position: Position, limitMs: number) => Promise<void>
