@@ -14,7 +14,7 @@ import { troopProgram } from '../support/node/bundle.ts'
 import type { NodeProcess } from '../support/node/node-process.ts'
 import { Planes } from '../support/node/planes.ts'
 import { MockProvider } from '../support/plugins/mock-provider.ts'
-import { buildGoProgram } from '../support/programs/go-program.ts'
+import { buildGoProgram, sharedBuildCache } from '../support/programs/go-program.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { runProgram } from '../support/programs/run-program.ts'
 import { GrpcClient, GrpcServer } from '../support/proxy/grpc-server.ts'
@@ -462,7 +462,7 @@ describe('plugin servers', () => {
     const own = await group.start()
     const reader = new Reader({
       dir: own.dir,
-      env: { ...process.env, TROOP_CONFIG: own.configPath },
+      env: { ...process.env, ...sharedBuildCache, TROOP_CONFIG: own.configPath },
       localize: (page) =>
         page
           .replaceAll('http://127.0.0.1:8000', own.proxy)

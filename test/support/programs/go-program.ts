@@ -9,6 +9,9 @@ import { root } from '../sources.ts'
 /** As in .ci/programs.sh. Without inlining and debug information, a first build takes a third less time. */
 const flags = ['-buildvcs=false', '-gcflags=all=-l -dwarf=false', '-ldflags=-w']
 
+/** Lets any `go build` use the packages that the builds of this file have compiled. */
+export const sharedBuildCache = { GOFLAGS: flags.map((flag) => `'${flag}'`).join(' ') }
+
 /**
  * Resolves with the path of the program. The first build on a machine downloads the modules and takes
  * minutes. Later ones use Go's cache.
