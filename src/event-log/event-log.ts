@@ -72,4 +72,17 @@ export interface Subscriber {
    * @throws {DatastoreAway} then the reload is repeated
    */
   load(reason: string): Promise<Stamp>
+  /**
+   * Fetches the rows of a node that is ahead, while the datastore is away. Returns undefined if there is no
+   * such node. Must not reject.
+   * @param canApply  false if a full reload is due, so that events are of no use
+   */
+  fetchSnapshot?: ((canApply: boolean) => Promise<Snapshot | undefined>) | undefined
+}
+
+/** All rows of another node, which are not in use yet. */
+export interface Snapshot {
+  /** Like `Subscriber.load`. */
+  load(): Promise<Stamp>
+  discard(): void
 }

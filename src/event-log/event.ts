@@ -50,6 +50,12 @@ export function parseChange({ body }: LogEvent, keyring: Keyring): RowChange {
   return { ...change, old: open(change.old), new: open(change.new) }
 }
 
+/** Reads `at`, which Postgres prints first, without parsing a long body. */
+export function committedAt({ body }: LogEvent): number | undefined {
+  const at = /^\{"at": (\d+)/.exec(body)?.[1]
+  return at === undefined ? undefined : Number(at)
+}
+
 /** Returns true if the event requires a full reload. The text search avoids parsing all other bodies. */
 export function isReset({ body }: LogEvent): boolean {
   return body.includes('"reset"') && (JSON.parse(body) as RowChange).operation === 'reset'

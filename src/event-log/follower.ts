@@ -12,7 +12,7 @@ import { asOutage } from '../datastore/postgres/outage.ts'
 import { extendsChain } from './digest.ts'
 import { NotReached, OtherHistory } from './errors.ts'
 import { isReset, type LogEvent, transactionsOf } from './event.ts'
-import type { DeliveryPath, EventLog, Page, Subscriber } from './event-log.ts'
+import type { DeliveryPath, EventLog, Page, Snapshot, Subscriber } from './event-log.ts'
 import { RefusedReads } from './refused-reads.ts'
 
 export interface FollowerDeps {
@@ -298,6 +298,7 @@ export class Follower {
         else if (retries++ > 0) await this.#backOff(retries)
         this.#failure = undefined
       } catch (error) {
+        if (this.#deps.subscriber.fetchSnapshot && asOutage(error) && (await this.#loadSnapshot())) continue
         this.#failure = error
         this.#logFailure(error, retries)
         if (this.#isStuck(error)) await this.#reloadIfPossible()
@@ -334,16 +335,36 @@ export class Follower {
     }
   }
 
-  async #load(reason: string): Promise<void> {
+  /** Returns true if this node has moved to the position of another one. Never rejects. */
+  async #loadSnapshot(): Promise<boolean> {
+    const { subscriber, logger } = this.#deps
+    const applied = this.#applied
+    const snapshot = applied !== beforeFirstLoad && (await subscriber.fetchSnapshot?.(!this.#mustLoad()))
+    if (!snapshot) return false
+    // Pushes that have come during the transfer may be newer than the snapshot, or of another history.
+    if (this.#applied !== applied || this.#state !== 'following') {
+      snapshot.discard()
+      return false
+    }
+    try {
+      await this.#load('snapshot', snapshot)
+      return true
+    } catch (error) {
+      logger.warn('snapshot not loaded', { error })
+      return false
+    }
+  }
+
+  async #load(reason: string, snapshot?: Snapshot): Promise<void> {
     const before = this.#applied.position
     this.#loadReason = undefined
     this.#loading = true
     try {
-      const stamp = await this.#deps.subscriber.load(reason)
+      const stamp = await (snapshot ? snapshot.load() : this.#deps.subscriber.load(reason))
       if (this.#state !== 'following') return
       this.#loading = false
       this.#wanted = logEnd
-      this.#due = 0
+      if (!snapshot) this.#due = 0
       this.#expectedDigests.clear()
       this.#pastDigests.clear()
       this.#counts.loads[reason] = (this.#counts.loads[reason] ?? 0) + 1

@@ -56,7 +56,7 @@ const floor = z.object({
 const sponsorTerms = z.object({
   circumstances: z.record(word, z.string().max(4096)),
   mode: z.enum(['counted', 'always']),
-  held: z.object({ cluster: word, stamp, isEmpty: z.boolean() }).optional(),
+  held: z.object({ cluster: word, stamp, isEmpty: z.boolean(), seenAt: z.number().optional() }).optional(),
 })
 const countRequest = z.object({
   table: word,

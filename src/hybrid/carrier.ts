@@ -174,13 +174,13 @@ export class Carrier {
   }
 
   #welcome(session: Session, version: number): z.infer<typeof welcome> {
-    const { streams, self, isAway, run } = this.#deps
+    const { streams, self, isAway, run, applied } = this.#deps
     if (version !== linkVersion)
       throw new RpcProtocol(`expected protocol version ${linkVersion}, got ${version}`)
     if (this.#sessions.size > linksMax) throw new RpcBusy(`this node already serves ${linksMax} data planes`)
     streams.markAuthenticated(session.from)
     session.isWelcome = true
-    return { name: self(), hasDatastore: !isAway(), run }
+    return { name: self(), hasDatastore: !isAway(), run, position: applied() }
   }
 
   /** An invalid message throws, which closes the link. Notices of newer versions are ignored. */

@@ -144,7 +144,10 @@ export function remoteWriter(calls: Calls, reach: (position: Position) => Promis
   }
 }
 
-export function remoteSponsor(calls: Calls, uplink: Pick<Uplink, 'relink'>): RemoteSponsoring {
+export function remoteSponsor(
+  calls: Calls,
+  uplink: Pick<Uplink, 'relink' | 'isStuckBefore'>,
+): RemoteSponsoring {
   return {
     offer: (terms) =>
       calls.call('sponsor.offer', [terms]).catch((error) => {
@@ -153,9 +156,11 @@ export function remoteSponsor(calls: Calls, uplink: Pick<Uplink, 'relink'>): Rem
       }),
     page: ({ name }, page) => calls.call('sponsor.page', [name, page] as Arguments<'sponsor.page'>),
     accept: (...args) => calls.call('sponsor.accept', args),
-    eventsAfter: async ({ position, digest }) =>
-      (await calls.call('log.fetch', [{ position, digest }])).events,
+    eventsAfter: ({ position, digest }) => calls.call('log.fetch', [{ position, digest }]),
     tryAnother: () => uplink.relink(),
+    seekAhead(isStuckBefore) {
+      uplink.isStuckBefore = isStuckBefore
+    },
   }
 }
 

@@ -1,7 +1,7 @@
-// What a data plane asks a control plane in order to start from its local copy. A text in the place of a
-// result is the reason for a refusal, as a clause about the control plane.
+// What a data plane asks a control plane in order to start or catch up from its local copy. A text in the
+// place of a result is the reason for a refusal, as a clause about the control plane.
 import type { Row } from '../base/json.ts'
-import type { Stamp, Stamped } from '../base/stamp.ts'
+import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import type { NodeIdentity } from '../cluster/membership/registry.ts'
 import type { KeyPage } from '../datastore/rows/store.ts'
 import type { LogEvent } from '../event-log/event.ts'
@@ -12,8 +12,17 @@ export interface SponsorTerms {
   readonly circumstances: Readonly<Record<string, string>>
   /** Its `cluster.start_without_postgres`. */
   readonly mode: 'counted' | 'always'
-  /** What its last run has acknowledged. Undefined for its first run. */
-  readonly held?: { readonly cluster: string; readonly stamp: Stamp; readonly isEmpty: boolean } | undefined
+  /** Undefined for its first run. */
+  readonly held?: HeldPosition | undefined
+}
+
+/** What a data plane has applied, or what its last run has acknowledged. */
+export interface HeldPosition {
+  readonly cluster: string
+  readonly stamp: Stamp
+  readonly isEmpty: boolean
+  /** See `HistoryTime`. */
+  readonly seenAt?: number | undefined
 }
 
 export interface SponsorOffer {
@@ -22,6 +31,10 @@ export interface SponsorOffer {
   readonly cluster: string
   /** The sponsor has acknowledged nothing after it. */
   readonly stamp: Stamp
+  /** See `HistoryTime`. */
+  readonly seenAt: number
+  /** True if the sponsor has found `SponsorTerms.held` in its own history. */
+  readonly isSameHistory: boolean
   /** The active key of the keyring. */
   readonly keyId?: string | undefined
   /** Writes count the sponsor for at least this long. */
@@ -42,8 +55,10 @@ export interface Sponsoring {
 
 /** The data plane's side. */
 export interface RemoteSponsoring extends Sponsoring {
-  /** Calls `log.fetch`. The result is empty if no control plane has these events in memory. */
-  eventsAfter(stamp: Stamp): Promise<readonly LogEvent[]>
+  /** Calls `log.fetch`. `events` is empty if no control plane has them in memory. */
+  eventsAfter(stamp: Stamp): Promise<{ readonly events: readonly LogEvent[]; readonly applied: Position }>
   /** Opens a new link, which may lead to another control plane. */
   tryAnother(): void
+  /** Sets `Uplink.isStuckBefore`. */
+  seekAhead(isStuckBefore: (position: Position) => boolean): void
 }

@@ -1,5 +1,5 @@
-// Keeps a data plane linked to one carrier. It prefers one that reaches Postgres, and opens the next link
-// before it closes the last.
+// Keeps a data plane linked to one carrier. It prefers one that reaches Postgres, or else has changes that
+// the node lacks, and opens the next link before it closes the last.
 import { z } from 'zod'
 import { type BackoffOptions, backoffMs } from '../base/backoff.ts'
 import type { Clock } from '../base/clock.ts'
@@ -9,6 +9,7 @@ import type { Address } from '../base/net/address.ts'
 import type { Random } from '../base/random.ts'
 import { RpcClosed } from '../base/rpc/errors.ts'
 import type { RpcConnection, RpcHandler } from '../base/rpc/rpc.ts'
+import type { Position } from '../base/stamp.ts'
 import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
 import { DatastoreAway } from '../datastore/postgres/errors.ts'
 import type { Subscribe } from '../event-log/notification-listener.ts'
@@ -39,8 +40,12 @@ const retry: BackoffOptions = { initialMs: 100, maxMs: 5000 }
  * fails. Otherwise a control plane with a long queue of handshakes would only ever reach abandoned ones.
  */
 const dialLimit = { initialMs: 3000, maxMs: 12_000 }
+/** A change that the present carrier has not passed on after this time is not merely on its way. */
+const overdueMs = 1000
 
 export class Uplink {
+  /** Returns true if the node lacks this position, and is not about to get it. */
+  isStuckBefore: ((position: Position) => boolean) | undefined
   /** Called when a link leads to another carrier than the last one, or to a new run of it. */
   onOtherCarrier: (() => void) | undefined
   readonly #deps: UplinkDeps
@@ -201,8 +206,14 @@ export class Uplink {
       receive: (method, params) => isPresent() && this.#receive(method, params),
     })
     const isBetter = !this.#link || this.#complaint === 'outdated' || link.carrier.hasDatastore
-    if (isBetter && !this.#isContent) this.#adopt(link)
+    if ((isBetter || (await this.#isAhead(link))) && !this.#isContent) this.#adopt(link)
     else void link.connection.stop()
+  }
+
+  async #isAhead({ carrier: { run, position = 0 } }: CarrierLink): Promise<boolean> {
+    if (run === this.#carrierRun || !this.isStuckBefore?.(position)) return false
+    await this.#deps.clock.sleep(overdueMs, this.#stopping.signal)
+    return this.isStuckBefore(position)
   }
 
   #adopt(link: CarrierLink): void {

@@ -11,5 +11,7 @@ export const copyState = z.object({
    * back.
    */
   resumedMs: z.number().exactOptional(),
+  /** Why a data plane stays behind its control plane during an outage. */
+  behind: z.string().exactOptional(),
 })
 export type CopyState = z.infer<typeof copyState>

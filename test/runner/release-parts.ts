@@ -75,7 +75,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: [
       'clients/{sick-postgres,unusable-postgres,postgres-full,restores,emptied-database,former-copy,restarts}',
       'system/catalog/{resume,full-disk}',
-      'system/hybrid/sponsored-writes',
+      'system/hybrid/{sponsored-writes,catch-up}',
       'system/settings/postgres-roles',
     ],
   },

@@ -5,6 +5,7 @@ import { ambushes } from './ambushes.ts'
 import { copyFaults } from './copy-faults.ts'
 import { crowdFaults } from './crowd-faults.ts'
 import { fleetFaults } from './fleet-faults.ts'
+import { lagFaults } from './lag-faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { datastoreHost } from './session.ts'
@@ -362,6 +363,7 @@ export const faultSpecs = {
   ...fleetFaults,
   ...crowdFaults,
   ...sponsorFaults,
+  ...lagFaults,
   ...tamperFaults,
 } as const satisfies Readonly<Record<string, FaultSpec>>
 

@@ -68,6 +68,13 @@ export class Network {
     }
   }
 
+  /** True if nothing is lost or delayed between two machines. */
+  isClear(one: string, other: string): boolean {
+    return [this.#way(one, other), this.#way(other, one)].every(
+      ({ cuts, slowMs }) => cuts === 0 && slowMs < 1,
+    )
+  }
+
   /** Breaks the connections between two machines; each end learns it by itself. */
   reset(one: string, other: string): void {
     for (const stream of [...this.#streams]) {

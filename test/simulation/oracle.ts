@@ -15,6 +15,7 @@ import { CountOracle } from './count-oracle.ts'
 import type { State } from './datastore.ts'
 import { copyOf, keysOf } from './forms.ts'
 import { ticket } from './hybrid.ts'
+import { LagOracle } from './lag-oracle.ts'
 import type { SimulatedNode } from './node.ts'
 import { RegistrationOracle } from './registration-oracle.ts'
 import type { Question } from './request.ts'
@@ -49,6 +50,7 @@ export type Claim =
   | 'once'
   | 'order'
   | 'counted'
+  | 'current'
   | 'remembered'
   | 'sponsored'
   | 'closed'
@@ -121,6 +123,7 @@ export class Oracle {
   violation: Violation | undefined
   readonly restarts: RestartOracle
   readonly restores: RestoreOracle
+  readonly #lags: LagOracle
   readonly sponsors: SponsorOracle
   readonly #counts: CountOracle
   readonly #remembered: RegistrationOracle
@@ -143,6 +146,7 @@ export class Oracle {
     this.#world = world
     this.restarts = new RestartOracle(world)
     this.restores = new RestoreOracle(world)
+    this.#lags = new LagOracle(world)
     this.sponsors = new SponsorOracle(world)
     this.#counts = new CountOracle(world)
     this.#remembered = new RegistrationOracle(world)
@@ -682,6 +686,8 @@ export class Oracle {
       return this.fail('C1', `${node.label} jumped to ${position}, which the log never had`)
     }
     this.restores.checkLoad(node, record.states.at(-1), state)
+    const isSnapshot = record.loadReason === 'snapshot'
+    if (isSnapshot) this.#lags.checkSnapshot(node, record.states.at(-1) as State, state)
     if (record.loadReason === 'other-history' || record.loadReason === 'pruned')
       this.#remembered.onOtherHistory(node, state)
     record.lastJump = { from: record.states.at(-1), atMs: this.#world.scheduler.now }
@@ -689,7 +695,7 @@ export class Oracle {
     record.loads++
     // All was deleted, and is read anew in any case.
     record.joined = undefined
-    if (hasLoadedFromDatastore(record)) this.restarts.onLoaded(node, state)
+    if (isSnapshot || hasLoadedFromDatastore(record)) this.restarts.onLoaded(node, state)
     if (node.servesSinceMs !== undefined) this.restarts.checkAcknowledged(node, state)
     this.#world.trace.say(node.label, `has loaded everything at ${position}`)
   }

@@ -8,6 +8,7 @@ import { copyFaults } from './copy-faults.ts'
 import { crowdFaults } from './crowd-faults.ts'
 import { type FaultKind, type FaultSpec, faultKinds, faultSpecs } from './faults.ts'
 import { fleetFaults } from './fleet-faults.ts'
+import { lagFaults } from './lag-faults.ts'
 import type { CopySettings, NodeSettings } from './node.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { routeWeights } from './routes.ts'
@@ -90,6 +91,11 @@ const addedGroups: readonly FaultGroup[] = [
     share: ({ dataPlanes, settings }) => (dataPlanes && settings.copy ? 0.7 : 0),
   },
   { name: 'tampering', faults: tamperFaults, share: ({ settings }) => (settings.copy ? 0.4 : 0) },
+  {
+    name: 'lags',
+    faults: lagFaults,
+    share: ({ dataPlanes, settings }) => (dataPlanes && settings.copy ? 0.3 : 0),
+  },
 ]
 
 export function planOf(options: PlanOptions): Plan {
@@ -255,7 +261,7 @@ function someRestoreFaults(random: Random, isRefusing: boolean): FaultKind[] {
 function copySettingsOf(random: Random, { faults = [], hybrid }: PlanOptions): CopySettings | undefined {
   if (
     random.fraction() < 0.5 &&
-    !faults.some((kind) => kind in { ...copyFaults, ...sponsorFaults, ...tamperFaults })
+    !faults.some((kind) => kind in { ...copyFaults, ...sponsorFaults, ...tamperFaults, ...lagFaults })
   )
     return undefined
   const settings = {

@@ -37,10 +37,10 @@ export class RestoreOracle {
     this.#startOf(node).registrations.add(outcome)
   }
 
-  /** A data plane gives up its own copy for that of a sponsor. */
+  /** A data plane fetches the copy of a control plane. Only one that has loaded its own may keep that. */
   onTransfer(node: SimulatedNode): void {
     const { label } = node
-    if (this.#hasValidCopy(node))
+    if (node.applied.position < 0 && this.#hasValidCopy(node))
       this.#world.oracle.fail('start', `${label} has a valid copy, and fetches one`)
     this.#starts.set(node, { ...this.#startOf(node), copy: undefined })
   }

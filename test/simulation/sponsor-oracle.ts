@@ -31,8 +31,9 @@ export class SponsorOracle {
     const what = `${node.label} serves at ${state.position} without a registration`
     if (node.settings.onStale === 'refuse') return oracle.fail('refuse', `${what}, although it must refuse`)
     const sponsor = this.#sponsors.get(name)
+    if (node.settings.copy?.start === 'always') return
     if (!sponsor) return oracle.fail('sponsored', `${what}, and without a sponsor`)
-    if (node.settings.copy?.start === 'always' || this.#isExcused(sponsor, node)) return
+    if (this.#isExcused(sponsor, node)) return
     const missed = oracle.restarts.findMissed(state)
     if (missed) oracle.fail('sponsored', `${what}; ${missed.position} was complete`)
   }

@@ -48,6 +48,14 @@ export class SimulatedCopyStorage implements CopyStorage {
     find: async (...query) => findIn(existing(await this.#read()), ...query),
     page: async (...range) => pageOf(existing(await this.#read()), ...range),
   }
+  readonly incoming: CopyRows = {
+    commit: (...commit) =>
+      this.#inOrder(async () => {
+        this.#incoming = await this.#commitBeside(this.#incoming, ...commit)
+      }),
+    find: async (...query) => findIn(await this.#readIncoming(), ...query),
+    page: async (...range) => pageOf(await this.#readIncoming(), ...range),
+  }
   readonly #disk: Disk
   readonly #process: Process
   readonly #watcher: CopyWatcher
@@ -57,6 +65,7 @@ export class SimulatedCopyStorage implements CopyStorage {
    * same.
    */
   #successor: { file?: CopyFile } | undefined
+  #incoming: CopyFile | undefined
   /** The inode of the copy that this process has opened. */
   #inode: number | undefined
   readonly #chance: () => number
@@ -107,9 +116,17 @@ export class SimulatedCopyStorage implements CopyStorage {
     })
   }
 
-  promote(keepsFormer: boolean): Promise<string | undefined> {
+  clearIncoming(): Promise<void> {
+    return this.#inOrder(() => {
+      this.#incoming = undefined
+      return this.#disk.access(this.#process, 'copy', 'write')
+    })
+  }
+
+  promote(keepsFormer: boolean, which = 'successor'): Promise<string | undefined> {
     return this.#inOrder(async () => {
-      const [former, successor] = [this.#disk.peek<CopyFile>('copy'), existing(this.#successor?.file)]
+      const former = this.#disk.peek<CopyFile>('copy')
+      const successor = existing(which === 'incoming' ? this.#incoming : this.#successor?.file)
       if (former && !keepsFormer) this.#watcher.onDelete(former, successor)
       await this.#disk.write(this.#process, 'copy', successor)
       this.#successor = undefined
@@ -123,11 +140,7 @@ export class SimulatedCopyStorage implements CopyStorage {
   commit(state: StoredCopy, writes: readonly RowWrite[], follows?: CopyVersion): Promise<void> {
     return this.#inOrder(async () => {
       if (!this.#successor) return this.#commitCopy(state, writes, follows)
-      requireVersion(this.#successor.file?.state, follows)
-      const file = { state, tables: written(this.#successor.file?.tables, writes) }
-      this.#watcher.onCommit(file)
-      await this.#disk.access(this.#process, 'copy', 'write')
-      this.#successor = { file }
+      this.#successor = { file: await this.#commitBeside(this.#successor.file, state, writes, follows) }
     })
   }
 
@@ -151,6 +164,24 @@ export class SimulatedCopyStorage implements CopyStorage {
     this.#watcher.onCommit(file)
     await this.#disk.write(this.#process, 'copy', file)
     await this.#disk.flush(this.#process, 'copy')
+  }
+
+  async #commitBeside(
+    before: CopyFile | undefined,
+    ...[state, writes, follows]: Parameters<CopyRows['commit']>
+  ): Promise<CopyFile> {
+    requireVersion(before?.state, follows)
+    const file = { state, tables: written(before?.tables, writes) }
+    this.#watcher.onCommit(file)
+    await this.#disk.access(this.#process, 'copy', 'write')
+    return file
+  }
+
+  #readIncoming(): Promise<CopyFile> {
+    return this.#inOrder(async () => {
+      await this.#disk.access(this.#process, 'copy', 'read')
+      return existing(this.#incoming)
+    })
   }
 
   #read(): Promise<CopyFile | undefined> {

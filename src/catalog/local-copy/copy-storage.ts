@@ -59,6 +59,8 @@ export type CopyReads = Pick<CopyRows, 'find' | 'page'>
 export interface CopyStorage extends CopyRows {
   /** The copy that the successor will replace. */
   readonly former: CopyRows
+  /** The copy that is being received from another node. The other calls do not see it. */
+  readonly incoming: CopyRows
   /**
    * Returns the state of the last commit, or undefined if there is no copy. It ignores a successor, and
    * rejects if the copy's key is missing, or its file is damaged.
@@ -74,11 +76,14 @@ export interface CopyStorage extends CopyRows {
   connect(): ReaderPort
   /** Begins an empty successor, and deletes an earlier one. It closes all ports of `connect` first. */
   beginSuccessor(): Promise<void>
+  /** Deletes `incoming`, whose next commit begins a new copy. */
+  clearIncoming(): Promise<void>
   /**
-   * Makes the successor the copy. After a crash at any moment, one of the two is the copy.
+   * Makes the successor the copy, or `incoming` in its place. After a crash at any moment, the storage has
+   * either that or the former copy.
    * @returns the place of the former copy, if it was set aside
    */
-  promote(keepsFormer: boolean): Promise<string | undefined>
+  promote(keepsFormer: boolean, which?: 'successor' | 'incoming'): Promise<string | undefined>
 }
 
 export interface CopyRows {

@@ -111,8 +111,8 @@ export class LocalCopy implements CatalogCopy {
   /** Resolves once all closed copies have finished their commits. A new copy must not begin before. */
   #released: Promise<void> = Promise.resolve()
   #differences = 0
-  /** True if the copy on the disk has come from another node in this run. */
-  #isSeeded = false
+  /** True if the copy on the disk has come from another node, and this one has not loaded it. */
+  #isUnusedSnapshot = false
   #isStopped = false
 
   constructor(options: LocalCopyOptions) {
@@ -159,9 +159,12 @@ export class LocalCopy implements CatalogCopy {
    * @throws {CopyUnusable}
    */
   inspect(only?: readonly string[]): Promise<StoredCopy | undefined> {
-    return this.#options.storage.readState(only).catch((cause) => {
-      throw new CopyUnusable('the local copy cannot be read', cause)
-    })
+    // A promotion that has timed out may still be running.
+    return this.#released
+      .then(() => this.#options.storage.readState(only))
+      .catch((cause) => {
+        throw new CopyUnusable('the local copy cannot be read', cause)
+      })
   }
 
   begin(source: CopySource): void {
@@ -196,22 +199,49 @@ export class LocalCopy implements CatalogCopy {
   }
 
   /**
-   * Replaces the copy on the disk by that of another node, before the first load. No log can tell whether the
-   * former copy has changes that the new one lacks, so it is set aside.
+   * Fetches the copy of another node. This node's own copy stays as it is until `adopt`.
    * @throws {CopyUnusable} or the error of the storage
    */
-  async seed(origin: CopyOrigin): Promise<CopyVersion> {
-    const { storage, clock, logger } = this.#options
-    const prepared = this.#released.then(() => storage.beginSuccessor())
-    const seeding = new Seeding(this.#depsFor(undefined), origin, prepared)
-    await seeding.fill().finally(() => this.#release(seeding.content.close()))
+  async receive(origin: CopyOrigin): Promise<CopyVersion> {
+    const { storage } = this.#options
+    const deps = { ...this.#depsFor(undefined), storage: storage.incoming }
+    const seeding = new Seeding(deps, origin, storage.clearIncoming())
+    try {
+      await seeding.fill()
+    } catch (error) {
+      void seeding.content.close()
+      this.dropReceived()
+      throw error
+    }
+    void seeding.content.close()
     const { id, stamp } = seeding.content
-    const promoted = this.#released.then(() => storage.promote(!this.#isSeeded))
+    return { id, stamp }
+  }
+
+  dropReceived(): void {
+    // The next transfer reports a disk that fails.
+    this.#options.storage.clearIncoming().catch(() => undefined)
+  }
+
+  /**
+   * Replaces the copy on the disk by the received one. The catalog must load from it next.
+   * @param isSameHistory  unless that is certain, the former copy may have changes that the new one lacks,
+   *   and is set aside
+   * @throws {CopyUnusable} or the error of the storage
+   */
+  async adopt(isSameHistory: boolean): Promise<void> {
+    const { storage, clock, logger } = this.#options
+    this.#closeContent()
+    this.#closeFormer()
+    const keepsFormer = !isSameHistory && !this.#isUnusedSnapshot
+    const promoted = this.#released.then(async () => {
+      await storage.beginSuccessor()
+      return storage.promote(keepsFormer, 'incoming')
+    })
     this.#released = Promise.allSettled([promoted]).then(() => undefined)
     const folder = await withTimeout(clock, promotionLimitMs, promoted, diskStalls)
     if (folder) logger.warn('local copy set aside', { folder })
-    this.#isSeeded = true
-    return { id, stamp }
+    this.#isUnusedSnapshot = true
   }
 
   async scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy> {
@@ -229,6 +259,7 @@ export class LocalCopy implements CatalogCopy {
     }
     const follow = () => {
       if (this.#isStopped) return
+      this.#isUnusedSnapshot = false
       void this.#inspectRest(source, state.id)
       this.#open(source, state, { storedRows })
     }

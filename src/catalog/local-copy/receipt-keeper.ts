@@ -7,7 +7,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Receipt, ReceiptStorage } from './receipt.ts'
 
-export type ReceiptContents = Pick<Receipt, 'stamp' | 'isEmpty' | 'registration' | 'circumstances'>
+export type ReceiptContents = Omit<Receipt, 'copyId' | 'writtenAt' | 'leaseEndsAt'>
 
 export interface ReceiptKeeperDeps {
   readonly storage: ReceiptStorage
@@ -51,8 +51,8 @@ export class ReceiptKeeper {
   /** Set while the receipt of the last run is written back. */
   #reverted: Receipt | undefined
   /**
-   * Describes the copy that the node has started with. It stands in while a new copy fills, until the
-   * node acknowledges a change.
+   * Describes the copy that the node has started with, or is replacing. It stands in while there is no new
+   * copy, until the node acknowledges a change.
    */
   #standing: Pick<Receipt, 'copyId' | 'stamp' | 'isEmpty' | 'circumstances'> | undefined
   #lease: ClockReading | undefined
@@ -154,8 +154,13 @@ export class ReceiptKeeper {
     if (this.#state === 'new') this.#state = 'keeping'
     if (!until || (this.#lease && until.monotonic < this.#lease.monotonic)) this.#lease = until
     this.#carried = this.#lease
-    this.#standing = this.#compose()
+    this.keepUntilNextCopy()
     this.update()
+  }
+
+  /** Keeps the receipt from becoming void while the present copy is replaced. */
+  keepUntilNextCopy(): void {
+    this.#standing = this.#compose()
   }
 
   /**

@@ -1,5 +1,6 @@
-// Fills a new copy from the copy of another node, before the catalog has loaded. That node may apply changes
-// meanwhile, so its events keep the pages that have arrived current, as the follower does in any other fill.
+// Fills a new copy from the copy of another node, while this node's own copy stays in use. That node may
+// apply changes meanwhile, so its events keep the pages that have arrived current, as the follower does in
+// any other fill.
 import { waitAtMost } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
@@ -11,7 +12,7 @@ import { isActivation, type LogEvent, parseChange, transactionsOf } from '../../
 import type { Table } from '../../model/tables/define.ts'
 import { requireOpened } from '../opened-rows.ts'
 import { type ContentDeps, CopyContent } from './copy-content.ts'
-import type { CopyStorage } from './copy-storage.ts'
+import type { CopyRows } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
 /** The other node. */
@@ -26,7 +27,7 @@ export interface CopyOrigin {
 }
 
 export interface SeedingDeps extends Omit<ContentDeps, 'source'> {
-  readonly storage: CopyStorage
+  readonly storage: CopyRows
   readonly keyring: Keyring
 }
 
@@ -36,14 +37,14 @@ const checkIntervalMs = 100
 const logIntervalMs = 5000
 
 export class Seeding {
-  /** The storage's successor. The caller must close it. */
+  /** The caller must close it. */
   readonly content: CopyContent
   readonly #deps: SeedingDeps
   readonly #origin: CopyOrigin
   readonly #ended = Promise.withResolvers<void>()
   #progressMs: number
 
-  /** @param prepared  resolves once the storage has an empty successor */
+  /** @param prepared  resolves once the storage is empty */
   constructor(deps: SeedingDeps, origin: CopyOrigin, prepared: Promise<void>) {
     const { entities, stamp, keyId } = origin
     const { resolve, reject } = this.#ended

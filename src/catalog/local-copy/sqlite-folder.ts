@@ -12,16 +12,17 @@ import { CopyReplaced, CopyUnusable } from './errors.ts'
 import { setAside } from './set-aside.ts'
 import { SqliteFile } from './sqlite-file.ts'
 
-/** Both mean the same file while there is no successor. */
-export type Generation = 'former' | 'newest'
+/** `former` and `newest` mean the same file while there is no successor. */
+export type Generation = 'former' | 'newest' | 'incoming'
 
-/** A state without `entities` keeps the entity list of the previous commit, to either SQLite file. */
+/** A state without `entities` keeps the entity list of the previous commit, to any SQLite file. */
 type SentState = Omit<StoredCopy, 'entities'> & { readonly entities: StoredCopy['entities'] | undefined }
 
 export class SqliteFolder {
   readonly #keys = new Map<string, SealingKey>()
   readonly #copy: SqliteFile
   readonly #successor: SqliteFile
+  readonly #incoming: SqliteFile
   #newest: SqliteFile
   #entities: readonly CopiedEntity[] = []
   /**
@@ -34,7 +35,14 @@ export class SqliteFolder {
   constructor(path: string) {
     this.#copy = new SqliteFile(path, this.#keys)
     this.#successor = new SqliteFile(join(dirname(path), 'next.db'), this.#keys)
+    this.#incoming = new SqliteFile(join(dirname(path), 'next.db.incoming'), this.#keys)
     this.#newest = this.#copy
+    try {
+      // A run that was killed during a transfer has left secrets there.
+      this.clearIncoming()
+    } catch {
+      // The first call that needs the folder reports what is wrong with it.
+    }
   }
 
   /** A key is never removed: a copy must stay readable until its successor is compared with it. */
@@ -62,20 +70,26 @@ export class SqliteFolder {
     this.#copy.close()
   }
 
+  clearIncoming(): void {
+    this.#incoming.clear()
+  }
+
   /**
    * Renames the successor over the copy. Both write-ahead logs must be gone first, or SQLite would apply that
    * of the former copy to the successor.
    */
-  promote(keepsFormer: boolean, nowMs: number): string | undefined {
+  promote(keepsFormer: boolean, nowMs: number, which = 'successor'): string | undefined {
     const { path } = this.#copy
+    const successor = which === 'incoming' ? this.#incoming : this.#successor
     const hasFormer = existsSync(path)
-    this.close()
-    if (this.#successor.hasWal || (hasFormer && !keepsFormer && this.#copy.hasWal))
+    this.#copy.close()
+    successor.close()
+    if (successor.hasWal || (hasFormer && !keepsFormer && this.#copy.hasWal))
       throw new CopyUnusable('the latest commits cannot be checkpointed to the file; the disk may be full')
     const folder = hasFormer && keepsFormer ? setAside(path, nowMs) : undefined
     if (this.#copy.hasWal) this.#copy.clear()
     flushSync(dirname(path))
-    renameSync(this.#successor.path, path)
+    renameSync(successor.path, path)
     this.#newest = this.#copy
     this.#isForeign = false
     // From now on, reads and commits reach this file, even if it loses its name.
@@ -105,9 +119,10 @@ export class SqliteFolder {
   close(): void {
     this.#copy.close()
     this.#successor.close()
+    this.#incoming.close()
   }
 
   #file(generation: Generation): SqliteFile {
-    return generation === 'former' ? this.#copy : this.#newest
+    return { former: this.#copy, newest: this.#newest, incoming: this.#incoming }[generation]
   }
 }

@@ -31,11 +31,8 @@ export const rowsFile = 'rows.db'
 const closeLimitMs = 2000
 
 export class SqliteStorage implements CopyStorage {
-  readonly former: CopyRows = {
-    commit: (...commit) => this.#commit('former', ...commit),
-    find: async (...query) => (await this.#rpc()).call('find', 'former', ...query),
-    page: async (...range) => (await this.#rpc()).call('page', 'former', ...range),
-  }
+  readonly former = this.#rowsOf('former')
+  readonly incoming = this.#rowsOf('incoming')
   readonly #path: string
   readonly #clock: Clock
   readonly #keyring: Keyring
@@ -46,7 +43,7 @@ export class SqliteStorage implements CopyStorage {
   #hasLostThread = false
 
   /**
-   * @param folder  gets the files `rows.db` and `next.db`, each with a log. Other files in it are left alone.
+   * @param folder  gets the files `rows.db*` and `next.db*`. Other files in it are left alone.
    */
   constructor(folder: string, clock: Clock, keyring: Keyring) {
     this.#path = join(folder, rowsFile)
@@ -72,8 +69,12 @@ export class SqliteStorage implements CopyStorage {
     return (await this.#afterReaders(this.#runningThread())).call('beginSuccessor')
   }
 
-  async promote(keepsFormer: boolean): Promise<string | undefined> {
-    return (await this.#rpc()).call('promote', keepsFormer, this.#clock.now())
+  async clearIncoming(): Promise<void> {
+    return (await this.#rpc()).call('clearIncoming')
+  }
+
+  async promote(keepsFormer: boolean, which?: 'successor' | 'incoming'): Promise<string | undefined> {
+    return (await this.#rpc()).call('promote', keepsFormer, this.#clock.now(), which)
   }
 
   commit(...commit: Commit): Promise<void> {
@@ -100,6 +101,14 @@ export class SqliteStorage implements CopyStorage {
     // A thread that waits for the disk can't be ended, and must not hold up the stop.
     worker.unref()
     void worker.terminate()
+  }
+
+  #rowsOf(generation: Generation): CopyRows {
+    return {
+      commit: (...commit) => this.#commit(generation, ...commit),
+      find: async (...query) => (await this.#rpc()).call('find', generation, ...query),
+      page: async (...range) => (await this.#rpc()).call('page', generation, ...range),
+    }
   }
 
   async #commit(generation: Generation, ...[state, writes, follows]: Commit): Promise<void> {

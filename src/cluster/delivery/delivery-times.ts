@@ -1,7 +1,7 @@
 // Measures the time from the commit of a change to its application here, by delivery path.
 import type { Clock, ClockReading } from '../../base/clock.ts'
 import { Histogram } from '../../base/histogram.ts'
-import type { LogEvent } from '../../event-log/event.ts'
+import { committedAt, type LogEvent } from '../../event-log/event.ts'
 import { type DeliveryPath, deliveryPaths } from '../../event-log/event-log.ts'
 
 /** The histogram's buckets range from a push on the same machine to a read after an outage. */
@@ -55,10 +55,4 @@ export class DeliveryTimes {
     this.#last[path] = tookMs
     this.histograms[path].observe(tookMs)
   }
-}
-
-/** Reads `at`, which Postgres prints first, without parsing a long body. */
-function committedAt({ body }: LogEvent): number | undefined {
-  const at = /^\{"at": (\d+)/.exec(body)?.[1]
-  return at === undefined ? undefined : Number(at)
 }

@@ -17,9 +17,11 @@ import {
 } from '../../catalog/local-copy/receipt.ts'
 import { type ReceiptContents, ReceiptKeeper } from '../../catalog/local-copy/receipt-keeper.ts'
 import type { SavedLife } from '../../cluster/delivery/receipts.ts'
+import { sponsoredLife } from '../../cluster/membership/registry.ts'
 import { OtherHistory } from '../../event-log/errors.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
+import type { HistoryTime } from './history-time.ts'
 import type { SponsoredStart } from './sponsored-start.ts'
 
 export interface ResumptionOptions {
@@ -38,6 +40,7 @@ export interface ResumptionDeps extends ResumptionOptions {
   readonly catalog: () => Pick<AgentCatalog, 'applied' | 'loadFromCopy' | 'whenRowsRepaired'>
   /** Undefined unless this node is a data plane. */
   readonly sponsoredStart: SponsoredStart | undefined
+  readonly time: HistoryTime
   readonly savedLife: () => SavedLife | undefined
   readonly clock: Clock
   readonly logger: Logger
@@ -47,6 +50,11 @@ export interface ResumptionDeps extends ResumptionOptions {
 export interface Resumed {
   readonly life: SavedLife
   readonly stamp: Stamp
+  /**
+   * Set for a data plane that writes no longer count. It must be called once the node has caught up, and
+   * returns the life to go on with instead.
+   */
+  readonly seekSponsor?: () => Promise<SavedLife>
 }
 
 /** A disk that stalls must not keep the node from asking Postgres again. */
@@ -108,7 +116,9 @@ export class Resumption {
     )
     if (typeof receipt === 'string') return receipt
     const found = await this.#loadCatalog(receipt)
-    if (typeof found !== 'string') this.receipts.adopt(receipt)
+    if (typeof found === 'string') return found
+    if (await this.#needsSponsor(receipt)) return { ...found, seekSponsor: () => this.#seekSponsor(receipt) }
+    this.receipts.adopt(receipt)
     return found
   }
 
@@ -123,7 +133,6 @@ export class Resumption {
     if (isDataPlane) await this.#hasRunBefore()
     const receipt = await this.receipts.former()
     if (!receipt || !this.receipts.isUntouched || this.#loadFailure) return undefined
-    if (this.#deps.sponsoredStart?.hasBegun) return undefined
     if (findOtherFormat(receipt.circumstances, circumstances())) return undefined
     const state = await this.#withinLimit(inspectionLimitMs, copy.inspect([])).catch(() => undefined)
     if (state?.id !== receipt.copyId) return undefined
@@ -168,15 +177,32 @@ export class Resumption {
     this.#owed = undefined
   }
 
-  async #loadCatalog({ stamp, registration }: Receipt): Promise<Resumed | string> {
+  async #loadCatalog({ stamp, registration, seenAt }: Receipt): Promise<Resumed | string> {
     try {
       this.#loaded ??= await this.#deps.catalog().loadFromCopy()
+      this.#deps.time.advance(seenAt)
       if (this.#loaded.position < stamp.position) this.#owed = stamp
       return { life: registration, stamp: this.#loaded }
     } catch (error) {
       this.#loadFailure = describeError(error)
       return this.#loadFailure
     }
+  }
+
+  async #needsSponsor(receipt: Receipt): Promise<boolean> {
+    if (!this.#deps.sponsoredStart || receipt.registration.life === sponsoredLife) return false
+    return this.#deps.mode === 'always' && (await this.#findObstacle(receipt, 'counted')) !== undefined
+  }
+
+  async #seekSponsor(former: Receipt): Promise<SavedLife> {
+    const { sponsoredStart, catalog, copy, time } = this.#deps
+    const copyId = copy.completeId ?? former.copyId
+    const { position, digest } = this.#owed ?? catalog().applied
+    const own = { ...former, copyId, stamp: { position, digest }, seenAt: time.seenAt }
+    const receipt = (await sponsoredStart?.withOwnCopy(own)) ?? own
+    if (catalog().applied.position < receipt.stamp.position) this.#owed = receipt.stamp
+    this.receipts.adopt(receipt)
+    return receipt.registration
   }
 
   /** @param obstacle  keeps the node from its own copy */
@@ -188,7 +214,7 @@ export class Resumption {
     // Without a receipt, nothing shows that the sponsor has every change that the last run has acknowledged.
     if (!former && (await this.#hasRunBefore()))
       return `${obstacle}, and a control plane sponsors it only with an empty working_dir`
-    const found = (await sponsoredStart.run(former)) ?? obstacle
+    const found = (await sponsoredStart.withNewCopy(former)) ?? obstacle
     return typeof found === 'string' && found !== obstacle ? `${obstacle}, and ${found}` : found
   }
 
@@ -198,8 +224,7 @@ export class Resumption {
   }
 
   async #inspect(): Promise<Receipt | string> {
-    const { receipts, copy, mode, sponsoredStart } = this.#deps
-    if (sponsoredStart?.hasBegun) return noReceipt
+    const { receipts, copy, mode } = this.#deps
     // This run has begun to register, which may have ended the last run's life.
     if (!this.receipts.isUntouched)
       return (await this.receipts.former()) ? 'the database failed while this node registered' : noReceipt
@@ -228,13 +253,14 @@ export class Resumption {
   }
 
   #contents(): ReceiptContents | undefined {
-    const { savedLife, catalog, copy, circumstances } = this.#deps
+    const { savedLife, catalog, copy, circumstances, time } = this.#deps
     const registration = savedLife()
     if (!registration) return undefined
     const { position, digest } = this.#owed ?? catalog().applied
     this.#wasEmpty = copy.rows === 0
     return {
       stamp: { position, digest },
+      seenAt: time.seenAt,
       isEmpty: this.#wasEmpty,
       registration,
       circumstances: circumstances(),

@@ -1,5 +1,6 @@
-// Lets a new data plane start from this node's local copy while the datastore is away. sponsored-start.ts is
-// the other side, and cluster/membership/sponsorships.ts keeps the promise that follows from it.
+// Lets a data plane start or catch up from this node's local copy while the datastore is away.
+// copy-transfer.ts and sponsored-start.ts are the other side, and cluster/membership/sponsorships.ts keeps
+// the promise that follows from a start.
 import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -11,8 +12,9 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { NodeIdentity } from '../../cluster/membership/registry.ts'
 import type { KeyPage } from '../../datastore/rows/store.ts'
 import type { Follower } from '../../event-log/follower.ts'
-import type { Sponsoring, SponsorOffer, SponsorTerms } from '../../hybrid/sponsoring.ts'
+import type { HeldPosition, Sponsoring, SponsorOffer, SponsorTerms } from '../../hybrid/sponsoring.ts'
 import type { Table } from '../../model/tables/define.ts'
+import type { HistoryTime } from './history-time.ts'
 
 export interface SponsorDeps {
   readonly copy: Pick<LocalCopy, 'completeId' | 'readPage'>
@@ -20,6 +22,7 @@ export interface SponsorDeps {
   readonly circumstances: () => Receipt['circumstances']
   readonly cluster: Pick<Cluster, 'id' | 'name' | 'excluded' | 'isStopping' | 'sponsorships'>
   readonly follower: Pick<Follower, 'applied' | 'contains'>
+  readonly time: HistoryTime
   readonly keyring: Keyring
   /** True while the datastore is away or takes no writes. */
   readonly isInOutage: () => boolean
@@ -37,7 +40,7 @@ export class Sponsor implements Sponsoring {
   }
 
   async offer(terms: SponsorTerms): Promise<SponsorOffer | string> {
-    return this.#findObstacle(terms) ?? this.#describe()
+    return this.#findObstacle(terms) ?? this.#describe(terms)
   }
 
   /** A data plane starts sooner from a datastore that has returned, so its transfer ends then. */
@@ -52,7 +55,7 @@ export class Sponsor implements Sponsoring {
     const obstacle = this.#findObstacle(terms)
     if (obstacle) return obstacle
     if (follower.contains(copied) !== true) return 'its changes have overtaken the transfer'
-    const offer = this.#describe()
+    const offer = this.#describe(terms)
     if (cluster.sponsorships.has(identity.name)) return 'it sponsors another node with this name'
     try {
       await cluster.sponsorships.add(identity)
@@ -64,16 +67,22 @@ export class Sponsor implements Sponsoring {
     return offer
   }
 
-  #describe(): SponsorOffer {
-    const { cluster, follower, keyring, receipts } = this.#deps
+  #describe({ held }: SponsorTerms): SponsorOffer {
+    const { cluster, follower, keyring, receipts, time } = this.#deps
     const { position, digest } = follower.applied()
-    const { name, id = '' } = cluster
-    const { leaseMs } = receipts
-    return { name, cluster: id, stamp: { position, digest }, keyId: keyring.active?.id, leaseMs }
+    return {
+      name: cluster.name,
+      cluster: cluster.id ?? '',
+      stamp: { position, digest },
+      seenAt: time.seenAt,
+      isSameHistory: held !== undefined && follower.contains(held.stamp) === true,
+      keyId: keyring.active?.id,
+      leaseMs: receipts.leaseMs,
+    }
   }
 
   #findObstacle({ circumstances, mode, held }: SponsorTerms): string | undefined {
-    const { copy, receipts, cluster, follower, isInOutage } = this.#deps
+    const { copy, receipts, cluster, isInOutage } = this.#deps
     if (!isInOutage()) return 'it has not detected a Postgres outage'
     if (cluster.isStopping) return 'it is stopping'
     if (cluster.excluded) return 'it cannot register'
@@ -85,10 +94,16 @@ export class Sponsor implements Sponsoring {
     const isSameCluster = held?.cluster === cluster.id
     if (held && !isSameCluster && !held.isEmpty)
       return 'it belongs to a different cluster than the local copy'
-    if (held && isSameCluster && follower.contains(held.stamp) === false)
-      return 'it is missing changes that this node has had'
+    if (held && isSameCluster && this.#lacks(held)) return 'it is missing changes that this node has had'
     if (cluster.sponsorships.unregistered.length >= sponsoredMax)
       return `it already sponsors ${sponsoredMax} nodes`
     return undefined
+  }
+
+  /** A restart or a full reload leaves this node without the digests of earlier positions. */
+  #lacks({ stamp, seenAt = 0 }: HeldPosition): boolean {
+    const { follower, time } = this.#deps
+    const isContained = follower.contains(stamp)
+    return typeof isContained === 'boolean' ? !isContained : seenAt > time.seenAt
   }
 }

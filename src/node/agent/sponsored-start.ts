@@ -1,22 +1,18 @@
-// Gets a data plane a copy and a receipt from its control plane while the datastore is away. From there on it
-// starts like any node from its own copy. sponsor.ts is the other side.
+// Gets a data plane without a registration a sponsor while the datastore is away. The result is a receipt,
+// with which it starts like any node from its own copy. sponsor.ts is the other side.
 import { ageMs, type Clock, readClocks } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
-import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { CopyVersion } from '../../catalog/local-copy/copy-storage.ts'
-import { CopyKeyMissing, CopyUnusable } from '../../catalog/local-copy/errors.ts'
-import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import type { Receipt } from '../../catalog/local-copy/receipt.ts'
+import type { SavedLife } from '../../cluster/delivery/receipts.ts'
 import { type NodeIdentity, sponsoredLife } from '../../cluster/membership/registry.ts'
-import type { RemoteSponsoring, SponsorOffer, SponsorTerms } from '../../hybrid/sponsoring.ts'
-import type { Table } from '../../model/tables/define.ts'
+import type { HeldPosition, RemoteSponsoring, SponsorTerms } from '../../hybrid/sponsoring.ts'
+import { type CopyTransfer, granted } from './copy-transfer.ts'
 
 export interface SponsoredStartDeps {
   readonly sponsor: RemoteSponsoring
-  readonly copy: Pick<LocalCopy, 'seed'>
-  readonly entities: readonly Table[]
-  readonly keyring: Keyring
+  readonly transfer: CopyTransfer
   readonly mode: SponsorTerms['mode']
   readonly circumstances: () => Receipt['circumstances']
   /** Gives this node a new name, and returns its identity. */
@@ -25,98 +21,100 @@ export interface SponsoredStartDeps {
   readonly logger: Logger
 }
 
-/** The node tries another control plane, and repeats a transfer, at most this often. */
-const retryGapMs = 5000
+/** The node tries another control plane at most this often. */
+const relinkGapMs = 5000
 
 export class SponsoredStart {
   /** Undefined unless a control plane has become the sponsor in this run. */
   sponsorName: string | undefined
-  /** Awaited before each transfer, which can take minutes. */
-  onTransfer: (() => Promise<void>) | undefined
+  /** Why the control plane has refused the last attempt. */
+  refusal: string | undefined
   readonly #deps: SponsoredStartDeps
-  #transferredAtMs: number | undefined
-  #refusal: string | undefined
   #relinkedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: SponsoredStartDeps) {
     this.#deps = deps
   }
 
-  /** True once a transfer has begun. The copy of the last run cannot be loaded any more. */
-  get hasBegun(): boolean {
-    return this.#transferredAtMs !== undefined
-  }
-
   /**
-   * Returns a receipt for the new copy, the reason why there is none, or undefined without a link.
+   * Replaces this node's copy by the sponsor's. Returns a receipt for it, the reason why there is none, or
+   * undefined without a link.
    * @param former  the receipt of the last run
    */
-  async run(former: Receipt | undefined): Promise<Receipt | string | undefined> {
-    const { sponsor, mode, circumstances, clock } = this.#deps
-    if (clock.monotonic() - (this.#transferredAtMs ?? Number.NEGATIVE_INFINITY) < retryGapMs)
-      return this.#refusal
-    this.#refusal = undefined
-    const held = former && {
-      cluster: former.registration.credentials.id,
-      stamp: former.stamp,
-      isEmpty: former.isEmpty ?? false,
-    }
+  async withNewCopy(former: Receipt | undefined): Promise<Receipt | string | undefined> {
+    const { sponsor, transfer, newIdentity, clock } = this.#deps
+    if (transfer.isPaused) return this.refusal
+    const terms = this.#termsFor(former && heldOf(former))
     try {
-      return await this.#obtain({ circumstances: circumstances(), mode, held })
+      const copy = await transfer.run(granted(await sponsor.offer(terms)))
+      await copy.adopt()
+      return await this.#accept(terms, await newIdentity(), copy)
     } catch (error) {
-      if (codeOf(error) === 'datastore-away') return undefined
-      if (clock.monotonic() - this.#relinkedAtMs >= retryGapMs) {
+      this.#onFailed(error)
+      if (this.refusal && clock.monotonic() - this.#relinkedAtMs >= relinkGapMs) {
         this.#relinkedAtMs = clock.monotonic()
         sponsor.tryAnother()
       }
-      this.#refusal = `the control plane cannot sponsor this node: ${describeError(error)}`
-      return this.#refusal
+      return this.refusal
     }
   }
 
-  async #obtain(terms: SponsorTerms): Promise<Receipt> {
-    const { sponsor, newIdentity, clock } = this.#deps
-    const copy = await this.#transfer(granted(await sponsor.offer(terms)))
-    // A row with an old name may have left or expired, and the sponsor could not tell it from a newer one.
-    const identity = await newIdentity()
+  /**
+   * Makes one attempt for a node that may also serve without a sponsor. Returns the receipt to go on with.
+   * @param own  describes the node's copy, which has caught up as far as it can
+   */
+  async withOwnCopy(own: Receipt): Promise<Receipt> {
+    const { sponsor, newIdentity, logger } = this.#deps
+    const terms = this.#termsFor(heldOf(own))
+    let receipt = own
+    try {
+      granted(await sponsor.offer(terms))
+      const identity = await newIdentity()
+      // The old generation does not belong to the new name, whatever the control plane answers.
+      receipt = { ...own, registration: unregistered(identity, own.registration.credentials.id) }
+      return await this.#accept(terms, identity, { id: own.copyId, stamp: own.stamp })
+    } catch (error) {
+      this.#onFailed(error)
+      logger.warn('this node serves without a sponsor, so writes do not count it', { error })
+      return receipt
+    }
+  }
+
+  #termsFor(held: HeldPosition | undefined): SponsorTerms {
+    const { circumstances, mode } = this.#deps
+    return { circumstances: circumstances(), mode, held }
+  }
+
+  /**
+   * @param identity  has a new name. A row with an old one may have left or expired, and the sponsor could
+   *   not tell it from a newer one.
+   */
+  async #accept(terms: SponsorTerms, identity: NodeIdentity, copy: CopyVersion): Promise<Receipt> {
+    const { sponsor, clock } = this.#deps
     const askedAt = readClocks(clock)
-    const { cluster, stamp, leaseMs, ...offer } = granted(await sponsor.accept(terms, identity, copy.stamp))
-    this.sponsorName = offer.name
+    const { cluster, stamp, leaseMs, name } = granted(await sponsor.accept(terms, identity, copy.stamp))
+    this.sponsorName = name
     const leftMs = Math.min(leaseMs, identity.ttlSeconds * 1000) - ageMs(clock, askedAt)
-    const { name, address } = identity
     return {
       copyId: copy.id,
       stamp,
-      registration: {
-        name,
-        address,
-        life: sponsoredLife,
-        credentials: { id: cluster, secret: '' },
-        peers: [],
-      },
+      registration: unregistered(identity, cluster),
       writtenAt: clock.now(),
       leaseEndsAt: leftMs > 0 ? clock.now() + leftMs : null,
       circumstances: terms.circumstances,
     }
   }
 
-  async #transfer({ stamp, keyId }: SponsorOffer): Promise<CopyVersion> {
-    const { sponsor, copy, entities, keyring, clock, logger } = this.#deps
-    if (keyId !== undefined && !keyring.find(keyId)) throw new CopyKeyMissing(keyId)
-    await this.onTransfer?.()
-    logger.info("transferring the control plane's local copy", { position: stamp.position })
-    this.#transferredAtMs = clock.monotonic()
-    return copy.seed({
-      entities,
-      stamp,
-      keyId,
-      page: async (entity, page) => granted(await sponsor.page(entity, page)),
-      eventsAfter: (applied) => sponsor.eventsAfter(applied),
-    })
+  #onFailed(error: unknown): void {
+    const hasLink = codeOf(error) !== 'datastore-away'
+    this.refusal = hasLink ? `the control plane cannot sponsor this node: ${describeError(error)}` : undefined
   }
 }
 
-function granted<T>(answer: T | string): T {
-  if (typeof answer === 'string') throw new CopyUnusable(answer)
-  return answer
+function heldOf({ registration, stamp, isEmpty = false, seenAt }: Receipt): HeldPosition {
+  return { cluster: registration.credentials.id, stamp, isEmpty, seenAt }
+}
+
+function unregistered({ name, address }: NodeIdentity, cluster: string): SavedLife {
+  return { name, address, life: sponsoredLife, credentials: { id: cluster, secret: '' }, peers: [] }
 }

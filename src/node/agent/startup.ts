@@ -61,12 +61,15 @@ export interface StartupDeps {
   /** Undefined without a local copy. */
   readonly resumption: Resumption | undefined
   readonly lostChanges: LostChanges | undefined
+  readonly isDataPlane: boolean
   readonly clock: Clock
   readonly logger: Logger
 }
 
 /** Each attempt opens one connection to Postgres. */
 const retryMs = 500
+
+const catchUpPollMs = 20
 
 const outageCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'outcome-unknown'])
 
@@ -210,7 +213,7 @@ export class Startup {
   }
 
   async #resume(
-    { life, stamp }: Resumed,
+    { life, stamp, seekSponsor }: Resumed,
     error: unknown,
     resources: CleanupStack,
     steps: StartSteps,
@@ -218,15 +221,30 @@ export class Startup {
     const { cluster, follower, pull, events } = this.#deps
     pull.markAway(error)
     events.onReload(stamp)
-    void follower.resume(stamp)
-    const bound = await cluster.resume(resources, life)
+    const caughtUp = this.#followControlPlane(follower.resume(stamp))
+    const bound = await cluster.resume(resources, seekSponsor ? await caughtUp.then(seekSponsor) : life)
     resources.use('pull', pull).start()
+    await caughtUp
+    this.#requireRunning()
     void this.#runSkipped(resources, steps, () => this.#registerAgain())
     for (let obstacle = this.#findObstacle(); obstacle; obstacle = this.#findObstacle())
       await this.#wait({ error, obstacle, isCatchingUp: true }, steps)
     if (this.#phase === 'serving') return bound
     this.#beginFromCopy(error)
     return bound
+  }
+
+  /**
+   * Resolves once a data plane has all that its control plane can give it. Only Postgres can tell where the
+   * log ends, so in an outage the follower goes on until a read fails.
+   */
+  async #followControlPlane(atEndOfLog: Promise<void>): Promise<void> {
+    const { follower, clock, isDataPlane } = this.#deps
+    let isAtEnd = !isDataPlane
+    const ended = atEndOfLog.then(() => {
+      isAtEnd = true
+    })
+    while (!isAtEnd && follower.failure === undefined) await waitAtMost(clock, catchUpPollMs, ended)
   }
 
   #beginFromCopy(error: unknown): void {

@@ -69,5 +69,10 @@ function nodeProblems({ ready, waitsFor, excluded, workers, copy }: NodeStatus):
     ['failed-copy', 'warning', copy?.state === 'failed'],
     ['started-from-copy', 'warning', copy?.resumedMs !== undefined],
   ] as const
-  return states.flatMap(([subject, severity, holds]) => (holds ? { kind: 'node', subject, severity } : []))
+  const problems = states.flatMap(([subject, severity, holds]): StatusProblem[] =>
+    holds ? [{ kind: 'node', subject, severity }] : [],
+  )
+  if (copy?.behind === undefined) return problems
+  const message = `This node is missing changes, and ${copy.behind}`
+  return [...problems, { kind: 'node', subject: 'behind-control-plane', severity: 'critical', message }]
 }

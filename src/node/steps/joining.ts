@@ -11,7 +11,7 @@ import type { FeatureNode } from './feature.ts'
 
 export async function joinCluster(node: FeatureNode): Promise<void> {
   const { options, setup, life, agent, datastore, waitingRoom } = node
-  if (agent.sponsoredStart) agent.sponsoredStart.onTransfer = () => waitingRoom.waitForTransfer()
+  if (agent.transfer) agent.transfer.onTransfer = () => waitingRoom.waitForTransfer()
   const bound = await agent.start(life.resources, {
     prepare: () => prepareDatastore(node),
     checkSchema: () => datastore.requireSchema(setup.plugins),
@@ -22,6 +22,7 @@ export async function joinCluster(node: FeatureNode): Promise<void> {
     },
     onOutdated: (error) => life.fail(error),
   })
+  if (agent.transfer) agent.transfer.onTransfer = undefined
   waitingRoom.endWait()
   // A start from the copy has skipped `prepare`.
   if (setup.config.strict_start) requireRoutePlugins(setup.plugins, agent.catalog.rows(gatewayTables.plugins))
@@ -30,10 +31,10 @@ export async function joinCluster(node: FeatureNode): Promise<void> {
 }
 
 function describeStartFromCopy({ agent, datastore: { uplink } }: FeatureNode): string {
-  const sponsor = agent.sponsoredStart?.sponsorName
+  const { sponsorName: sponsor, refusal } = agent.sponsoredStart ?? {}
   if (sponsor) return `Postgres is unavailable: the node serves a copy from its sponsor ${sponsor}`
   const missing = uplink && !uplink.carrier ? 'The control plane' : 'Postgres'
-  return `${missing} is unreachable: the node serves from its local copy`
+  return `${missing} is unreachable: the node serves from its local copy${refusal ? `, and ${refusal}` : ''}`
 }
 
 async function prepareDatastore(node: FeatureNode): Promise<void> {

@@ -37,6 +37,10 @@ export class SteppedCopy implements CopyStorage {
     find: (...query) => this.#call(() => findIn(this.#copy as CopyFile, ...query)),
     page: (...range) => this.#call(() => pageOf(this.#copy as CopyFile, ...range)),
   }
+  get incoming(): CopyRows {
+    throw new TypeError('these tests transfer no copy')
+  }
+  clearIncoming: CopyStorage['clearIncoming'] = async () => {}
   readState: CopyStorage['readState'] = () => this.#call(() => this.#copy?.state)
   requireInPlace: CopyStorage['requireInPlace'] = async () => {}
   find: CopyStorage['find'] = (...query) => this.#call(() => findIn(this.#newest, ...query))

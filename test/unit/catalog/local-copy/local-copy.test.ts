@@ -58,7 +58,13 @@ class Disk implements CopyStorage {
   requireInPlace: CopyStorage['requireInPlace'] = async () => this.file.requireInPlace()
   connect: CopyStorage['connect'] = () => expect.fail('these tests have no worker')
   beginSuccessor: CopyStorage['beginSuccessor'] = async () => this.file.beginSuccessor()
-  promote: CopyStorage['promote'] = async (keepsFormer) => this.file.promote(keepsFormer, 0)
+  promote: CopyStorage['promote'] = async (keepsFormer, which) => this.file.promote(keepsFormer, 0, which)
+  clearIncoming: CopyStorage['clearIncoming'] = async () => this.file.clearIncoming()
+  incoming: CopyStorage['incoming'] = {
+    commit: async (...commit) => this.file.commit('incoming', ...commit),
+    find: async (...query) => this.file.find('incoming', ...query),
+    page: async (...query) => this.file.page('incoming', ...query),
+  }
   former: CopyStorage['former'] = {
     commit: async (...commit) => this.file.commit('former', ...commit),
     find: async (...query) => this.file.find('former', ...query),
