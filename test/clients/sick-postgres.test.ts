@@ -102,6 +102,8 @@ for (const isPooled of [false, true]) {
     async function lookupsFail(reason: string): Promise<void> {
       const line = new RegExp(`${reason}.*lookup not answered by the datastore`)
       for (const node of nodes) {
+        // A node that has read the table since the last purge would answer from its copy alone.
+        await node.ask('DELETE', '/cache')
         await until(async () => {
           await expectServing(node)
           return line.test(node.output)
