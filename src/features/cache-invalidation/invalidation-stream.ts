@@ -21,8 +21,10 @@ interface Receiver {
   /** The next batch begins here. */
   sent: number
   inFlight: number
-  /** True from a missed wait or a failed call until the next call that succeeds. No write waits for it. */
+  /** True from a missed wait or a failed resend until the next call that succeeds. No write waits for it. */
   isBehind: boolean
+  /** True from a failed call until the next one that succeeds. */
+  isResending?: boolean
   /** True if it gets a message even without new invalidations. */
   isDue: boolean
   isConnected: boolean
@@ -125,7 +127,7 @@ export class InvalidationStream {
   }
 
   #sendTo(receiver: Receiver): void {
-    const { sent, inFlight, isBehind, isDue, isConnected, retry } = receiver
+    const { sent, inFlight, isBehind, isResending, isDue, isConnected, retry } = receiver
     const end = this.#end
     if (!isConnected || retry || inFlight >= (isBehind ? 1 : inFlightMax) || (sent === end && !isDue)) return
     const from = Math.max(sent, this.#start)
@@ -136,7 +138,7 @@ export class InvalidationStream {
       .send({ from, hashes: this.#log.slice(from - this.#start), hasGap: from > sent }, this.#limitMs)
       .then(
         () => this.#onAcknowledged(receiver, end),
-        () => this.#onFailed(receiver, sent),
+        () => this.#onFailed(receiver, sent, isResending),
       )
       .then(() => {
         receiver.inFlight--
@@ -146,16 +148,22 @@ export class InvalidationStream {
   }
 
   #onAcknowledged(receiver: Receiver, end: number): void {
+    receiver.isResending = false
     if (!receiver.retry) receiver.isBehind = false
     for (const wait of this.#waits)
       if (wait.end <= end && wait.pending.delete(receiver) && wait.pending.size === 0) wait.finish()
   }
 
-  /** The batch may have arrived, but applying it twice does no harm. */
-  #onFailed(receiver: Receiver, from: number): void {
+  /**
+   * The batch may have arrived, but applying it twice does no harm. The first resend does not wait, since a
+   * call also fails when a healthy connection is replaced.
+   */
+  #onFailed(receiver: Receiver, from: number, wasResend = false): void {
     if (!receiver.isConnected) return
     receiver.sent = Math.min(receiver.sent, from)
     receiver.isDue = true
+    receiver.isResending = true
+    if (!wasResend) return
     receiver.retry ??= this.#clock.after(retryMs, () => {
       receiver.retry = undefined
       if (!this.#nextBatch) this.#sendTo(receiver)

@@ -154,6 +154,20 @@ describe('invalidations across the cluster', () => {
     expect(purged()).to.deep.equal([c])
   })
 
+  it('still wait for a node whose connection is replaced during the call', async () => {
+    const connection = b.connection()
+    let isReplaced = false
+    a.invalidator.setPeer('1', {
+      async call(...call) {
+        if (isReplaced) return connection.call(...call)
+        isReplaced = true
+        throw new Error('closed')
+      },
+    })
+    expect(await write(a, 1)).to.deep.equal({ ms: 0, lacking: [] })
+    expect([isReplaced, b.purges]).to.deep.equal([true, 0])
+  })
+
   it('purge nothing after a reconnection without a gap', async () => {
     await write(a, 1)
     for (const isConnected of [false, true]) setConnected(a, b, isConnected)
