@@ -26,6 +26,13 @@ export interface CopySource {
   onChecked(): void
 }
 
+/** Spreads a repair to the other nodes. See event-log/repair-announcer.ts. */
+export interface Repairs {
+  readonly pending: readonly string[]
+  onDifference(table: string): void
+  onCheck(table: string): void
+}
+
 /** The part of the copy that workers may read by themselves (direct-reads.ts). */
 export interface ReadableCopy {
   /** By prefix, the index of each lookup among those of its entity. */
@@ -68,6 +75,8 @@ export interface CatalogCopy {
   onJoin(): boolean
   /** Learns that the rows of one entity, or of all, are to be read from Postgres again. */
   onPurge(entity?: string): void
+  /** Like `onPurge`, for a `check` event. The differences that this finds are not announced. */
+  onCheck(entity: string): void
   /** Learns that the rows under one cache key are to be read from Postgres again. */
   onKeyPurge(entity: string, key: string): void
   /** True if lookups ask the copy before Postgres. Its rows were then read after the last purge or repair. */

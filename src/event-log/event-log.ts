@@ -1,6 +1,6 @@
 // The interface to the log. postgres-event-log.ts implements it; test/simulation has a simulated log.
 //
-// Only triggers in Postgres write the log. They call `append_event`, which also sends the NOTIFY. Its current
+// Triggers in Postgres write the log. They call `append_event`, which also sends the NOTIFY. Its current
 // form is in migrations/datastore/0003_history.ts. Statements that change many rows append their events
 // together, by the functions of migrations/gateway/0007_bulk_speed.ts.
 import type { Stamp } from '../base/stamp.ts'
@@ -48,6 +48,11 @@ export interface EventLog {
   hasBoth(one: Stamp, other: Stamp): Promise<boolean>
 }
 
+export interface CheckableLog {
+  /** Appends a `check` event. A data plane leaves that to its control plane. */
+  requestCheck(table: string): Promise<void>
+}
+
 /** Receives every transaction once and in order. */
 export interface Subscriber {
   /**
@@ -83,6 +88,6 @@ export interface Subscriber {
 /** All rows of another node, which are not in use yet. */
 export interface Snapshot {
   /** Like `Subscriber.load`. */
-  load(): Promise<Stamp>
+  load(reason: string): Promise<Stamp>
   discard(): void
 }

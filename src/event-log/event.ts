@@ -16,10 +16,10 @@ export interface LogEvent {
 }
 
 /**
- * `reset` makes every node perform a full reload, after migrations and restores. Operations may only be
- * added, since older nodes read events of newer ones.
+ * `reset` makes every node perform a full reload, after migrations and restores. `check` makes every node
+ * compare one table with Postgres. Operations may only be added, since older nodes read events of newer ones.
  */
-export type Operation = 'genesis' | 'create' | 'update' | 'delete' | 'reset'
+export type Operation = 'genesis' | 'create' | 'update' | 'delete' | 'reset' | 'check'
 
 export interface RowChange {
   /** Table name, e.g. `apis`. */
@@ -67,6 +67,11 @@ export function isReset({ body }: LogEvent): boolean {
  */
 export function isActivation({ operation, new: image }: RowChange): boolean {
   return operation === 'reset' && image?.key !== undefined
+}
+
+/** Returns the table of a `check` event. Nodes before 0.9.0 ignore such events. */
+export function checkedTableOf({ operation, new: image }: RowChange): string | undefined {
+  return operation === 'check' ? String(image?.table) : undefined
 }
 
 export function transactionsOf<Event extends Pick<LogEvent, 'first'>>(

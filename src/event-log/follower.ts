@@ -347,7 +347,7 @@ export class Follower {
       return false
     }
     try {
-      await this.#load('snapshot', snapshot)
+      await this.#load(this.#loadReason ?? 'snapshot', snapshot)
       return true
     } catch (error) {
       logger.warn('snapshot not loaded', { error })
@@ -360,7 +360,7 @@ export class Follower {
     this.#loadReason = undefined
     this.#loading = true
     try {
-      const stamp = await (snapshot ? snapshot.load() : this.#deps.subscriber.load(reason))
+      const stamp = await (snapshot ?? this.#deps.subscriber).load(reason)
       if (this.#state !== 'following') return
       this.#loading = false
       this.#wanted = logEnd
@@ -370,7 +370,7 @@ export class Follower {
       this.#counts.loads[reason] = (this.#counts.loads[reason] ?? 0) + 1
       this.#advance(stamp)
       // The next read may be refused too, so a start does not wait for it.
-      if (reason === 'refused' && !this.#mustLoad()) this.#caughtUp.resolve()
+      if (reason === 'refused' && !snapshot && !this.#mustLoad()) this.#caughtUp.resolve()
       this.#deps.logger.info('full reload finished', { reason, from: before, to: stamp.position })
     } catch (error) {
       this.#loadReason ??= reason

@@ -4,7 +4,7 @@ import type { Position, Stamp } from '../base/stamp.ts'
 import type { Database } from '../datastore/postgres/database.ts'
 import { DatastoreError } from '../datastore/postgres/errors.ts'
 import type { LogEvent } from './event.ts'
-import type { EventLog, Page } from './event-log.ts'
+import type { CheckableLog, EventLog, Page } from './event-log.ts'
 import type { PrunableLog, Retention } from './log-pruner.ts'
 
 export interface PageLimits {
@@ -36,7 +36,7 @@ const keepDaysMax = 1_000_000
 /** `ends` marks the last event of a transaction, `within` those inside the page's bytes. */
 type Row = LogEvent & { readonly ends: boolean; readonly within: boolean }
 
-export class PostgresEventLog implements EventLog, PrunableLog {
+export class PostgresEventLog implements EventLog, PrunableLog, CheckableLog {
   readonly #database: Database
   readonly #limits: PageLimits
 
@@ -73,6 +73,11 @@ export class PostgresEventLog implements EventLog, PrunableLog {
     ) as [RawBuilder<boolean>, RawBuilder<boolean>]
     const query = sql<{ both: boolean }>`select ${one} and ${other} as both`
     return (await query.execute(this.#database.primary)).rows[0]?.both === true
+  }
+
+  async requestCheck(table: string): Promise<void> {
+    const event = sql`select append_event('log', 'check', null, ${JSON.stringify({ table })}::jsonb, 1)`
+    await this.#database.transaction((trx) => event.execute(trx), { actor: 'cluster' })
   }
 
   /**

@@ -86,6 +86,7 @@ export const calls = {
   /** A data plane of 0.5.0 can send a fraction as its limit of events. */
   'log.read': z.tuple([stamp, z.number().positive().transform(Math.ceil).nullable()]),
   'log.has-both': z.tuple([stamp, stamp]),
+  'log.request-check': z.tuple([word]),
   'log.search': z.tuple([eventSearch]),
   /** The last argument names the tables whose related rows are wanted. */
   'store.find': z.tuple([word, word, keys, z.enum(['primary', 'replica', 'replica-only']), z.array(word)]),

@@ -21,6 +21,7 @@ import type { Store } from '../datastore/rows/store.ts'
 import type { SuspectRows } from '../datastore/rows/suspect-rows.ts'
 import type { EventLog } from '../event-log/event-log.ts'
 import type { EventPages, LogPage } from '../event-log/event-pages.ts'
+import type { RepairAnnouncer } from '../event-log/repair-announcer.ts'
 import type { CountAll } from '../limits/counters/counter-queue.ts'
 import type { Table } from '../model/tables/define.ts'
 import {
@@ -62,6 +63,7 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   readonly marks: () => Promise<unknown>
   /** Resolves once the other nodes have outdated these responses, or have been given up. */
   readonly invalidate: (batch: Invalidations) => Promise<void>
+  readonly repairs: Pick<RepairAnnouncer, 'onDifference'>
   /** Undefined without a local copy. */
   readonly sponsor: Sponsoring | undefined
   /** Returns true if the last attempt to reach the datastore failed. */
@@ -185,6 +187,8 @@ function answersOf(deps: CarrierCallsDeps) {
         read(() => log.read(applied, eventsMax ?? undefined)),
       ),
     'log.has-both': (one, other) => read(() => log.hasBoth(one, other)),
+    // The carrier's own limit on such events also holds for its data planes.
+    'log.request-check': async (name) => deps.repairs.onDifference(tables.logged(name).name),
     'log.search': async (search) => withIdsOnly(await read(() => eventPages.read(search))),
     async 'store.find'(name, prefix, keys, source, wanted) {
       const table = tables.logged(name)

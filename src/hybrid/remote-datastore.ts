@@ -13,7 +13,7 @@ import type { RowWriter } from '../datastore/rows/row-writer.ts'
 import type { Relation, Store } from '../datastore/rows/store.ts'
 import type { SuspectRows } from '../datastore/rows/suspect-rows.ts'
 import { extendsChain } from '../event-log/digest.ts'
-import type { EventLog } from '../event-log/event-log.ts'
+import type { CheckableLog, EventLog } from '../event-log/event-log.ts'
 import type { EventPages } from '../event-log/event-pages.ts'
 import type { PrunableLog } from '../event-log/log-pruner.ts'
 import type { CountAll } from '../limits/counters/counter-queue.ts'
@@ -25,7 +25,7 @@ import type { Uplink } from './uplink.ts'
 
 type Calls = Pick<RemoteCalls, 'call'>
 
-export function remoteLog(calls: Calls): EventLog & PrunableLog {
+export function remoteLog(calls: Calls): EventLog & PrunableLog & CheckableLog {
   return {
     head: () => calls.call('log.head', []),
     // The carrier's memory spares Postgres a read, and also answers while Postgres is away.
@@ -37,6 +37,7 @@ export function remoteLog(calls: Calls): EventLog & PrunableLog {
       return calls.call('log.read', [applied, Number.isFinite(eventsMax) ? (eventsMax as number) : null])
     },
     hasBoth: (one, other) => calls.call('log.has-both', [one, other]),
+    requestCheck: (table) => calls.call('log.request-check', [table]),
     // The nodes with Postgres prune.
     prune: async () => 0,
   }

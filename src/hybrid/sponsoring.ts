@@ -35,6 +35,8 @@ export interface SponsorOffer {
   readonly seenAt: number
   /** True if the sponsor has found `SponsorTerms.held` in its own history. */
   readonly isSameHistory: boolean
+  /** See `LocalCopy.purged`. */
+  readonly purged: readonly string[]
   /** The active key of the keyring. */
   readonly keyId?: string | undefined
   /** Writes count the sponsor for at least this long. */

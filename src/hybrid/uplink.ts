@@ -211,7 +211,8 @@ export class Uplink {
   }
 
   async #isAhead({ carrier: { run, position = 0 } }: CarrierLink): Promise<boolean> {
-    if (run === this.#carrierRun || !this.isStuckBefore?.(position)) return false
+    const isFurther = run !== this.#carrierRun && position > (this.#link?.carrier.position ?? 0)
+    if (!isFurther || !this.isStuckBefore?.(position)) return false
     await this.#deps.clock.sleep(overdueMs, this.#stopping.signal)
     return this.isStuckBefore(position)
   }

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../src/base/json.ts'
 import type { SimulatedNode } from './node.ts'
+import { phantomId } from './phantom-row.ts'
 import type { CopiedRow, CopyFile } from './storage.ts'
 import type { World } from './world.ts'
 
@@ -47,7 +48,7 @@ function findDifference(
 ): string | undefined {
   return [...new Set([...copied.keys(), ...rows.keys()])].find((id) => {
     const row = copied.get(id)
-    return !row?.isDamaged && !isEqual(row, rows.get(id))
+    return id !== phantomId && !row?.isDamaged && !isEqual(row, rows.get(id))
   })
 }
 

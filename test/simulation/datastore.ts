@@ -260,6 +260,11 @@ export class Datastore {
     return this.#append(changes.list, actor, changes.tables)
   }
 
+  requestCheck(table: string): Committed {
+    if (this.#condition !== 'whole') return this.#unlogged()
+    return this.#append([{ entity: 'log', old: null, new: { table } }], 'cluster', this.head.tables)
+  }
+
   /** The calls of `commit` within `work` share one notification. */
   commitTogether<T>(work: () => T): Committed & { readonly value: T } {
     const first = this.head.position + 1
@@ -476,7 +481,7 @@ export function hasRoutes(tables: Tables): boolean {
 }
 
 function operationOf({ entity, old, new: row }: RowChange): Operation {
-  if (entity === 'log') return 'reset'
+  if (entity === 'log') return row?.table ? 'check' : 'reset'
   if (old === null) return 'create'
   return row === null ? 'delete' : 'update'
 }

@@ -7,6 +7,7 @@ import { crowdFaults } from './crowd-faults.ts'
 import { fleetFaults } from './fleet-faults.ts'
 import { lagFaults } from './lag-faults.ts'
 import { cloneOf, type SimulatedNode } from './node.ts'
+import { phantomFaults } from './phantom-row.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { datastoreHost } from './session.ts'
 import { sponsorFaults } from './sponsor-faults.ts'
@@ -364,6 +365,7 @@ export const faultSpecs = {
   ...crowdFaults,
   ...sponsorFaults,
   ...lagFaults,
+  ...phantomFaults,
   ...tamperFaults,
 } as const satisfies Readonly<Record<string, FaultSpec>>
 

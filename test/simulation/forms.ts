@@ -53,6 +53,8 @@ export function simulatedForms(session: Session, watcher = session.watcher): Mes
           return datastore.read(applied)
         }),
       hasBoth: (one, other) => session.ask((datastore) => datastore.has(one) && datastore.has(other)),
+      requestCheck: async (table) =>
+        void (await session.ask((datastore) => datastore.requestCheck(table), 'commit')),
       prune: ({ keepEvents }) => session.ask((datastore) => datastore.prune(keepEvents), 'commit'),
     },
     eventPages: {

@@ -80,6 +80,7 @@ export function carrierOf(
     gate: session.gate,
     inspect: () => session.inspect(),
     cluster: agent.cluster,
+    repairs: agent.repairs,
     sponsor: agent.sponsor,
     entities,
     mayWrite: (table) => table === ticket,

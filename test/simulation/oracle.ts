@@ -805,6 +805,8 @@ export class Oracle {
     if (!node.workers.some((one) => one === worker)) return
     if (hasHadCopy) return this.fail('C7', `${what()}; and its copy is complete`)
     if (node.hasForgotten()) return
+    // This fault purges caches. An entry that a worker has read from the copy then depends on the copy.
+    if (node.directory.disk && marks.counts.has('fault: row deleted without an event')) return
     const before = this.#answerable.get(worker)?.get(question.text)
     const state = record.states.at(-1)
     if (!before || !state || before.loads !== record.loads) return

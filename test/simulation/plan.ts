@@ -10,6 +10,7 @@ import { type FaultKind, type FaultSpec, faultKinds, faultSpecs } from './faults
 import { fleetFaults } from './fleet-faults.ts'
 import { lagFaults } from './lag-faults.ts'
 import type { CopySettings, NodeSettings } from './node.ts'
+import { phantomFaults } from './phantom-row.ts'
 import { restoreFaults } from './restore-faults.ts'
 import { routeWeights } from './routes.ts'
 import { sponsorFaults } from './sponsor-faults.ts'
@@ -96,6 +97,7 @@ const addedGroups: readonly FaultGroup[] = [
     faults: lagFaults,
     share: ({ dataPlanes, settings }) => (dataPlanes && settings.copy ? 0.3 : 0),
   },
+  { name: 'phantom rows', faults: phantomFaults, share: ({ settings }) => (settings.copy ? 0.2 : 0) },
 ]
 
 export function planOf(options: PlanOptions): Plan {
@@ -261,7 +263,9 @@ function someRestoreFaults(random: Random, isRefusing: boolean): FaultKind[] {
 function copySettingsOf(random: Random, { faults = [], hybrid }: PlanOptions): CopySettings | undefined {
   if (
     random.fraction() < 0.5 &&
-    !faults.some((kind) => kind in { ...copyFaults, ...sponsorFaults, ...tamperFaults, ...lagFaults })
+    !faults.some(
+      (kind) => kind in { ...copyFaults, ...sponsorFaults, ...tamperFaults, ...lagFaults, ...phantomFaults },
+    )
   )
     return undefined
   const settings = {

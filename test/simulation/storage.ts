@@ -87,8 +87,8 @@ export class SimulatedCopyStorage implements CopyStorage {
     return state
   }
 
-  async requireInPlace(): Promise<void> {
-    if (this.#hasMoved) throw new CopyReplaced()
+  async findTampering(): Promise<'replaced' | undefined> {
+    return this.#hasMoved ? 'replaced' : undefined
   }
 
   /** A read sees the commit that was the last when it began, so its reply can be overtaken. */

@@ -17,6 +17,7 @@ import { Marks } from './marks.ts'
 import { Network } from './network.ts'
 import { type Directory, plugins, SimulatedNode } from './node.ts'
 import { Oracle, type Violation } from './oracle.ts'
+import { hasPhantom } from './phantom-row.ts'
 import { type Fault, hostOf, type Plan } from './plan.ts'
 import type { Question } from './request.ts'
 import { Scheduler } from './scheduler.ts'
@@ -78,6 +79,10 @@ export class World {
   faultSteps = 0
   /** The sentences of errors that a scenario causes on purpose. */
   readonly expectedErrors = new Set<string>()
+  /** Includes the disks of machines on which no node runs. */
+  readonly disks = new Set<Disk>()
+  /** The nodes that have reported lost rows. */
+  readonly #finders = new Set<SimulatedNode>()
   readonly #seats: string[]
   readonly #hostNames = new Map<string, string>()
   readonly #incarnations = new Map<string, number>()
@@ -184,6 +189,7 @@ export class World {
     const label = `n${index + 1}${time > 1 ? `.${time}` : ''}`
     if (index >= (plan.settings.copy?.machinesWithout ?? Number.POSITIVE_INFINITY)) {
       directory.disk ??= new Disk(this.scheduler, chanceFor(plan.seed, `disk of ${label}`))
+      this.disks.add(directory.disk)
     }
     const node: SimulatedNode = new SimulatedNode({
       label,
@@ -449,6 +455,9 @@ export class World {
         announced?.join() !== this.datastore.nodes.get(name)?.announcement?.plugins.join(),
     )
     if (unannounced) return `C4: the row of ${unannounced.label} lacks its plugins`
+    const mustSpread = !this.oracle.hasLostWrites && this.nodes.some((node) => this.#finders.has(node))
+    const unrepaired = mustSpread && this.nodes.find(hasPhantom)
+    if (unrepaired) return `C4: ${unrepaired.label} keeps a row that another node has found to be deleted`
     const disagreement = this.oracle.disagreement()
     return disagreement && `C5: ${disagreement}`
   }
@@ -482,6 +491,7 @@ export class World {
       if (sentence === 'this node sponsors a data plane')
         this.oracle.sponsors.onSponsored(node(), String(rest.member))
       if (sentence === "transferring the control plane's local copy") this.oracle.restores.onTransfer(node())
+      if (sentence === 'the datastore has lost changes') this.#finders.add(node())
       if (sentence === 'catalog loads') this.oracle.forgets(node(), rest.reason)
       if (sentence === 'full reload finished') this.#fillCaches(node())
       if (level === 'error' && !this.#mayFail(sentence, node())) {

@@ -159,9 +159,11 @@ export class UndoPlanner implements UndoPlanning {
     return events.some(({ entity }) => this.#entities.has(entity))
   }
 
-  /** Nodes come and go by themselves, so their rows need no warning. */
+  /** Nodes come, go and check tables by themselves, so those events need no warning. */
   #warnOfOthers(events: readonly LoggedChange[]): ReportedError[] {
-    const others = tablesOf(events).filter((name) => !this.#entities.has(name) && name !== 'nodes')
+    const others = tablesOf(events).filter(
+      (name) => !this.#entities.has(name) && name !== 'nodes' && name !== 'log',
+    )
     if (others.length === 0) return []
     const message = `the entities in ${joinWithAnd(others)} are left unchanged because they are not part of the configuration of services and routes`
     return [errorOf({ code: 'undo-partial', message })]

@@ -20,7 +20,7 @@ export const sizeDefault = 100
 export const sizeMax = 1000
 
 /** See event-log/event.ts. */
-export const operations = ['create', 'update', 'delete', 'reset', 'genesis']
+export const operations = ['create', 'update', 'delete', 'reset', 'check', 'genesis']
 
 /**
  * @param entities  allowed values of `entity`

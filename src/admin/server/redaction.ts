@@ -29,8 +29,8 @@ const nodeFields: TableFields = {
   life: { type: 'number' },
 }
 
-/** An activation of the keyring has the public ids of its keys. */
-const logFields: TableFields = { key: { type: 'string' } }
+/** An activation of the keyring has the public ids of its keys, and a check has a table's name. */
+const logFields: TableFields = { key: { type: 'string' }, table: { type: 'string' } }
 
 /** Rows of an unknown or hidden table show their id and the names of their columns. */
 const unknownFields: TableFields = { id: commonFields.id }

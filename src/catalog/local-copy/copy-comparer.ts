@@ -27,6 +27,8 @@ export interface Comparison {
   /** False if a table of the former copy is incomplete, or unknown to the successor. */
   readonly hasAllTables: boolean
   readonly count: number
+  /** The tables that have lost rows although the log has the same history. */
+  readonly unexplained: readonly string[]
   /** Reads both copies again, so it works only until the successor replaces the former copy. */
   differences(): AsyncIterable<Difference>
 }
@@ -83,12 +85,21 @@ export class CopyComparer {
       const differences = () => this.#differences(entities, () => true)
       let count = 0
       for await (const _ of differences()) count++
-      return { position, isEmpty, history: 'other', hasAllTables, count, differences }
+      return { position, isEmpty, history: 'other', hasAllTables, count, unexplained: [], differences }
     }
     const missing = await this.#findMissing(entities)
     const history = (await this.#removeDeleted(missing, position)) && log.digest ? 'same' : 'unknown'
     const differences = () => this.#differences(entities, (key) => missing.has(key))
-    return { position, isEmpty, history, hasAllTables, count: missing.size, differences }
+    const tables = new Set(history === 'same' ? missing.values().map(entityOf) : [])
+    return {
+      position,
+      isEmpty,
+      history,
+      hasAllTables,
+      count: missing.size,
+      unexplained: [...tables],
+      differences,
+    }
   }
 
   #remember(entity: string, id: string, row: Row | undefined): void {
@@ -176,6 +187,10 @@ export class CopyComparer {
 
 function keyOf(entity: string, id: string): string {
   return `${entity} ${id}`
+}
+
+function entityOf(key: string): string {
+  return key.slice(0, key.lastIndexOf(' '))
 }
 
 function parseImage(image: string | undefined): Row | null {

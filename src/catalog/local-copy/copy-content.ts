@@ -11,14 +11,14 @@ import type { Stamp, Stamped } from '../../base/stamp.ts'
 import { Throttle } from '../../base/throttle.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import { byCreation } from '../apply.ts'
-import type { CopySource, ReadableCopy } from '../catalog-copy.ts'
+import type { CopySource, ReadableCopy, Repairs } from '../catalog-copy.ts'
 import { cacheKey, copiedKeys, type Query } from '../keys.ts'
 import { CommitQueue } from './commit-queue.ts'
 import { findMissingColumn, findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
 import type { CopiedEntity, CopyReads, CopyRows, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { hasRange, type RowRange } from './row-range.ts'
-import { type PagePair, type Pass, TableCopy } from './table-copy.ts'
+import { type PagePair, type Pass, type RereadReason, TableCopy } from './table-copy.ts'
 
 export interface ContentDeps {
   readonly source: CopySource
@@ -27,6 +27,7 @@ export interface ContentDeps {
   /** Returns the pause after each page of a check in the background. */
   readonly checkPauseMs: () => number
   readonly queueBytesMax: number
+  readonly repairs?: Repairs | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -46,7 +47,7 @@ export interface CopyContentOptions extends Omit<ContentDeps, 'source'> {
   /** Called when a check in the background has ended. */
   readonly onChecked?: () => void
   /** Called in place of a correction that would delete rows. It must close the content. */
-  readonly onRowsMissing?: () => void
+  readonly onRowsMissing?: (entity: string, isAnnounced: boolean) => void
   /** Called if the storage fails. The content is closed by then. */
   readonly onFailure: (error: unknown) => void
 }
@@ -108,6 +109,7 @@ export class CopyContent {
       this.#tables.set(entity.name, new TableCopy(entity, options.smallRowsMax, rows))
     }
     for (const name of state.purged ?? []) this.#tables.get(name)?.requestReread({ isUrgent: true })
+    for (const name of state.unannounced ?? []) options.repairs?.onDifference(name)
     this.#largeCheck = new Throttle(options.clock, largeCheckGapMs, () =>
       this.#reread(({ isLarge }) => isLarge),
     )
@@ -151,6 +153,11 @@ export class CopyContent {
   /** True if a table that no thread has in memory is large. */
   get isLarge(): boolean {
     return this.#tables.values().some(({ entity, isLarge }) => isLarge && !entity.whole)
+  }
+
+  /** The tables with an unfinished purge. */
+  get purged(): readonly string[] {
+    return [...this.#tables].filter(([, table]) => table.hasPurge).map(([name]) => name)
   }
 
   get readable(): ReadableCopy {
@@ -207,8 +214,8 @@ export class CopyContent {
   }
 
   /** Reads the rows of one entity, or of all, from Postgres again, and corrects this copy in place. */
-  purge(name?: string): void {
-    this.#reread(({ entity }) => name === undefined || name === entity.name, { isUrgent: true })
+  purge(name?: string, { isAnnounced = false } = {}): void {
+    this.#reread(({ entity }) => name === undefined || name === entity.name, { isUrgent: true, isAnnounced })
   }
 
   /** Only this key is looked up in Postgres meanwhile, unless its table is small. */
@@ -303,7 +310,8 @@ export class CopyContent {
   #state(): StoredCopy {
     const current = [...this.#tables.values()].map(({ state }) => state)
     if (current.some((entity, i) => entity !== this.#entities[i])) this.#entities = current
-    const purged = [...this.#tables].filter(([, table]) => table.hasPurge).map(([name]) => name)
+    const { purged } = this
+    const unannounced = this.#options.repairs?.pending ?? []
     return {
       id: this.id,
       keyId: this.#keyId,
@@ -311,6 +319,7 @@ export class CopyContent {
       rows: Math.max(0, this.#rows),
       entities: this.#entities,
       ...(purged.length > 0 && { purged }),
+      ...(unannounced.length > 0 && { unannounced }),
     }
   }
 
@@ -321,7 +330,7 @@ export class CopyContent {
     this.#options.onChange?.()
   }
 
-  #reread(isChosen: (table: TableCopy) => boolean, reason?: Parameters<TableCopy['requestReread']>[0]): void {
+  #reread(isChosen: (table: TableCopy) => boolean, reason?: RereadReason): void {
     for (const table of this.#tables.values().filter(isChosen)) table.requestReread(reason)
     // The stored state lists the purges.
     if (reason) this.#queue.add([])
@@ -330,14 +339,14 @@ export class CopyContent {
   }
 
   /**
-   * Incomplete tables come first, and trusted ones last. Those take turns, one page between two pauses, so a
+   * Incomplete tables come first, and paced ones last. Those take turns, one page between two pauses, so a
    * table that is always due does not keep the others unchecked.
    */
   #dueTables(): readonly TableCopy[] {
     const due = [...this.#tables.values()].filter(({ isDue }) => isDue)
-    const urgent = due.filter(({ isTrusted }) => !isTrusted)
-    const trusted = this.#pause ? [] : due.filter(({ isTrusted }) => isTrusted)
-    const checked = trusted.filter((_, i) => i === this.#checkedPages % trusted.length)
+    const urgent = due.filter(({ isPaced }) => !isPaced)
+    const paced = this.#pause ? [] : due.filter(({ isPaced }) => isPaced)
+    const checked = paced.filter((_, i) => i === this.#checkedPages % paced.length)
     return [...urgent.sort((a, b) => Number(a.isComplete) - Number(b.isComplete)), ...checked]
   }
 
@@ -370,7 +379,7 @@ export class CopyContent {
   /** Reads the next page only after the last one is committed, so memory does not grow with the table. */
   async #fillTable(table: TableCopy): Promise<void> {
     for (let isLast = false; !isLast && this.#phase === 'open'; ) {
-      const isInBackground = table.isTrusted
+      const isInBackground = table.isPaced
       const pass = table.openPass()
       isLast = (await this.#withPage(table, pass.after, (pair) => this.#takePage(table, pass, pair))) ?? true
       await this.#queue.settled
@@ -419,15 +428,16 @@ export class CopyContent {
 
   /** Returns true if the pass has ended. */
   #takePage(table: TableCopy, pass: Pass, pair: PagePair): boolean {
-    const { logger, onDifferences, onRowsMissing } = this.#options
+    const { logger, onDifferences, onRowsMissing, repairs } = this.#options
     const { entity } = table
-    const { isComplete: wasComplete, hasPurge: hadPurge } = table
+    const { isComplete: wasComplete, hasPurge: hadPurge, isAnnounced } = table
     const { writes, added } = table.takePage(pass, pair)
+    if (wasComplete && writes.length > 0 && !isAnnounced) repairs?.onDifference(entity.name)
     if (wasComplete && writes.some(({ row }) => row === null)) {
       // A restart resumes from this copy until its successor is complete.
       table.requestReread({ isUrgent: true })
       this.#queue.add([])
-      onRowsMissing?.()
+      onRowsMissing?.(entity.name, isAnnounced)
       return true
     }
     this.#rows += added

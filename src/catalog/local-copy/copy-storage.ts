@@ -31,6 +31,8 @@ export interface StoredCopy {
   readonly entities: readonly CopiedEntity[]
   /** The tables with an unfinished cache purge. After a restart, Postgres still answers for them. */
   readonly purged?: readonly string[]
+  /** See `RepairAnnouncer.pending`. */
+  readonly unannounced?: readonly string[]
 }
 
 /** Identifies one commit of one copy. */
@@ -50,6 +52,9 @@ export interface RowWrite {
   readonly row: { readonly image: string; readonly keys: readonly string[] } | null
 }
 
+/** A file that is `replaced` or deleted stays open, and goes on answering correctly. */
+export type Tampering = 'replaced' | 'overwritten'
+
 export type CopyReads = Pick<CopyRows, 'find' | 'page'>
 
 /**
@@ -67,8 +72,8 @@ export interface CopyStorage extends CopyRows {
    * @param only  limits the search for damage to these entities, since it takes seconds for a large file
    */
   readState(only?: readonly string[]): Promise<StoredCopy | undefined>
-  /** Rejects if the copy that is in use was deleted or replaced behind the node's back. */
-  requireInPlace(): Promise<void>
+  /** Returns undefined unless another program has changed the copy that is in use. */
+  findTampering(): Promise<Tampering | undefined>
   /**
    * Returns a port for one worker. Its reads see the last commit of the copy, and do not wait for other
    * calls. Must not be called while there is a successor.

@@ -25,9 +25,9 @@ import type { Query } from '../keys.ts'
 import type { ReaderPort } from '../reader-protocol.ts'
 import { findMissingEntity } from './copied-rows.ts'
 import type { Comparison } from './copy-comparer.ts'
-import { CopyContent, type CopyContentOptions } from './copy-content.ts'
+import { type ContentDeps, CopyContent, type CopyContentOptions } from './copy-content.ts'
 import type { CopyReads, CopyStorage, CopyVersion, StoredCopy } from './copy-storage.ts'
-import { CopyUnusable } from './errors.ts'
+import { CopyReplaced, CopyUnusable } from './errors.ts'
 import { FormerCopy } from './former-copy.ts'
 import type { RowRange } from './row-range.ts'
 import { type CopyOrigin, Seeding } from './seeding.ts'
@@ -53,6 +53,7 @@ export interface LocalCopyOptions extends CopyOptions {
   readonly keyring: Keyring
   /** Returns the number of nodes, which share the pace of checks. Default 1. */
   readonly nodes?: () => number
+  readonly repairs?: ContentDeps['repairs']
   readonly onCompared?: SuccessionOptions['onCompared']
   readonly clock: Clock
   readonly random: Random
@@ -146,6 +147,16 @@ export class LocalCopy implements CatalogCopy {
     return Math.max(0, this.#content?.rows ?? 0, this.#former?.current?.rows ?? 0)
   }
 
+  /** The tables that this node has yet to compare with Postgres before it trusts them. */
+  get purged(): readonly string[] {
+    return this.#content?.purged ?? []
+  }
+
+  /** Also true if the size is unknown. */
+  isLarge(entity: string): boolean {
+    return this.#holderOf(entity)?.table(entity)?.isLarge ?? true
+  }
+
   /** Calls `listener` in the tick in which `completeId` changes. Returns a function that ends this. */
   onCompleteId(listener: (completeId: string | undefined) => void): () => void {
     this.#listeners.add(listener)
@@ -173,7 +184,8 @@ export class LocalCopy implements CatalogCopy {
     this.#beginSuccessor(source)
   }
 
-  #beginSuccessor(source: CopySource): void {
+  /** @param isAnnounced  returns true if the differences in a table need no announcement */
+  #beginSuccessor(source: CopySource, isAnnounced?: (table: string) => boolean): void {
     const prepared = this.#startOver(source)
     if (this.#isStopped) return
     const { random, keyring } = this.#options
@@ -187,7 +199,11 @@ export class LocalCopy implements CatalogCopy {
     this.#succession = new Succession({
       ...this.#depsFor(source),
       successor: this.#open(source, state, { prepared }),
-      onCompared: (comparison) => this.#onCompared(comparison),
+      onCompared: (comparison) => {
+        for (const table of comparison?.unexplained ?? [])
+          if (!isAnnounced?.(table)) this.#options.repairs?.onDifference(table)
+        return this.#onCompared(comparison)
+      },
       closeFormer: () => this.#former?.close(),
       onDone: () => {
         this.#succession = undefined
@@ -239,7 +255,12 @@ export class LocalCopy implements CatalogCopy {
       return storage.promote(keepsFormer, 'incoming')
     })
     this.#released = Promise.allSettled([promoted]).then(() => undefined)
-    const folder = await withTimeout(clock, promotionLimitMs, promoted, diskStalls)
+    const folder = await withTimeout(clock, promotionLimitMs, promoted, diskStalls).catch((error) => {
+      this.dropReceived()
+      // The former copy answers lookups again, as after any load that has failed.
+      if (this.#source) void this.#startOver(this.#source)
+      throw error
+    })
     if (folder) logger.warn('local copy set aside', { folder })
     this.#isUnusedSnapshot = true
   }
@@ -284,9 +305,8 @@ export class LocalCopy implements CatalogCopy {
   onHeartbeat(): void {
     const [content, source] = [this.#content, this.#source]
     if (!content || !source || this.#succession || this.#isStopped) return
-    this.#options.storage.requireInPlace().catch((error) => {
-      if (this.#content === content) this.#discard(source, error)
-    })
+    const discard = (error: unknown) => this.#content === content && this.#discard(source, error)
+    this.#options.storage.findTampering().then((found) => found && discard(new CopyReplaced()), discard)
   }
 
   updateEntities(): void {
@@ -300,6 +320,10 @@ export class LocalCopy implements CatalogCopy {
 
   onPurge(entity?: string): void {
     this.#content?.purge(entity)
+  }
+
+  onCheck(entity: string): void {
+    this.#content?.purge(entity, { isAnnounced: true })
   }
 
   onKeyPurge(entity: string, key: string): void {
@@ -450,8 +474,8 @@ export class LocalCopy implements CatalogCopy {
         },
         onChecked: () => source.onChecked(),
         // Postgres may have lost these rows, so the copy that has them must be set aside.
-        onRowsMissing: () => {
-          this.#beginSuccessor(source)
+        onRowsMissing: (entity, isAnnounced) => {
+          this.#beginSuccessor(source, (table) => isAnnounced || table === entity)
           source.onDifference()
         },
         onFailure: (error) => this.#discard(source, error),
@@ -508,6 +532,11 @@ export class LocalCopy implements CatalogCopy {
     const attempt = last && atMs - last.atMs < 3 * refillDelay.maxMs ? last.attempt + 1 : 0
     this.#failure = { error, atMs, attempt }
     logger.warn('local copy discarded', { error })
+    // The caches may have rows that were read after an overwrite.
+    this.#options.storage.findTampering().then(
+      (found) => found === 'overwritten' && source.onDifference(),
+      () => undefined,
+    )
     // Deleting the successor frees a full disk. If that fails, the next one fails in the same way, and
     // reports it.
     void this.#startOver(source)

@@ -1,14 +1,20 @@
 // Fills a new copy from the copy of another node, while this node's own copy stays in use. That node may
 // apply changes meanwhile, so its events keep the pages that have arrived current, as the follower does in
 // any other fill.
-import { waitAtMost } from '../../base/clock.ts'
+import { waitAtMost, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Position, Stamp, Stamped } from '../../base/stamp.ts'
 import type { KeyPage } from '../../datastore/rows/store.ts'
 import { extendsChain } from '../../event-log/digest.ts'
-import { isActivation, type LogEvent, parseChange, transactionsOf } from '../../event-log/event.ts'
+import {
+  checkedTableOf,
+  isActivation,
+  type LogEvent,
+  parseChange,
+  transactionsOf,
+} from '../../event-log/event.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { requireOpened } from '../opened-rows.ts'
 import { type ContentDeps, CopyContent } from './copy-content.ts'
@@ -22,6 +28,8 @@ export interface CopyOrigin {
   readonly stamp: Stamp
   /** The key that seals the new copy. */
   readonly keyId: string | undefined
+  /** See `LocalCopy.purged`. */
+  readonly purged: readonly string[]
   page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>>
   eventsAfter(stamp: Stamp): Promise<readonly LogEvent[]>
 }
@@ -36,25 +44,35 @@ const stallLimitMs = 30_000
 const checkIntervalMs = 100
 const logIntervalMs = 5000
 
+const stalled = () => new CopyUnusable('the transfer has stalled')
+
 export class Seeding {
   /** The caller must close it. */
   readonly content: CopyContent
   readonly #deps: SeedingDeps
   readonly #origin: CopyOrigin
   readonly #ended = Promise.withResolvers<void>()
+  #failure: unknown
+  /** The other node may have sent these tables before it has repaired them. */
+  readonly #purged: Set<string>
   #progressMs: number
 
   /** @param prepared  resolves once the storage is empty */
   constructor(deps: SeedingDeps, origin: CopyOrigin, prepared: Promise<void>) {
     const { entities, stamp, keyId } = origin
-    const { resolve, reject } = this.#ended
+    const { resolve } = this.#ended
     this.#deps = deps
     this.#origin = origin
+    this.#purged = new Set(origin.purged)
     this.#progressMs = deps.clock.monotonic()
     const source = { entities: () => entities, read: this.#read.bind(this) }
     const onChange = () => this.content.isComplete && resolve()
+    const onFailure = (error: unknown) => {
+      this.#failure = error
+      resolve()
+    }
     const state = { id: deps.random.uuid(), keyId, stamp, rows: 0, entities: [] }
-    this.content = new CopyContent({ ...deps, source, prepared, onChange, onFailure: reject }, state)
+    this.content = new CopyContent({ ...deps, source, prepared, onChange, onFailure }, state)
   }
 
   /** @throws {CopyUnusable} or the error of the storage */
@@ -64,15 +82,19 @@ export class Seeding {
     let loggedAtMs = clock.monotonic()
     content.fill()
     while (!content.isComplete) {
-      if (content.fault) throw content.fault
+      if (this.#failure ?? content.fault) throw this.#failure ?? content.fault
       if (clock.monotonic() - loggedAtMs >= logIntervalMs) {
         loggedAtMs = clock.monotonic()
         logger.info('transfer in progress', { rows: content.rows })
       }
-      if (clock.monotonic() - this.#progressMs > stallLimitMs)
-        throw new CopyUnusable('the transfer has stalled')
+      if (clock.monotonic() - this.#progressMs > stallLimitMs) throw stalled()
       await waitAtMost(clock, checkIntervalMs, this.#ended.promise)
     }
+    // Only Postgres can answer a purge, so the fill ends first.
+    void content.stop()
+    for (const table of this.#purged) content.purge(table)
+    await withTimeout(clock, stallLimitMs, content.committed, stalled)
+    if (this.#failure) throw this.#failure
   }
 
   /** Every failure is a fault, since a fill would wait for the end of an outage. */
@@ -99,6 +121,7 @@ export class Seeding {
         if (changes.some(isActivation) || !content.staysCompleteAfter(changes)) throw overtaken()
         for (const change of changes) requireOpened(keyring, change.entity, [change.old, change.new])
         const { position, digest } = transaction.at(-1) as LogEvent
+        for (const table of changes.flatMap((change) => checkedTableOf(change) ?? [])) this.#purged.add(table)
         content.apply(changes, { position, digest })
       }
     }

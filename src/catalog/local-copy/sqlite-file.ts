@@ -7,7 +7,7 @@
 // check.
 
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { type BigIntStats, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { pathToFileURL } from 'node:url'
@@ -17,9 +17,9 @@ import { memoize } from '../../base/memoize.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import type { CopyQuestion } from '../reader-protocol.ts'
 import { CopySealing } from './copy-sealing.ts'
-import type { CopiedEntity, CopyVersion, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import type { CopiedEntity, CopyVersion, RowWrite, StoredCopy, StoredRow, Tampering } from './copy-storage.ts'
 import { requireVersion } from './copy-version.ts'
-import { CopyUnusable } from './errors.ts'
+import { CopyReplaced, CopyUnusable } from './errors.ts'
 
 /** Has one key for each lookup. */
 type FileRow = readonly [checksum: number, id: string, image: string, ...keys: string[]]
@@ -76,8 +76,8 @@ export class SqliteFile {
   readonly #keys: ReadonlyMap<string, SealingKey>
   readonly #role: 'writer' | 'reader'
   #database: DatabaseSync | undefined
-  /** The inode that the path had when the file was opened. */
-  #inode: bigint | undefined
+  /** What the path led to after the last write of this connection. */
+  #known: BigIntStats | undefined
   /** Belongs to the open file. */
   #knownSealing: CopySealing | undefined
   readonly #statements = new Map<string, StatementSync>()
@@ -107,9 +107,11 @@ export class SqliteFile {
     return existsSync(`${this.path}-wal`)
   }
 
-  /** True if the path no longer leads to the open file. */
-  get hasMoved(): boolean {
-    return this.#database !== undefined && inodeOf(this.path) !== this.#inode
+  findTampering(): Tampering | undefined {
+    if (!this.#database) return undefined
+    const found = statOf(this.path)
+    if (found?.ino !== this.#known?.ino) return 'replaced'
+    return found?.mtimeNs === this.#known?.mtimeNs ? undefined : 'overwritten'
   }
 
   readState(only?: readonly string[]): StoredCopy | undefined {
@@ -136,6 +138,8 @@ export class SqliteFile {
   commit(state: StoredCopy, writes: readonly RowWrite[], follows?: CopyVersion): void {
     if (!follows) this.#create()
     const database = this.open()
+    // The write-ahead log would hide the stamp of a file that was overwritten in place.
+    if (this.findTampering() === 'overwritten') throw new CopyReplaced()
     try {
       requireVersion(this.#version(), follows)
       assert.equal(this.#sealing(state).keyId, state.keyId, 'a copy has one key for life')
@@ -158,6 +162,8 @@ export class SqliteFile {
       throw error
     }
     this.#limitWal(database)
+    const written = statOf(this.path)
+    if (written?.ino === this.#known?.ino) this.#known = written
   }
 
   find(...question: CopyQuestion): Stamped<readonly string[]> {
@@ -193,7 +199,7 @@ export class SqliteFile {
       // Keys are sorted in temporary files, which belong on the same disk.
       const temporary = `pragma temp_store_directory = '${dirname(this.path).replaceAll("'", "''")}'`
       database.exec(this.#role === 'writer' ? `${temporary}; ${settings}` : readerSettings)
-      this.#inode = inodeOf(this.path)
+      this.#known = statOf(this.path)
     } catch (error) {
       database.close()
       throw error
@@ -348,8 +354,8 @@ export class SqliteFile {
   }
 }
 
-function inodeOf(path: string): bigint | undefined {
-  return statSync(path, { bigint: true, throwIfNoEntry: false })?.ino
+function statOf(path: string): BigIntStats | undefined {
+  return statSync(path, { bigint: true, throwIfNoEntry: false })
 }
 
 /**

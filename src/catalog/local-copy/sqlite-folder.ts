@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import type { SealingKey } from '../../base/keyring.ts'
 import { flushSync } from '../../base/os/sync-folder.ts'
 import type { Stamped } from '../../base/stamp.ts'
-import type { CopiedEntity, CopyVersion, RowWrite, StoredCopy, StoredRow } from './copy-storage.ts'
+import type { CopiedEntity, CopyVersion, RowWrite, StoredCopy, StoredRow, Tampering } from './copy-storage.ts'
 import { CopyReplaced, CopyUnusable } from './errors.ts'
 import { setAside } from './set-aside.ts'
 import { SqliteFile } from './sqlite-file.ts'
@@ -58,14 +58,14 @@ export class SqliteFolder {
     return this.#copy.readState(only)
   }
 
-  requireInPlace(): void {
-    if (this.#copy.hasMoved) throw new CopyReplaced()
+  findTampering(): Tampering | undefined {
+    return this.#copy.findTampering()
   }
 
   beginSuccessor(): void {
     this.#newest = this.#successor
     this.#successor.clear()
-    this.#isForeign ||= this.#copy.hasMoved
+    this.#isForeign ||= this.#copy.findTampering() !== undefined
     // Closing frees the disk space of the write-ahead log.
     this.#copy.close()
   }

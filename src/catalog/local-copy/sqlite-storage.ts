@@ -8,7 +8,7 @@ import type { Keyring } from '../../base/keyring.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { ThreadRpc } from '../../base/threads/thread-rpc.ts'
 import type { ReaderPort } from '../reader-protocol.ts'
-import type { CopyRows, CopyStorage, StoredCopy, StoredRow } from './copy-storage.ts'
+import type { CopyRows, CopyStorage, StoredCopy, StoredRow, Tampering } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { ReaderThreads, startCopyThread } from './reader-threads.ts'
 import type { Generation, SqliteFolder } from './sqlite-folder.ts'
@@ -56,8 +56,8 @@ export class SqliteStorage implements CopyStorage {
     return (await this.#rpc()).call('readState', only)
   }
 
-  async requireInPlace(): Promise<void> {
-    return (await this.#rpc()).call('requireInPlace')
+  async findTampering(): Promise<Tampering | undefined> {
+    return (await this.#rpc()).call('findTampering')
   }
 
   connect(): ReaderPort {

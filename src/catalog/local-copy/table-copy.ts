@@ -49,8 +49,16 @@ export interface Pass {
 interface Reread {
   /** True if no row may be used before that, as after `DELETE /cache`. */
   isUrgent: boolean
+  isAnnounced: boolean
   /** The cache keys whose rows may not be used before that. */
   readonly keys: Set<string>
+}
+
+export interface RereadReason {
+  readonly isUrgent?: boolean
+  readonly key?: string
+  /** True if a `check` event is the reason. */
+  readonly isAnnounced?: boolean
 }
 
 /** More single keys count as a purge of the table. Every worker has a list of them. */
@@ -107,6 +115,16 @@ export class TableCopy {
     return [this.#requested, this.#pass?.reread].some((reread) => reread?.isUrgent || reread?.keys.size)
   }
 
+  /** True if all nodes have been told to compare this table, and this one has not finished. */
+  get isAnnounced(): boolean {
+    return this.#requested?.isAnnounced === true || this.#pass?.reread?.isAnnounced === true
+  }
+
+  /** True if the reread pauses after each page, since all nodes read this table at the same time. */
+  get isPaced(): boolean {
+    return this.isTrusted || (this.isComplete && this.isLarge && this.isAnnounced)
+  }
+
   isPurged(key: string): boolean {
     return this.#requested?.keys.has(key) === true || this.#pass?.reread?.keys.has(key) === true
   }
@@ -120,14 +138,9 @@ export class TableCopy {
    * Asks for another pass. One that is running goes on, so that frequent purges can't keep the table
    * incomplete.
    */
-  requestReread({
-    isUrgent = false,
-    key,
-  }: {
-    readonly isUrgent?: boolean
-    readonly key?: string
-  } = {}): void {
-    this.#requested ??= { isUrgent, keys: new Set() }
+  requestReread({ isUrgent = false, key, isAnnounced = false }: RereadReason = {}): void {
+    this.#requested ??= { isUrgent, isAnnounced, keys: new Set() }
+    this.#requested.isAnnounced ||= isAnnounced
     const { keys } = this.#requested
     if (key !== undefined && keys.size < purgedKeysMax) keys.add(key)
     this.#requested.isUrgent ||= isUrgent || keys.size === purgedKeysMax

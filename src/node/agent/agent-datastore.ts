@@ -9,7 +9,7 @@ import type { Database } from '../../datastore/postgres/database.ts'
 import type { Gate } from '../../datastore/postgres/gate.ts'
 import { PostgresStore } from '../../datastore/rows/postgres-store.ts'
 import type { Store } from '../../datastore/rows/store.ts'
-import type { EventLog } from '../../event-log/event-log.ts'
+import type { CheckableLog, EventLog } from '../../event-log/event-log.ts'
 import { EventPages } from '../../event-log/event-pages.ts'
 import type { PrunableLog } from '../../event-log/log-pruner.ts'
 import type { Subscribe } from '../../event-log/notification-listener.ts'
@@ -18,7 +18,7 @@ import { postgresSubscription } from '../../event-log/postgres-subscription.ts'
 import type { RemoteSponsoring } from '../../hybrid/sponsoring.ts'
 
 export interface AgentDatastore {
-  readonly log: EventLog & PrunableLog
+  readonly log: EventLog & PrunableLog & CheckableLog
   /** The log for the Admin API. */
   readonly eventPages: Pick<EventPages, 'read'>
   /** Listens for notifications about new events. */

@@ -53,7 +53,7 @@ export class CopyTransfer {
     return this.#deps.clock.monotonic() - this.#begunAtMs < transferGapMs
   }
 
-  /** Why this node stays behind its control plane; undefined if it does not. */
+  /** Why this node stays behind its control plane during an outage; undefined if it does not. */
   get obstacle(): string | undefined {
     const { reason, position = 0 } = this.#refusal ?? {}
     return isLoadedBefore(this.#deps.applied(), position) ? reason : undefined
@@ -67,9 +67,12 @@ export class CopyTransfer {
     const { sponsor, circumstances } = this.#deps
     if (this.isPaused) return undefined
     const { events, applied } = await sponsor
-      .eventsAfter(held.stamp)
+      .eventsAfter(this.#deps.applied())
       .catch(() => ({ events: [], applied: 0 }))
-    if (applied <= this.#deps.applied().position || (canApply && events.length > 0)) return undefined
+    if (applied <= this.#deps.applied().position || (canApply && events.length > 0)) {
+      this.#refusal = undefined
+      return undefined
+    }
     try {
       // The node goes on under its own registration, so the control plane's lease does not matter.
       return await this.run(
@@ -82,7 +85,7 @@ export class CopyTransfer {
   }
 
   /** @throws {CopyUnusable} or the error of the storage */
-  async run({ stamp, keyId, seenAt, isSameHistory }: SponsorOffer): Promise<ReceivedCopy> {
+  async run({ stamp, keyId, purged, seenAt, isSameHistory }: SponsorOffer): Promise<ReceivedCopy> {
     const { sponsor, copy, entities, keyring, time, clock, logger } = this.#deps
     if (keyId !== undefined && !keyring.find(keyId)) throw new CopyKeyMissing(keyId)
     await this.onTransfer?.()
@@ -96,6 +99,7 @@ export class CopyTransfer {
         entities: entities(),
         stamp,
         keyId,
+        purged,
         page: async (entity, page) => granted(await sponsor.page(entity, page)),
         async eventsAfter(applied) {
           const { events } = await sponsor.eventsAfter(applied)

@@ -152,7 +152,7 @@ export class LostChanges {
     const events = transactions.slice(Math.max(0, firstLost - 1)).flat()
     const all = events.map((event) => toLoggedChange(event, keyring))
     return {
-      changes: all.filter(({ entity }) => entity !== 'nodes'),
+      changes: all.filter(({ entity, operation }) => entity !== 'nodes' && operation !== 'check'),
       nodes: registeredBy(all),
       unknownUntil: firstLost === 0 ? base.position : null,
     }

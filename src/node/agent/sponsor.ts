@@ -17,7 +17,7 @@ import type { Table } from '../../model/tables/define.ts'
 import type { HistoryTime } from './history-time.ts'
 
 export interface SponsorDeps {
-  readonly copy: Pick<LocalCopy, 'completeId' | 'readPage'>
+  readonly copy: Pick<LocalCopy, 'completeId' | 'purged' | 'readPage'>
   readonly receipts: Pick<ReceiptKeeper, 'leaseMs'>
   readonly circumstances: () => Receipt['circumstances']
   readonly cluster: Pick<Cluster, 'id' | 'name' | 'excluded' | 'isStopping' | 'sponsorships'>
@@ -68,7 +68,7 @@ export class Sponsor implements Sponsoring {
   }
 
   #describe({ held }: SponsorTerms): SponsorOffer {
-    const { cluster, follower, keyring, receipts, time } = this.#deps
+    const { cluster, follower, keyring, receipts, time, copy } = this.#deps
     const { position, digest } = follower.applied()
     return {
       name: cluster.name,
@@ -76,6 +76,7 @@ export class Sponsor implements Sponsoring {
       stamp: { position, digest },
       seenAt: time.seenAt,
       isSameHistory: held !== undefined && follower.contains(held.stamp) === true,
+      purged: copy.purged,
       keyId: keyring.active?.id,
       leaseMs: receipts.leaseMs,
     }

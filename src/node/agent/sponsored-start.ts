@@ -4,6 +4,7 @@ import { ageMs, type Clock, readClocks } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { CopyVersion } from '../../catalog/local-copy/copy-storage.ts'
+import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { Receipt } from '../../catalog/local-copy/receipt.ts'
 import type { SavedLife } from '../../cluster/delivery/receipts.ts'
 import { type NodeIdentity, sponsoredLife } from '../../cluster/membership/registry.ts'
@@ -68,7 +69,11 @@ export class SponsoredStart {
     const terms = this.#termsFor(heldOf(own))
     let receipt = own
     try {
-      granted(await sponsor.offer(terms))
+      const { stamp, isSameHistory } = granted(await sponsor.offer(terms))
+      // A sponsored node waits for its sponsor's position, so it must be able to get there.
+      const hasEvents = async () => (await sponsor.eventsAfter(own.stamp)).events.length > 0
+      if (!isSameHistory || (stamp.position > own.stamp.position && !(await hasEvents())))
+        throw new CopyUnusable('this node has not caught up with it')
       const identity = await newIdentity()
       // The old generation does not belong to the new name, whatever the control plane answers.
       receipt = { ...own, registration: unregistered(identity, own.registration.credentials.id) }

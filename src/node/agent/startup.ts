@@ -222,10 +222,11 @@ export class Startup {
     pull.markAway(error)
     events.onReload(stamp)
     const caughtUp = this.#followControlPlane(follower.resume(stamp))
+    // `cluster.resume` may throw before this is awaited.
+    caughtUp.catch(() => undefined)
     const bound = await cluster.resume(resources, seekSponsor ? await caughtUp.then(seekSponsor) : life)
     resources.use('pull', pull).start()
     await caughtUp
-    this.#requireRunning()
     void this.#runSkipped(resources, steps, () => this.#registerAgain())
     for (let obstacle = this.#findObstacle(); obstacle; obstacle = this.#findObstacle())
       await this.#wait({ error, obstacle, isCatchingUp: true }, steps)
@@ -245,6 +246,7 @@ export class Startup {
       isAtEnd = true
     })
     while (!isAtEnd && follower.failure === undefined) await waitAtMost(clock, catchUpPollMs, ended)
+    this.#requireRunning()
   }
 
   #beginFromCopy(error: unknown): void {

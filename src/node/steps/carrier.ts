@@ -58,6 +58,7 @@ function createCalls(node: FeatureNode, database: Database): CarrierCalls {
       requirements: await readRequirements(database.primary),
     }),
     cluster: agent.cluster,
+    repairs: agent.repairs,
     sponsor: agent.sponsor,
     entities: () => entities(setup.plugins),
     mayWrite: (table) => isIssuedToCallers(table, setup.plugins),

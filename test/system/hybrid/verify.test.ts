@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { applyToAll, untilCurrent, untilResumable, writeToAll } from '../../support/node/far-planes.ts'
@@ -65,10 +66,10 @@ describe('local copies that nobody has told of a change @slow', () => {
     expect(code).to.equal(0)
   }
 
-  function withoutEvent(statement: string): Promise<unknown> {
-    return planes.group.database.query(`begin; alter table gateway_keyauth_credentials disable trigger log_change;
+  function withoutEvent(statement: string, table = 'gateway_keyauth_credentials'): Promise<unknown> {
+    return planes.group.database.query(`begin; alter table ${table} disable trigger log_change;
       ${statement}; set constraints all immediate;
-      alter table gateway_keyauth_credentials enable always trigger log_change; commit`)
+      alter table ${table} enable always trigger log_change; commit`)
   }
 
   it('are compared as a whole, without false alarms beside writes', async () => {
@@ -95,6 +96,30 @@ describe('local copies that nobody has told of a change @slow', () => {
       expect([code, await statusesOf(`key-${i}`)]).to.deep.equal([1, [401, 401]])
       await eventually(expectAllRight)
     })
+
+  it('are all repaired once one node has found a difference, also that of a stopped node', async () => {
+    const [, stopped] = dataPlanes as [NodeProcess, NodeProcess]
+    await writeToAll(controlPlane, 'POST /consumers/user-3/acls', { group: 'banned' })
+    expect(await statusesOf('key-3')).to.deep.equal([403, 403])
+    await untilResumable(stopped)
+    stopped.signal('SIGQUIT')
+    await stopped.ended()
+    await withoutEvent(
+      `update gateway_acls set "group" = 'pardoned' where "group" = 'banned'
+      and consumer_id = (select id from gateway_consumers where username = 'user-3')`,
+      'gateway_acls',
+    )
+    await controlPlane.ask('DELETE', '/cache')
+    const checks = async () => {
+      const { data } = (await controlPlane.askGateway('GET', '/events?operation=check&after=0')).body
+      return data.filter((event: { new: JsonObject }) => event.new.table === 'gateway_acls')
+    }
+    await eventually(async () => expect(await checks()).to.have.length(1))
+    await stopped.launch()
+    await eventually(async () => expect(await statusesOf('key-3')).to.deep.equal([200, 200]))
+    await eventually(expectAllRight)
+    expect(await checks()).to.have.length(1)
+  })
 
   it('are built again if they are deleted, and keep a banned consumer out meanwhile', async () => {
     const [node] = dataPlanes as [NodeProcess]

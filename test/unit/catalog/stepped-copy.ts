@@ -42,7 +42,7 @@ export class SteppedCopy implements CopyStorage {
   }
   clearIncoming: CopyStorage['clearIncoming'] = async () => {}
   readState: CopyStorage['readState'] = () => this.#call(() => this.#copy?.state)
-  requireInPlace: CopyStorage['requireInPlace'] = async () => {}
+  findTampering: CopyStorage['findTampering'] = async () => undefined
   find: CopyStorage['find'] = (...query) => this.#call(() => findIn(this.#newest, ...query))
   page: CopyStorage['page'] = (...range) => this.#call(() => pageOf(this.#newest, ...range))
   commit: CopyStorage['commit'] = (...commit) =>

@@ -53,6 +53,7 @@ export function summarizeEvent(event: ShownEvent): ChangeSummary {
   const row = next ?? old ?? {}
   if (entity === 'nodes') return own(nodeName(String(row.name)), 'node', nodeVerb(event))
   if (operation === 'reset' && next) return summarizeActivation(event)
+  if (operation === 'check') return own(`The table ${row.table}`, 'Postgres', 'was compared on all nodes')
   if (!(operation in verbs))
     return own(
       'The database',

@@ -43,7 +43,7 @@ describe('parseEventQuery', () => {
     })
     expect(fault({ operation: 'CREATE' })).to.deep.equal({
       operation:
-        '"CREATE" is not allowed. Allowed values are: "create", "update", "delete", "reset", "genesis"',
+        '"CREATE" is not allowed. Allowed values are: "create", "update", "delete", "reset", "check", "genesis"',
     })
     expect(fault({ offset: 'Mg==' })).to.deep.equal({ offset: 'unknown field' })
   })

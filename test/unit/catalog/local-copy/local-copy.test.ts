@@ -1,7 +1,18 @@
 // The catalog with a copy in the real SQLite, beside a datastore whose answers the tests time.
 
 import { existsSync } from 'node:fs'
-import { copyFile, mkdtemp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import {
+  copyFile,
+  mkdtemp,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  truncate,
+  utimes,
+  writeFile,
+} from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -11,6 +22,7 @@ import { Keyring } from '../../../../src/base/keyring.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { DatastoreMarkedDown } from '../../../../src/catalog/errors.ts'
+import { cacheKey } from '../../../../src/catalog/keys.ts'
 import type { CopyStorage, StoredCopy } from '../../../../src/catalog/local-copy/copy-storage.ts'
 import { LocalCopy, type LocalCopyOptions } from '../../../../src/catalog/local-copy/local-copy.ts'
 import { rangeOf } from '../../../../src/catalog/local-copy/row-range.ts'
@@ -55,7 +67,7 @@ class Disk implements CopyStorage {
   }
 
   readState: CopyStorage['readState'] = async () => this.file.readState()
-  requireInPlace: CopyStorage['requireInPlace'] = async () => this.file.requireInPlace()
+  findTampering: CopyStorage['findTampering'] = async () => this.file.findTampering()
   connect: CopyStorage['connect'] = () => expect.fail('these tests have no worker')
   beginSuccessor: CopyStorage['beginSuccessor'] = async () => this.file.beginSuccessor()
   promote: CopyStorage['promote'] = async (keepsFormer, which) => this.file.promote(keepsFormer, 0, which)
@@ -201,6 +213,22 @@ describe('the local copy', () => {
       datastore.commit(remove(credential, key(1)))
       return filledNode()
     }
+
+    for (const notice of ['write', 'heartbeat'])
+      it(`fails at the next ${notice} after a backup is copied over it, and never reads that`, async () => {
+        const { copy, catalog, write, find, pass } = await nodeWithBackup()
+        expect(await find('k2')).to.equal(2)
+        await copyFile(join(folder, 'backup'), path())
+        await utimes(path(), 0, 0)
+        if (notice === 'write') write(create(credential, key(6)))
+        else copy.onHeartbeat()
+        await settle()
+        expect(copy.status).to.include({ state: 'failed', reason: 'the file was deleted or replaced' })
+        expect(catalog.read(cacheKey(byKey, ['k2'])), 'the cached entry').to.equal(undefined)
+        expect(await find('k1')).to.equal(null)
+        await pass(2000)
+        expect([copy.status.state, await find('k1'), await find('k2')]).to.deep.equal(['complete', null, 2])
+      })
 
     for (const [loss, lose] of Object.entries(losses)) {
       it(`stays correct after ${loss}, fails at the next heartbeat, and is built again`, async () => {

@@ -28,6 +28,7 @@ function comparisonAt(position: number, count: number): Comparison {
     isEmpty: false,
     history: 'other',
     hasAllTables: true,
+    unexplained: [],
     count,
     differences: async function* () {},
   }
