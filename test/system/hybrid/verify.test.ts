@@ -106,12 +106,12 @@ describe('local copies that nobody has told of a change @slow', () => {
     await stopped.ended()
     await withoutEvent(
       `update gateway_acls set "group" = 'pardoned' where "group" = 'banned'
-      and consumer_id = (select id from gateway_consumers where username = 'user-3')`,
+      and consumer = (select id from gateway_consumers where username = 'user-3')`,
       'gateway_acls',
     )
     await controlPlane.ask('DELETE', '/cache')
     const checks = async () => {
-      const { data } = (await controlPlane.askGateway('GET', '/events?operation=check&after=0')).body
+      const { data } = (await controlPlane.askGateway('GET', '/cluster/events?operation=check&since=0')).body
       return data.filter((event: { new: JsonObject }) => event.new.table === 'gateway_acls')
     }
     await eventually(async () => expect(await checks()).to.have.length(1))

@@ -17,10 +17,12 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
   let released: Launch
   let nodes: [NodeProcess, NodeProcess]
   let original: string[]
+  let database: NodeGroup['database']
 
   before(async function () {
     const release = resources.adopt(await checkOutRelease(this, lastRelease.commit), (made) => made.remove())
     const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
+    database = group.database
     released = { checkout: release.dir }
     await group.database.query('drop schema public cascade; create schema public')
     for (let count = 0; count < 2; count++) {
@@ -48,6 +50,7 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
       resources.defer(async () => void (await traffic.stop()))
       await restart(nodes[index], versions[index] === version ? {} : released)
       await untilVersions(versions)
+      if (versions[0] !== versions[1]) await expectCheckEvent()
       for (const node of nodes) {
         await expectRevocation(node)
         expect(await readConfiguration(node)).to.deep.equal(original)
@@ -57,6 +60,14 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
         await expectClusterInvalidation(nodes[index], versions[1 - index] === version)
       expect([...(await traffic.stop()).values()].map(Object.keys)).to.deep.equal([['200'], ['401']])
     })
+
+  /** The last release does not know this operation. */
+  async function expectCheckEvent(): Promise<void> {
+    await database.query(`select append_event('log', 'check', null, '{"table": "gateway_consumers"}', 1)`)
+    for (const node of nodes)
+      for (const path of ['/cluster/events?entity=log&since=0', '/history'])
+        expect((await node.askGateway('GET', path)).status, path).to.equal(200)
+  }
 
   /** The command fails unless all nodes agree with Postgres. */
   async function expectVerified({ configPath }: NodeProcess): Promise<void> {
