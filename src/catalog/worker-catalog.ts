@@ -125,6 +125,11 @@ export class WorkerCatalog implements Catalog {
     )
   }
 
+  /** The next lookups ask the local copy or the agent again. */
+  evictAll(): void {
+    this.#cache.evictAll()
+  }
+
   get counters(): CacheCounters {
     return this.#cache.counters
   }

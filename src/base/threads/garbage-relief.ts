@@ -18,6 +18,8 @@ export interface GarbageReliefOptions {
   readonly clock: Clock
   /** Returns the open sockets of this thread. */
   readonly transfers: () => number
+  /** Empties the caches that the thread can fill again. */
+  readonly dropCaches?: (() => void) | undefined
   readonly heap?: { heldBytes(): number; collectNow(): void; shrinkNow(): void; trim(): void }
 }
 
@@ -61,13 +63,14 @@ export class GarbageRelief {
   }
 
   /**
-   * Returns all spare pages once for each job that runs short of memory, and then returns true.
+   * Drops caches and returns all spare pages once for each job that runs short, and then returns true.
    * @param isShort  true if the container's use exceeds the budget
    */
   makeRoomForJob(isJobRunning: boolean, isShort: boolean): boolean {
     this.#hasShrunkForJob &&= isJobRunning
     if (!isJobRunning || !isShort || this.#hasShrunkForJob) return false
     this.#hasShrunkForJob = true
+    this.#options.dropCaches?.()
     this.shrink()
     return true
   }

@@ -236,6 +236,13 @@ export class Cache<T> {
     this.floors.raiseAll(position)
   }
 
+  /** Frees the memory of all entries. Open flights stay valid. */
+  evictAll(): void {
+    this.#counts.add('evictions', this.#entries.size)
+    this.#entries.clear()
+    this.#clearTotals()
+  }
+
   /**
    * Deletes everything and refuses open flights: positions of another history cannot be compared with these.
    */

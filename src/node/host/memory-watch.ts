@@ -7,7 +7,7 @@ import { saveMemory } from '../../base/node-internals/thread-heap.ts'
 import { loadTrim } from '../../base/os/allocator.ts'
 import { ContainerMemory, usableMemory } from '../../base/os/container-memory.ts'
 import { once } from '../../base/packages.ts'
-import { GarbageRelief } from '../../base/threads/garbage-relief.ts'
+import { GarbageRelief, type GarbageReliefOptions } from '../../base/threads/garbage-relief.ts'
 import { MemoryBudget, type MemoryBudgetOptions, type MemoryUse } from '../../base/threads/memory-budget.ts'
 import type { MemoryLedger } from '../../base/threads/memory-ledger.ts'
 import { Pressure } from '../../base/threads/memory-pressure.ts'
@@ -38,6 +38,7 @@ export interface MemoryMeterOptions {
   readonly counters: () => readonly ProxyCounters[]
   /** True if the files of bodies are on a tmpfs. */
   readonly hasFilesInMemory: boolean
+  readonly dropCaches?: GarbageReliefOptions['dropCaches']
 }
 
 export function startMemoryBudget(
@@ -45,8 +46,8 @@ export function startMemoryBudget(
   onMeasured: (memory: MemoryBudget) => void,
   onTracked?: MemoryBudgetOptions['onTracked'],
 ): MemoryBudget {
-  const { clock, ledger } = options
-  const relief = new GarbageRelief({ clock, transfers: () => memory.sockets.size })
+  const { clock, ledger, dropCaches } = options
+  const relief = new GarbageRelief({ clock, dropCaches, transfers: () => memory.sockets.size })
   const memory: MemoryBudget = new MemoryBudget({
     measure: memoryMeter(options),
     thresholdsOf: pressureThresholds,

@@ -166,6 +166,8 @@ class ProxyWorker implements WorkerMethods {
         ledger: new MemoryLedger(setup.memoryLedger, setup.number),
         counters: () => allCounters,
         hasFilesInMemory: isInMemory(config.working_dir),
+        // The first measurement precedes the catalog.
+        dropCaches: () => this.#catalog?.evictAll(),
       },
       config.workers,
       // The first measurement precedes the fair share.

@@ -201,7 +201,8 @@ describe('the relief of garbage', () => {
       shrinkNow: () => void state.calls.push('shrink'),
       trim: () => void state.calls.push('trim'),
     }
-    const relief = new GarbageRelief({ clock, heap, transfers: () => state.transfers })
+    const dropCaches = () => void state.calls.push('drop')
+    const relief = new GarbageRelief({ clock, heap, dropCaches, transfers: () => state.transfers })
     const relieve = (pressure: Pressure = Pressure.moderate, ownMb = 180) => {
       relief.relieve(pressure, ownMb * mb)
       return state.calls.splice(0).join()
@@ -216,7 +217,7 @@ describe('the relief of garbage', () => {
     expect(relieve(Pressure.high)).to.equal('')
   })
 
-  it('shrinks the heap once for each job that runs short', () => {
+  it('drops caches and shrinks the heap once for each job that runs short', () => {
     const { state, relief } = start()
     const steps = [
       [false, true],
@@ -228,7 +229,7 @@ describe('the relief of garbage', () => {
     ] as const
     const results = steps.map(([isRunning, isShort]) => relief.makeRoomForJob(isRunning, isShort))
     expect(results).to.deep.equal([false, false, true, false, false, true])
-    expect(state.calls.join()).to.equal('shrink,trim,shrink,trim')
+    expect(state.calls.join()).to.equal('drop,shrink,trim,drop,shrink,trim')
   })
 
   it('pauses after a collection, unless the budget is full', () => {
