@@ -8,6 +8,9 @@ import { Pressure } from './memory-pressure.ts'
 /** Less growth than this since the last garbage collection or trim does not justify another. */
 const growthBytesMin = 6 * 2 ** 20
 
+/** A job that runs short has only a few megabytes to spare. */
+const growthBesideJobMin = 2 * 2 ** 20
+
 /** This many closed sockets leave about `growthBytesMin` of garbage, although the heap has not grown. */
 const endedTransfersMin = 64
 
@@ -26,14 +29,15 @@ export interface GarbageReliefOptions {
 const ownHeap = { heldBytes, collectNow, shrinkNow, trim: () => loadTrim()?.() }
 
 export class GarbageRelief {
-  readonly #options: Required<GarbageReliefOptions>
+  readonly #options: GarbageReliefOptions & Required<Pick<GarbageReliefOptions, 'heap'>>
   /** The smallest size of the process since the last trim. */
   #ownBytesLeast = 0
   /** The extremes since the last collection. */
   #heldBytesLeast = 0
   #transfersMost = 0
   #pausedUntil = Number.NEGATIVE_INFINITY
-  #hasShrunkForJob = false
+  /** Defined once this thread has made room for the running job. */
+  #shrunk: { ownBytesLeast: number; readonly pausedUntil: number } | undefined
 
   constructor(options: GarbageReliefOptions) {
     this.#options = { heap: ownHeap, ...options }
@@ -63,15 +67,25 @@ export class GarbageRelief {
   }
 
   /**
-   * Drops caches and returns all spare pages once for each job that runs short, and then returns true.
+   * Drops caches and returns all spare pages for a job that runs short of memory, and then returns true. It
+   * does so again when the process has grown, since passing on the job's output leaves garbage.
    * @param isShort  true if the container's use exceeds the budget
+   * @param ownBytes  the size of this process
    */
-  makeRoomForJob(isJobRunning: boolean, isShort: boolean): boolean {
-    this.#hasShrunkForJob &&= isJobRunning
-    if (!isJobRunning || !isShort || this.#hasShrunkForJob) return false
-    this.#hasShrunkForJob = true
-    this.#options.dropCaches?.()
+  makeRoomForJob(isJobRunning: boolean, isShort: boolean, ownBytes: number): boolean {
+    const { clock, dropCaches } = this.#options
+    if (!isJobRunning) this.#shrunk = undefined
+    if (!isJobRunning || !isShort) return false
+    const startedAt = clock.monotonic()
+    const last = this.#shrunk
+    if (last) {
+      last.ownBytesLeast = Math.min(last.ownBytesLeast, ownBytes)
+      if (ownBytes - last.ownBytesLeast < growthBesideJobMin || startedAt < last.pausedUntil) return false
+    }
+    dropCaches?.()
     this.shrink()
+    const pausedUntil = startedAt + (clock.monotonic() - startedAt) * pauseFactor
+    this.#shrunk = { ownBytesLeast: ownBytes, pausedUntil }
     return true
   }
 

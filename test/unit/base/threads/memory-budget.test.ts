@@ -217,19 +217,23 @@ describe('the relief of garbage', () => {
     expect(relieve(Pressure.high)).to.equal('')
   })
 
-  it('drops caches and shrinks the heap once for each job that runs short', () => {
-    const { state, relief } = start()
+  it('drops caches and shrinks the heap for a job that runs short, and again after growth', () => {
+    const { clock, state, relief } = start()
     const steps = [
-      [false, true],
-      [true, false],
-      [true, true],
-      [true, true],
-      [false, false],
-      [true, true],
+      [false, true, 150, false],
+      [true, false, 150, false],
+      [true, true, 150, true],
+      [true, true, 120, false],
+      [true, true, 121, false],
+      [true, true, 123, true],
+      [false, false, 120, false],
+      [true, true, 120, true],
     ] as const
-    const results = steps.map(([isRunning, isShort]) => relief.makeRoomForJob(isRunning, isShort))
-    expect(results).to.deep.equal([false, false, true, false, false, true])
-    expect(state.calls.join()).to.equal('drop,shrink,trim,drop,shrink,trim')
+    for (const [isRunning, isShort, ownMb, hasShrunk] of steps) {
+      expect(relief.makeRoomForJob(isRunning, isShort, ownMb * mb)).to.equal(hasShrunk)
+      expect(state.calls.splice(0).join()).to.equal(hasShrunk ? 'drop,shrink,trim' : '')
+      clock.advance(60_000)
+    }
   })
 
   it('pauses after a collection, unless the budget is full', () => {
