@@ -85,7 +85,8 @@ for (const scheme of ['http', 'https'])
       const upload = async () => JSON.parse(await runProgram(program, url, '80', '2500000'))
 
       it('gets each of 80 uploads back while it sends them', async () => {
-        upstream.answer = (request, response) => void request.pipe(response)
+        // On a busy machine, the upstream could close an idle connection just as a later upload reuses it.
+        upstream.answer = (request, response) => void request.pipe(response.setHeader('Connection', 'close'))
         expect(await upload()).deep.equal({ '200 echo': 80 })
       })
 
