@@ -36,7 +36,7 @@ export const welcome = z.object({
   hasDatastore: z.boolean(),
   /** Differs for each run of each carrier. Versions before 0.9.0 send none. */
   run: z.string().max(64).optional(),
-  /** The carrier's applied position. Versions before 0.9.0 send none. */
+  /** The log position that the control plane has applied. Versions before 0.9.0 omit this field. */
   position: z.int().optional(),
 })
 export const introduction = z.object({ name: nodeName, life: z.int().nonnegative() })

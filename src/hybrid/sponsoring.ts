@@ -1,5 +1,5 @@
-// What a data plane asks a control plane in order to start or catch up from its local copy. A text in the
-// place of a result is the reason for a refusal, as a clause about the control plane.
+// The RPC interface through which a data plane starts or catches up from a control plane's local copy. A
+// string result is the reason for a refusal, worded as a clause about the control plane.
 import type { Row } from '../base/json.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import type { NodeIdentity } from '../cluster/membership/registry.ts'

@@ -159,7 +159,7 @@ export class UndoPlanner implements UndoPlanning {
     return events.some(({ entity }) => this.#entities.has(entity))
   }
 
-  /** Nodes come, go and check tables by themselves, so those events need no warning. */
+  /** Membership events and `check` events are automatic, so an undo does not warn about them. */
   #warnOfOthers(events: readonly LoggedChange[]): ReportedError[] {
     const others = tablesOf(events).filter(
       (name) => !this.#entities.has(name) && name !== 'nodes' && name !== 'log',

@@ -76,7 +76,7 @@ export class SqliteFile {
   readonly #keys: ReadonlyMap<string, SealingKey>
   readonly #role: 'writer' | 'reader'
   #database: DatabaseSync | undefined
-  /** What the path led to after the last write of this connection. */
+  /** The inode and modification time of the SQLite file after this connection's last commit. */
   #known: BigIntStats | undefined
   /** Belongs to the open file. */
   #knownSealing: CopySealing | undefined

@@ -41,7 +41,7 @@ export class SqliteFolder {
       // A run that was killed during a transfer has left secrets there.
       this.clearIncoming()
     } catch {
-      // The first call that needs the folder reports what is wrong with it.
+      // The first SQLite read or commit reports a disk or permission error.
     }
   }
 

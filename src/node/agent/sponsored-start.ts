@@ -38,8 +38,8 @@ export class SponsoredStart {
   }
 
   /**
-   * Replaces this node's copy by the sponsor's. Returns a receipt for it, the reason why there is none, or
-   * undefined without a link.
+   * Downloads the control plane's local copy and requests sponsorship. Returns the new receipt, an error
+   * message after a refusal, or undefined without a connection.
    * @param former  the receipt of the last run
    */
   async withNewCopy(former: Receipt | undefined): Promise<Receipt | string | undefined> {
