@@ -8,6 +8,8 @@ export interface AnswerLimits {
   readonly reportMs: number
   /** For a worker's traffic figures, which its node must pass on within `reportMs`. */
   readonly activityMs: number
+  /** For an answer that only yields a warning, so that a silent node does not hold a write back for long. */
+  readonly warningMs: number
   /** For a worker's metrics. */
   readonly metricsMs: number
   /** For the verdict of limit-conn's owner, beyond the wait in the queue. */
@@ -36,6 +38,7 @@ export function answerLimits(ackTimeoutMs: number): AnswerLimits {
     askMs,
     reportMs,
     activityMs: reportMs / 2,
+    warningMs: reportMs / 2,
     metricsMs: Math.min(askMs, metricsMsMax),
     verdictMs: askMs + ownerChangeMs,
   }

@@ -2,6 +2,7 @@
 import type { RouterContext } from '@koa/router'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import type { DeliveryOptions } from './delivery.ts'
 
 const warningsMax = 10
 const warningCharactersMax = 500
@@ -11,8 +12,8 @@ const warningCharactersMax = 500
  */
 const sharedCharactersMax = 3000
 
-/** The checks take milliseconds, unless Postgres hangs or has no free connection. */
-const checkLimitMs = 1000
+/** The checks take milliseconds, unless a node is busy, or Postgres hangs or has no free connection. */
+const checkLimitMsMin = 1000
 
 /**
  * Sets `X-Troop-Warning`, after the delivery. The log has the warnings too, since tools such as decK show no
@@ -33,8 +34,9 @@ export function sendWarnings(ctx: RouterContext, warnings: readonly string[], lo
 /** The write is committed, so a failed check must neither hold its response back nor make it an error. */
 export function checkCommitted<T>(
   check: Promise<readonly T[]>,
-  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  { clock, logger, ackTimeoutMs }: DeliveryOptions & { readonly clock: Clock },
 ): Promise<readonly T[]> {
+  const checkLimitMs = Math.max(checkLimitMsMin, ackTimeoutMs)
   const late = () => new Error(`no result within ${checkLimitMs} ms`)
   return withTimeout(clock, checkLimitMs, check, late).catch((error) => {
     logger.warn('a committed write was not checked for warnings', { error })

@@ -2,6 +2,7 @@
 // `troop status`.
 
 import { z } from 'zod'
+import { answerLimits } from '../../cluster/answer-limits.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import { Question } from '../../cluster/question.ts'
@@ -23,6 +24,7 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
       cluster,
       readProxying: () => new PostgresRegistry(databaseOf(datastore)).readProxying(),
       plugins: () => setup.plugins,
+      answerLimitMs: () => answerLimits(setup.config['cluster.ack_timeout']).warningMs,
     }),
     answers: takesTraffic(setup.config) ? referenceAnswers(storedVaults, vaultSources) : {},
     async compare() {

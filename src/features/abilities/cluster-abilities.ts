@@ -31,6 +31,7 @@ export interface ClusterAbilitiesDeps {
   readonly readProxying: () => Promise<readonly ProxyingNode[]>
   /** Returns this node's plugins. */
   readonly plugins: () => readonly Plugin[]
+  readonly answerLimitMs: () => number
 }
 
 const references = z.array(z.string())
@@ -47,8 +48,6 @@ export const downPluginsQuestion = new Question('down-plugins', z.object({}), z.
 
 /** Further references of a plan are not checked, so that the question fits into a frame. */
 const referencesMax = 1000
-/** The answer only yields a warning, so a silent node must not hold a write back for long. */
-const answerLimitMs = 500
 /** This many names leave room for the rest of a warning in its header. */
 const namedMax = 3
 
@@ -87,7 +86,7 @@ export class ClusterAbilities implements NodeAbilities {
   async #askForServers(needs: RowNeeds): Promise<UnmetNeed[]> {
     const served = this.#deps.plugins().filter((one) => serverOf(one) && needs.plugins.includes(one.name))
     if (served.length === 0) return []
-    const options = { isReport: true, limitMs: answerLimitMs }
+    const options = { isReport: true, limitMs: this.#deps.answerLimitMs() }
     const replies = await downPluginsQuestion.ask(this.#deps.cluster, {}, options)
     return served.flatMap(({ name: plugin }) => {
       const nodes = [...replies].filter(([, down]) => down?.includes(plugin)).map(([name]) => ({ name }))
@@ -103,7 +102,8 @@ export class ClusterAbilities implements NodeAbilities {
 
   async #askForReferences(needs: RowNeeds): Promise<UnmetNeed[]> {
     const asked = { references: needs.references.slice(0, referencesMax), vaults: needs.vaults }
-    const replies = await question.ask(this.#deps.cluster, asked, { isReport: true, limitMs: answerLimitMs })
+    const options = { isReport: true, limitMs: this.#deps.answerLimitMs() }
+    const replies = await question.ask(this.#deps.cluster, asked, options)
     const answers = [...replies].map(([name, unresolved]) => ({ name, unresolved: new Set(unresolved) }))
     return asked.references.flatMap((reference) => {
       const lacking = answers.filter(({ unresolved }) => unresolved.has(reference))

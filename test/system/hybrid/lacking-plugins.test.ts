@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
@@ -104,6 +105,19 @@ describe('nodes that cannot run a row @slow', () => {
     const file = { _format_version: '3.0', vaults, plugins: [logger('{vault://logs/token}')] }
     const { warnings } = await send('/config/plan', JSON.stringify(file))
     expect(warnings[0].message).to.equal(`{vault://logs/token} has no value on ${names[1]}`)
+  })
+
+  it('waits longer for a busy node if cluster.ack_timeout is raised', async () => {
+    const headers = { Authorization: '{vault://env/log-token}' }
+    const config = { http_endpoint: planes.group.upstream.url, headers }
+    late.signal('SIGSTOP')
+    const adding = addPlugin({ name: 'http-log', config })
+    // The pause is the fault. It outlasts the default limits of the question and of the checks.
+    await sleep(1200)
+    late.signal('SIGCONT')
+    const added = await adding
+    expect(added.headers.get('x-troop-warning')).to.include(`has no value on ${names[1]};`)
+    await removePlugin(added.body.id)
   })
 
   it('remembers the plugins of a node that has failed', async () => {
