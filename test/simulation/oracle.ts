@@ -805,8 +805,10 @@ export class Oracle {
     if (!node.workers.some((one) => one === worker)) return
     if (hasHadCopy) return this.fail('C7', `${what()}; and its copy is complete`)
     if (node.hasForgotten()) return
-    // This fault purges caches. An entry that a worker has read from the copy then depends on the copy.
-    if (node.directory.disk && marks.counts.has('fault: row deleted without an event')) return
+    // The first fault purges caches. An entry that a worker has read from the copy then depends on the copy.
+    const had = (fault: string) => marks.counts.has(`fault: ${fault}`)
+    const hasLostCopy = node.directory.disk && (had('copy deleted') || had('copy replaced'))
+    if (had('row deleted without an event') && hasLostCopy) return
     const before = this.#answerable.get(worker)?.get(question.text)
     const state = record.states.at(-1)
     if (!before || !state || before.loads !== record.loads) return
