@@ -30,6 +30,9 @@ import { type Patch, ProjectedTables } from './projected-tables.ts'
 import { RecentChanges } from './recent-changes.ts'
 import { type CatalogMessage, type Reply, type WorkerEnd, WorkerLink } from './worker-link.ts'
 
+/** The newest entries outlast a shrink, since Lua's late phases cannot wait for a consumer to load again. */
+const keptCacheBytes = 2 ** 20
+
 export interface WorkerCatalogOptions {
   readonly end: WorkerEnd
   /** By the name of the entity whose table they follow. A table without a projection is kept all the same. */
@@ -125,9 +128,9 @@ export class WorkerCatalog implements Catalog {
     )
   }
 
-  /** The next lookups ask the local copy or the agent again. */
-  evictAll(): void {
-    this.#cache.evictAll()
+  /** Frees most of the cache. The next lookups ask the local copy or the agent again. */
+  shrinkCache(): void {
+    this.#cache.evictDownTo(keptCacheBytes)
   }
 
   get counters(): CacheCounters {

@@ -21,7 +21,7 @@ export interface GarbageReliefOptions {
   readonly clock: Clock
   /** Returns the open sockets of this thread. */
   readonly transfers: () => number
-  /** Empties the caches that the thread can fill again. */
+  /** Shrinks the caches that the thread can fill again. */
   readonly dropCaches?: (() => void) | undefined
   readonly heap?: { heldBytes(): number; collectNow(): void; shrinkNow(): void; trim(): void }
 }
@@ -86,6 +86,7 @@ export class GarbageRelief {
     this.shrink()
     const pausedUntil = startedAt + (clock.monotonic() - startedAt) * pauseFactor
     this.#shrunk = { ownBytesLeast: ownBytes, pausedUntil }
+    this.#pausedUntil = pausedUntil
     return true
   }
 

@@ -236,11 +236,12 @@ export class Cache<T> {
     this.floors.raiseAll(position)
   }
 
-  /** Frees the memory of all entries. Open flights stay valid. */
-  evictAll(): void {
-    this.#counts.add('evictions', this.#entries.size)
-    this.#entries.clear()
-    this.#clearTotals()
+  /** Evicts the oldest entries until at most `bytes` are left. Open flights stay valid. */
+  evictDownTo(bytes: number): void {
+    for (const [key, entry] of this.#entries) {
+      if (this.#counts.get('bytes') <= bytes) break
+      this.#evictOne(key, entry)
+    }
   }
 
   /**

@@ -219,7 +219,7 @@ export const familyGroups: readonly FamilyGroup[] = [
       ofCaches(
         counters,
         'evictions_total',
-        'Entries evicted to make room for new ones.',
+        'Entries evicted to make room for new ones, or for a job.',
         ({ evictions }) => evictions,
       ),
       ofCaches(

@@ -167,7 +167,7 @@ class ProxyWorker implements WorkerMethods {
         counters: () => allCounters,
         hasFilesInMemory: isInMemory(config.working_dir),
         // The first measurement precedes the catalog.
-        dropCaches: () => this.#catalog?.evictAll(),
+        dropCaches: () => this.#catalog?.shrinkCache(),
       },
       config.workers,
       // The first measurement precedes the fair share.

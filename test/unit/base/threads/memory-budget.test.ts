@@ -198,7 +198,10 @@ describe('the relief of garbage', () => {
         state.calls.push('collect')
         clock.advance(50)
       },
-      shrinkNow: () => void state.calls.push('shrink'),
+      shrinkNow() {
+        state.calls.push('shrink')
+        clock.advance(100)
+      },
       trim: () => void state.calls.push('trim'),
     }
     const dropCaches = () => void state.calls.push('drop')
@@ -234,6 +237,17 @@ describe('the relief of garbage', () => {
       expect(state.calls.splice(0).join()).to.equal(hasShrunk ? 'drop,shrink,trim' : '')
       clock.advance(60_000)
     }
+  })
+
+  it('neither shrinks nor collects for nine times as long as a shrink for a job took', () => {
+    const { clock, state, relief, relieve } = start()
+    const makeRoom = (ownMb: number) => relief.makeRoomForJob(true, true, ownMb * mb)
+    makeRoom(150)
+    state.calls.length = 0
+    clock.advance(899)
+    expect([makeRoom(160), relieve()]).to.deep.equal([false, ''])
+    clock.advance(1)
+    expect(makeRoom(160)).to.equal(true)
   })
 
   it('pauses after a collection, unless the budget is full', () => {

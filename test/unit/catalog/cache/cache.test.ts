@@ -191,6 +191,18 @@ describe('Cache', () => {
     expect(cache.peek('filler:0')).to.equal(undefined)
   })
 
+  it('keeps the newest entries when it shrinks, and still tells a current load from an outdated one', () => {
+    const cache = new Cache<string>({ maxBytes: 100_000 })
+    for (let n = 10; n < 60; n++) put(cache, `key:${n}`, 'x', 1)
+    const [current, outdated] = [cache.floors.open('current', 1), cache.floors.open('outdated', 1)]
+    cache.invalidate('outdated', 2)
+    cache.evictDownTo(2 * entryBytes('key:10', 'x'))
+    cache.fill('current', 'x', 1, current)
+    cache.fill('outdated', 'x', 1, outdated)
+    const keys = ['key:57', 'key:58', 'key:59', 'current', 'outdated']
+    expect(keys.filter((key) => cache.peek(key))).to.deep.equal(['key:58', 'key:59', 'current'])
+  })
+
   it('does not store an entry larger than a tenth of its size limit', () => {
     const cache = new Cache<string>({ maxBytes: 100_000 })
     put(cache, 'small', 'x', 1)
