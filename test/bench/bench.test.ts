@@ -88,6 +88,7 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
     },
   ],
   followers: [{ programs: ['setpriv'], prints: [/both start again +\d/, /A write took \d/] }],
+  invalidation: [{ prints: [/write, `cluster` \| \d/, /hit, `cluster` \| \d/, /a second \| 100\.0 %/] }],
   jobs: [{ requires: requireMemoryLimits, prints: [/\| 1000 \| 512 MB \| \d.* \| [1-9]\d+ MB \|/] }],
   keyring: [{ prints: [/\| 100 \| [\d.]+ \| [\d.]+ \|/] }],
   memory: [{ prints: [/ [1-9]\d+ +[1-9]\d+ +[01]\.\d{3}$/m] }],

@@ -89,7 +89,7 @@ const parts: Readonly<Record<string, Part>> = {
     files: [
       'system/plugins/{credentials,canary,lua-gates}',
       'system/admin/{config-atomicity,shadow-verdicts,shared-commits}',
-      'system/hybrid/{size,sponsored-size}',
+      'system/hybrid/{size,sponsored-size,cache-under-load}',
       'clients/{many-writers,rolling-replacement,sponsored-replacement}',
     ],
   },

@@ -22,8 +22,11 @@ const streamId = z.string().max(64)
 const batch = z.object({ stream: streamId, from: z.int(), hashes: z.array(z.uint32()).max(logMax) })
 const ends = z.array(z.tuple([streamId, z.int()]))
 
-/** Each hop waits less than the one before it, so that one slow node makes no other node seem slow. */
-const limitsMs = { carrier: 1000, mesh: 850, dataPlanes: 700 }
+/**
+ * Each hop waits less than the one before it, so that one slow node makes no other node seem slow. The
+ * difference must cover two round trips, since a batch may be queued behind those that wait for that node.
+ */
+const limitsMs = { carrier: 1000, mesh: 750, dataPlanes: 500 }
 
 /** A node that lacks what another has had for this long has missed it. */
 const settleMs = 1000

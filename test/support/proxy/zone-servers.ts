@@ -49,7 +49,9 @@ function main(): void {
 
 /** Returns a function that stops the server. It breaks off HTTP connections, and sends gRPC a GOAWAY. */
 async function serve(address: string): Promise<() => Promise<void>> {
-  const http = createHttpServer({ keepAliveTimeout: 0 }, (_, response) => response.end(address))
+  const http = createHttpServer({ keepAliveTimeout: 0 }, (_, response) =>
+    response.setHeader('Content-Type', 'text/plain').end(address),
+  )
   const grpc = createHttp2Server().on('stream', (stream: ServerHttp2Stream) => answerCall(stream, address))
   const closers = new Map<Socket, () => void>()
   const listener = createServer({ noDelay: true }, (socket) => {

@@ -2,6 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { request } from 'undici'
 import { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { TargetList } from '../../../src/reports/cluster-activity.ts'
@@ -143,6 +144,28 @@ describe('two zones', () => {
     })
     expect(allServers).to.include.members(servers)
     expectShareInAms({ way: 'cookies', servers }, 0.5)
+  })
+
+  it('invalidates a cached response in both zones before it answers a write', async () => {
+    const plugins = [{ name: 'proxy-cache', config: { strategy: 'memory', invalidation: 'cluster' } }]
+    await applyToAll(ams, {
+      services: [{ name: 'cached', host: 'round-robin', routes: [{ paths: ['/cached'] }], plugins }],
+    })
+    const nodes = [ams, fra, dataPlane]
+    async function cacheStatusOf(node: NodeProcess, method: 'GET' | 'PUT') {
+      const response = await request(`${node.proxy}/cached`, { method, headers: { host: 'shop' } })
+      expect(response.statusCode, await response.body.text()).to.equal(200)
+      return response.headers['x-cache-status']
+    }
+    const readAll = () => Promise.all(nodes.map((node) => cacheStatusOf(node, 'GET')))
+    await readAll()
+    for (const writer of nodes) {
+      expect(await readAll()).to.deep.equal(['Hit', 'Hit', 'Hit'])
+      const startMs = systemClock.monotonic()
+      await cacheStatusOf(writer, 'PUT')
+      expect(systemClock.monotonic() - startMs).to.be.at.least(roundTripMs)
+      expect(await readAll()).to.deep.equal(['Miss', 'Miss', 'Miss'])
+    }
   })
 
   it("lets a target's tag win over the ranges, also after deck dump and deck sync", async function () {

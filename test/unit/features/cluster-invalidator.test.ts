@@ -11,6 +11,8 @@ class Node {
   readonly hashes = new Set<number>()
   purges = 0
   calls = 0
+  /** Each response of this node takes this long. */
+  roundTripMs = 0
   /** The calls that wait while the node is paused. */
   inbox: (() => void)[] | undefined
   readonly #clock: ManualClock
@@ -34,7 +36,13 @@ class Node {
   receive(handle: () => unknown, limitMs: number): Promise<unknown> {
     this.calls++
     const read = this.inbox ? new Promise<void>((resolve) => this.inbox?.push(resolve)) : Promise.resolve()
-    return withTimeout(this.#clock, limitMs, read.then(handle), () => new Error('no response'))
+    const travel = () => this.roundTripMs > 0 && this.#clock.sleep(this.roundTripMs)
+    return withTimeout(
+      this.#clock,
+      limitMs,
+      read.then(handle).finally(travel),
+      () => new Error('no response'),
+    )
   }
 
   resume(): void {
@@ -142,6 +150,22 @@ describe('invalidations across the cluster', () => {
       node.inbox = []
       expect((await write(x, 3)).ms).to.be.within(500, 1000)
       expect(all.reduce((sum, { invalidator }) => sum + invalidator.counts.incomplete, 0)).to.equal(2)
+    })
+
+  for (const paused of ['c', 'y'])
+    it(`do not give up the distant node that waits for the paused node ${paused}, with queued batches`, async () => {
+      const [node, relay, writer] = paused === 'c' ? [c, a, x] : [y, b, a]
+      node.inbox = []
+      relay.roundTripMs = 100
+      for (let hash = 0; hash < 10; hash++) {
+        void writer.invalidator.publish(hash)
+        await pass(0)
+      }
+      await pass(1500)
+      expect([relay, writer].map(({ invalidator }) => invalidator.counts.incomplete > 0)).to.deep.equal([
+        true,
+        false,
+      ])
     })
 
   it('purge a paused node that has fallen behind the log', async () => {
