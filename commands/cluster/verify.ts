@@ -1,4 +1,5 @@
 import { systemClock } from '../../src/base/clock.ts'
+import { compareCaches } from '../../src/cli/cluster/cache-reports.ts'
 import { compareCopies } from '../../src/cli/cluster/copy-verdicts.ts'
 import { describeVerifyReport, isConsistent, withCopyVerdict } from '../../src/cli/cluster/verify-report.ts'
 import { isTerminal, Printer } from '../../src/cli/printer.ts'
@@ -7,7 +8,6 @@ import { timeoutFlag } from '../../src/cli/timeout-flag.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import type { ControlClient } from '../../src/node/control/control.ts'
 
-/** A full cache takes seconds, since it is compared in small steps beside traffic. */
 const verifyTimeoutMs = 60_000
 
 /** Without a terminal, a line reports the progress this often. */
@@ -31,7 +31,7 @@ export class ClusterVerify extends TroopCommand {
     const node = await this.findAnyNode(await this.loadNodeSettings(flags.config))
     const audits = await node.ask(async (client) => {
       const verdictOf = await compareWithProgress(client, flags.timeout)
-      const reports = Object.entries(await client.verify({ limitMs: flags.timeout }))
+      const reports = [...(await compareCaches(client.verify, flags.timeout))]
       return Object.fromEntries(
         reports.map(([name, report]) => [name, withCopyVerdict(report, verdictOf(name))]),
       )

@@ -1,6 +1,6 @@
 // Compares everything that a node serves from with the datastore, and repairs and reports differences: the
 // cache entries and projected rows of the main thread and of its workers.
-import { type Clock, withTimeout } from '../base/clock.ts'
+import { type Clock, type Timer, withTimeout } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Stamp } from '../base/stamp.ts'
@@ -69,7 +69,8 @@ interface WrongKey {
 interface RunningCheck {
   readonly report: Promise<ConsistencyReport>
   readonly abandoned: AbortController
-  readonly compared: () => number
+  /** Returns undefined until the catalog has loaded. */
+  readonly check: () => ConsistencyCheck | undefined
   callers: number
 }
 
@@ -88,6 +89,9 @@ const pauseMs = 1
  */
 const roundsMax = 8
 
+/** The next step follows when all nodes have responded, and a silent one is given 10 s more than the rest. */
+const keptMs = 30_000
+
 const mainThread = 'node'
 const absentHash = valueHash(null)
 
@@ -95,6 +99,8 @@ const absentHash = valueHash(null)
 export class ConsistencyChecker {
   readonly #catalog: CheckedCatalog
   #running: RunningCheck | undefined
+  /** Counts as a caller between two steps. */
+  #kept: { readonly running: RunningCheck; readonly timer: Timer } | undefined
   #repair: Promise<unknown> | undefined
 
   constructor(catalog: CheckedCatalog) {
@@ -107,17 +113,37 @@ export class ConsistencyChecker {
    *   they are
    */
   async run(limitMs: number): Promise<ConsistencyReport> {
-    this.#running ??= this.#start()
-    const running = this.#running
-    running.callers++
+    const running = this.#join()
     try {
-      const timeout = () => new VerifyTimeout(limitMs, running.compared())
+      const timeout = () => new VerifyTimeout(limitMs, running.check()?.compared ?? 0)
       return await withTimeout(this.#catalog.clock, limitMs, running.report, timeout)
     } finally {
-      if (--running.callers === 0) {
-        running.abandoned.abort()
-        if (this.#running === running) this.#running = undefined
+      this.#leave(running)
+    }
+  }
+
+  /**
+   * Like `run`, but returns null after `limitMs` if the check has made progress. It then goes on for a while
+   * without a caller, so that the next step can join it.
+   * @param isFirst  true if this caller must not get the report of a check that an earlier one gave up
+   */
+  async step(limitMs: number, isFirst: boolean): Promise<ConsistencyReport | null> {
+    if (isFirst) this.#stopKeeping()
+    const running = this.#join()
+    this.#stopKeeping()
+    const progressBefore = running.check()?.progress ?? 0
+    try {
+      return await this.run(limitMs)
+    } catch (error) {
+      const hasProgressed = (running.check()?.progress ?? 0) !== progressBefore
+      if (!(error instanceof VerifyTimeout && hasProgressed)) throw error
+      this.#kept ??= {
+        running: this.#join(),
+        timer: this.#catalog.clock.after(keptMs, () => this.#stopKeeping()),
       }
+      return null
+    } finally {
+      this.#leave(running)
     }
   }
 
@@ -138,6 +164,25 @@ export class ConsistencyChecker {
     await (this.#repair ?? this.repairRows())
   }
 
+  #join(): RunningCheck {
+    this.#running ??= this.#start()
+    this.#running.callers++
+    return this.#running
+  }
+
+  #leave(running: RunningCheck): void {
+    if (--running.callers > 0) return
+    running.abandoned.abort()
+    this.#running = undefined
+  }
+
+  #stopKeeping(): void {
+    if (!this.#kept) return
+    this.#kept.timer.cancel()
+    this.#leave(this.#kept.running)
+    this.#kept = undefined
+  }
+
   #start(): RunningCheck {
     const abandoned = new AbortController()
     let check: ConsistencyCheck | undefined
@@ -151,7 +196,7 @@ export class ConsistencyChecker {
         if (report) return report
       }
     }
-    return { report: run(), abandoned, compared: () => check?.compared ?? 0, callers: 0 }
+    return { report: run(), abandoned, check: () => check, callers: 0 }
   }
 }
 
@@ -166,6 +211,8 @@ export class ConsistencyChecker {
  * An event also voids earlier results of its key. So all results in the report are correct at one position.
  */
 class ConsistencyCheck {
+  /** Grows with each page that is listed and each batch that is compared. */
+  progress = 0
   readonly #catalog: CheckedCatalog
   readonly #abandoned: AbortSignal | undefined
   readonly #history: number | undefined
@@ -228,6 +275,7 @@ class ConsistencyCheck {
    */
   async #listKeys(): Promise<void> {
     await this.#catalog.scan(({ name }, rows) => {
+      this.progress++
       for (const row of rows) this.#trackers.get(name)?.pending.add(idOf(row))
     })
     for (const thread of this.#catalog.threads()) {
@@ -398,6 +446,7 @@ class ConsistencyCheck {
   }
 
   async #pause(): Promise<void> {
+    this.progress++
     await this.#catalog.clock.sleep(pauseMs)
     this.#abandoned?.throwIfAborted()
   }

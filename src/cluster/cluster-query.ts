@@ -17,6 +17,8 @@ import {
   nodeLoad,
   type PeerRoundTrip,
   peerRoundTrip,
+  type VerifyRequest,
+  verifyRequest,
 } from '../reports/node-reports.ts'
 import type { AnswerLimits } from './answer-limits.ts'
 import { answeringFirst } from './delivery/acknowledgements.ts'
@@ -61,7 +63,7 @@ export interface ClusterQueryDeps {
   readonly lastPosition: (name: string) => Position | undefined
   readonly report: () => NodeReport
   /** Compares this node's cache with the datastore. The result is forwarded as it is. */
-  readonly verify: (limitMs: number) => Promise<unknown>
+  readonly verify: (request: VerifyRequest) => Promise<unknown>
   /** Adds handlers for further query methods, by method name. */
   readonly answers?: Answers | undefined
   /** True to report a lag of 0 that the datastore has not confirmed. */
@@ -100,7 +102,7 @@ export class ClusterQuery {
     this.handlers = new Map<string, (params: unknown) => unknown>([
       ['report', () => deps.report()],
       ['reach', () => this.#measureLinks(isInMesh)],
-      ['verify', (params) => deps.verify(z.object({ limitMs: z.number() }).parse(params).limitMs)],
+      ['verify', (params) => deps.verify(verifyRequest.parse(params))],
       ['ping', () => ({})],
       ...Object.entries(deps.answers ?? {}),
     ])
@@ -269,8 +271,11 @@ export class ClusterQuery {
   }
 
   /** Returns one reply per node that should be running. */
-  verify(limitMs: number): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.ask('verify', { limitMs }, { limitMs: limitMs + this.#deps.limits().reportMs })
+  verify({ only, ...request }: VerifyRequest): Promise<ReadonlyMap<string, NodeReply>> {
+    return this.ask('verify', request, {
+      limitMs: request.limitMs + this.#deps.limits().reportMs,
+      only: ({ name }) => only?.includes(name) ?? true,
+    })
   }
 
   async #call(

@@ -132,6 +132,18 @@ export const consistencyReport = z.object({
 })
 export type ConsistencyReport = z.infer<typeof consistencyReport>
 
+export const verifyRequest = z.object({
+  limitMs: z.number().nonnegative(),
+  /**
+   * If set, a node that has made progress responds with null after `limitMs`, and expects the next step.
+   * Otherwise, as on nodes before 0.9.0, `limitMs` limits the whole check.
+   */
+  step: z.enum(['first', 'next']).optional(),
+  /** The nodes to ask. Default: all. */
+  only: z.array(z.string()).optional(),
+})
+export type VerifyRequest = z.infer<typeof verifyRequest>
+
 /** Response of one node, not validated yet, or the reason why there is none. */
 export type NodeReply = { readonly value: unknown } | { readonly error: string }
 

@@ -1,11 +1,9 @@
 // Formats the results of `cluster verify`.
-import type { VerifyReports } from '../../node/control/control.ts'
+import type { VerifyReport } from '../../node/control/control.ts'
 import type { CopyVerdicts } from './copy-verdicts.ts'
 
-type Answer = VerifyReports[string]
-
 /** A wrong row in the copy counts as repaired, since the node no longer answers from its table. */
-export function withCopyVerdict(answer: Answer, verdict: CopyVerdicts[string]): Answer {
+export function withCopyVerdict(answer: VerifyReport, verdict: CopyVerdicts[string]): VerifyReport {
   if ('error' in answer) return answer
   if ('error' in verdict) return { error: `its local copy was not compared: ${verdict.error}` }
   const { wrong, ...copy } = verdict
@@ -14,12 +12,12 @@ export function withCopyVerdict(answer: Answer, verdict: CopyVerdicts[string]): 
   return { value: { ...answer.value, wrong: [...inCopy, ...answer.value.wrong], repaired, copy } }
 }
 
-export function isConsistent(answer: Answer): boolean {
+export function isConsistent(answer: VerifyReport): boolean {
   return 'value' in answer && answer.value.wrong.length === 0
 }
 
 /** A summary line, and a line for each mismatch. */
-export function describeVerifyReport(answer: Answer): {
+export function describeVerifyReport(answer: VerifyReport): {
   readonly text: string
   readonly details: readonly string[]
 } {

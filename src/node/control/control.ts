@@ -16,6 +16,7 @@ import {
   keyHolders,
   nodeReachability,
   unableNode,
+  verifyRequest,
 } from '../../reports/node-reports.ts'
 import { reach } from '../../reports/reach.ts'
 import { requestExplanation, requestQuestion } from '../../reports/request-explanation.ts'
@@ -117,10 +118,8 @@ const nodeReplies = z.record(
 /** First message on every connection. */
 export const hello = z.object({ token: z.string(), protocol: z.literal(1) })
 
-/** Report of each node, or the reason why there is none. */
-export type VerifyReports = Readonly<
-  Record<string, { readonly value: ConsistencyReport } | { readonly error: string }>
->
+/** Report of a node, or the reason why there is none. */
+export type VerifyReport = { readonly value: ConsistencyReport } | { readonly error: string }
 
 /** The node is on this machine: one that takes longer hangs or is gone. */
 const connectTimeoutMs = 5000
@@ -163,11 +162,7 @@ export const controlCommands = {
   /** Says what would happen to a request. */
   explain: { params: requestQuestion, reply: requestExplanation, timeoutMs: clusterTimeoutMs },
   /** Compares the cached data of every node with the datastore. */
-  verify: {
-    params: z.object({ limitMs: z.number().nonnegative() }),
-    reply: nodeReplies.transform(parseReports),
-    timeoutMs: clusterTimeoutMs,
-  },
+  verify: { params: verifyRequest, reply: nodeReplies.transform(parseReports), timeoutMs: clusterTimeoutMs },
   /** Compares the next rows in the local copy of every node with the datastore. */
   compareCopies: { params: copyStepRequest, reply: copyStep, timeoutMs: clusterTimeoutMs },
   /** Removes a node from the cluster; with `prune` from the member list too. False if it is unknown. */
@@ -229,10 +224,14 @@ export async function connectControl(file: string, clock: Clock): Promise<Contro
   return { ...Object.fromEntries(methods), close: () => connection.stop() }
 }
 
-/** An invalid report of one node, perhaps of another version, does not hide the others. */
-function parseReports(replies: z.infer<typeof nodeReplies>): VerifyReports {
+/**
+ * An invalid report of one node, perhaps of another version, does not hide the others.
+ * @returns null for a node that expects another step
+ */
+function parseReports(replies: z.infer<typeof nodeReplies>): Record<string, VerifyReport | null> {
   const reports = Object.entries(replies).map(([name, reply]) => {
     if ('error' in reply) return [name, reply]
+    if (reply.value === null) return [name, null]
     const { data } = consistencyReport.safeParse(reply.value)
     return [name, data ? { value: data } : { error: 'this version cannot understand its response' }]
   })

@@ -57,7 +57,7 @@ function methodsOf(node: FeatureNode): ControlMethods {
     ownPosition: () => agent.cluster.positions({ isReport: true }),
     reachability: () => wholeCluster().query.reachability(),
     explain: (question) => features.named('explain').explain(question),
-    verify: async ({ limitMs }) => Object.fromEntries(await wholeCluster().query.verify(limitMs)),
+    verify: async (request) => Object.fromEntries(await wholeCluster().query.verify(request)),
     compareCopies: (request) => {
       wholeCluster()
       return agent.copyVerifier.step(request)

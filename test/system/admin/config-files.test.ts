@@ -71,7 +71,7 @@ describe('configuration files on three nodes', () => {
     })
     await fc.assert(check, { numRuns: 10 })
     const audits = Object.values((await client?.ask((asked) => asked.verify({ limitMs: 10_000 }))) ?? {})
-    const wrong = audits.map((audit) => ('value' in audit ? audit.value.wrong : undefined))
+    const wrong = audits.map((audit) => (audit && 'value' in audit ? audit.value.wrong : undefined))
     expect(wrong).to.deep.equal([[], [], []])
   })
 })

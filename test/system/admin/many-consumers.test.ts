@@ -107,6 +107,12 @@ for (const size of sizes)
       expect(await countExported()).to.deep.equal(all)
     })
 
+    it('verifies the local copy and the full caches, with a timeout that is shorter than the whole', async () => {
+      const { stdout } = await node.troop('cluster', 'verify', '--timeout', '5s')
+      const compared = /(\d+) entities of its local copy at change \d+: all right$/m.exec(stdout)
+      expect(Number(compared?.[1]), stdout).to.be.at.least(3 * size.consumers)
+    })
+
     it('exports an earlier configuration', async () => {
       const { headers } = await node.process.askGateway('DELETE', '/consumers/caller-50')
       const before = String(Number(headers.get('X-Troop-Position')) - 3)

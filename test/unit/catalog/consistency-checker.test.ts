@@ -280,6 +280,49 @@ describe('ConsistencyChecker', () => {
     expect(await catalog.verify(limitMs)).to.not.equal(await first)
   })
 
+  describe('in steps', () => {
+    /** The first step has ended after the rows were read, and the check waits for the cached entry. */
+    async function afterFirstStep() {
+      const clock = Object.assign(new ManualClock(), { sleep: settle })
+      const world = await loaded({ clock })
+      await world.findKey('k2')
+      world.datastore.answers = undefined
+      const first = world.catalog.verifyStep(1000, true)
+      await (await world.next()).answer()
+      const entries = await world.next()
+      clock.advance(1000)
+      expect(await first).to.equal(null)
+      return { ...world, clock, entries }
+    }
+
+    it('goes on beyond its limit while it makes progress, and reads nothing twice', async () => {
+      const { catalog, datastore, entries } = await afterFirstStep()
+      await entries.answer()
+      expect((await catalog.verifyStep(1000, false))?.checked).to.include({ entries: 1, rows: 1 })
+      expect(datastore.questions).to.have.length(0)
+    })
+
+    it('ends after a step without progress', async () => {
+      const { catalog, clock } = await afterFirstStep()
+      const second = codeFrom(catalog.verifyStep(1000, false))
+      clock.advance(1000)
+      expect(await second).to.equal('audit-timeout')
+    })
+
+    for (const [when, waitMs, isFirst] of [
+      ['for another command', 0, true],
+      ['if the next step does not come', 30_000, false],
+    ] as const)
+      it(`starts over ${when}`, async () => {
+        const { catalog, datastore, clock, entries, findKey } = await afterFirstStep()
+        await entries.answer()
+        datastore.answers = () => undefined
+        await findKey('k3')
+        clock.advance(waitMs)
+        expect((await catalog.verifyStep(1000, isFirst))?.checked.entries).to.equal(2)
+      })
+  })
+
   it('ends when its last caller stops waiting', async () => {
     const clock = Object.assign(new ManualClock(), { sleep: settle })
     const { catalog, datastore, findKey, next } = await loaded({ clock })

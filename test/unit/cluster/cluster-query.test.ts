@@ -65,13 +65,13 @@ describe('the cluster query', () => {
     limits: () => answerLimits(60_000),
     head: async () => ({ position: 1, digest: 'a' }),
     report: () => ({ position: 1, digest: 'a', freshnessMs: 0, propagationMs: {} }),
-    verify: async (limitMs) => ({ limitMs }),
+    verify: async (request) => request,
     clock: systemClock,
   }
   const survey = new ClusterQuery(deps)
 
   it('returns the result of each expected node, or the reason why there is none', async () => {
-    expect(Object.fromEntries(await survey.verify(50))).to.deep.equal({
+    expect(Object.fromEntries(await survey.verify({ limitMs: 50 }))).to.deep.equal({
       self: { value: { limitMs: 50 } },
       dead: { error: 'no connection to it' },
       stranger: { error: 'this node does not know it' },
