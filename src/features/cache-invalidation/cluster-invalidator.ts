@@ -23,10 +23,10 @@ const batch = z.object({ stream: streamId, from: z.int(), hashes: z.array(z.uint
 const ends = z.array(z.tuple([streamId, z.int()]))
 
 /**
- * Each hop waits less than the one before it, so that one slow node makes no other node seem slow. The
+ * A relay waits less than the node before it, so that one slow node makes no other node seem slow. The
  * difference must cover two round trips, since a batch may be queued behind those that wait for that node.
  */
-const limitsMs = { carrier: 1000, mesh: 750, dataPlanes: 500 }
+const relayLimitsMs = { fromDataPlane: 750, fromMesh: 500 }
 
 /** A node that lacks what another has had for this long has missed it. */
 const settleMs = 1000
@@ -56,9 +56,9 @@ export class ClusterInvalidator {
 
   constructor(deps: ClusterInvalidatorDeps) {
     this.#deps = deps
-    this.#toCarrier = new InvalidationStream(limitsMs.carrier, deps.clock)
-    this.#toMesh = new InvalidationStream(limitsMs.mesh, deps.clock)
-    this.#toDataPlanes = new InvalidationStream(limitsMs.dataPlanes, deps.clock)
+    this.#toCarrier = new InvalidationStream(deps.clock)
+    this.#toMesh = new InvalidationStream(deps.clock)
+    this.#toDataPlanes = new InvalidationStream(deps.clock)
   }
 
   /** @param peer  undefined once the connection to this node of the mesh has closed */
@@ -91,7 +91,7 @@ export class ClusterInvalidator {
 
   /** The control plane passes the invalidations of a data plane on as its own. */
   async receiveFromDataPlane({ hashes, hasGap }: Omit<Batch, 'from'>): Promise<void> {
-    await this.#apply(hashes, hasGap, [this.#toMesh, this.#toDataPlanes])
+    await this.#apply(hashes, hasGap, [this.#toMesh, this.#toDataPlanes], relayLimitsMs.fromDataPlane)
   }
 
   stop(): void {
@@ -104,7 +104,7 @@ export class ClusterInvalidator {
     const end = from + hashes.length
     const hasGap = this.#advance(stream, from, end)
     this.#record(stream, end)
-    await this.#apply(hashes, hasGap, [this.#toDataPlanes])
+    await this.#apply(hashes, hasGap, [this.#toDataPlanes], relayLimitsMs.fromMesh)
     return null
   }
 
@@ -127,15 +127,17 @@ export class ClusterInvalidator {
     hashes: readonly number[],
     hasGap: boolean,
     next: readonly InvalidationStream[],
+    limitMs?: number,
   ): Promise<void> {
     const { cache } = this.#deps
     for (const hash of hashes) cache.outdateHash(hash)
     if (hasGap) {
       this.counts.gaps++
       cache.advanceEpoch()
+      for (const to of next) to.skip()
     } else if (hashes.length === 0) return
     // Responses of plugins with `invalidation: node` outlast a gap, and need the hashes all the same.
-    await this.#waitFor(next.flatMap((to) => [...(hasGap ? [to.skip()] : []), to.append(hashes)]))
+    await this.#waitFor(next.map((to) => to.append(hashes, limitMs)))
   }
 
   async #waitFor(waits: readonly Promise<boolean>[]): Promise<void> {

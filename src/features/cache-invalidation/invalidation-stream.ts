@@ -43,9 +43,10 @@ export const logMax = 4096
 /** With one, a write would wait for up to two round trips. The mesh allows 64 calls for all purposes. */
 const inFlightMax = 4
 const retryMs = 250
+/** The limit of each call, and of the longest wait. */
+const limitMsMax = 1000
 
 export class InvalidationStream {
-  readonly #limitMs: number
   readonly #clock: Clock
   readonly #receivers = new Map<unknown, Receiver>()
   readonly #waits = new Set<Wait>()
@@ -53,10 +54,10 @@ export class InvalidationStream {
   /** The number of invalidations before the log. */
   #start = 0
   #nextBatch: Promise<boolean> | undefined
+  /** The shortest limit of the callers that wait for the next batch. */
+  #nextLimitMs = limitMsMax
 
-  /** @param limitMs  of each wait */
-  constructor(limitMs: number, clock: Clock) {
-    this.#limitMs = limitMs
+  constructor(clock: Clock) {
     this.#clock = clock
   }
 
@@ -84,32 +85,32 @@ export class InvalidationStream {
   }
 
   /** Resolves with true once each receiver that keeps up has the hashes, or with false if one misses them. */
-  append(hashes: readonly number[]): Promise<boolean> {
+  append(hashes: readonly number[], limitMs = limitMsMax): Promise<boolean> {
     this.#log.push(...hashes)
-    return this.#sendSoon()
+    this.#nextLimitMs = Math.min(this.#nextLimitMs, limitMs)
+    this.#nextBatch ??= nextTurn().then(() => this.#sendBatch())
+    return this.#nextBatch
   }
 
-  /** Makes all receivers see a gap. */
-  skip(): Promise<boolean> {
+  /** Makes all receivers see a gap with the next batch. */
+  skip(): void {
     this.#start += this.#log.splice(0).length + 1
-    return this.#sendSoon()
   }
 
   get #end(): number {
     return this.#start + this.#log.length
   }
 
-  #sendSoon(): Promise<boolean> {
-    this.#nextBatch ??= nextTurn().then(() => {
-      this.#nextBatch = undefined
-      this.#start += this.#log.splice(0, this.#log.length - logMax).length
-      for (const receiver of this.#receivers.values()) this.#sendTo(receiver)
-      return this.#wait()
-    })
-    return this.#nextBatch
+  #sendBatch(): Promise<boolean> | true {
+    const limitMs = this.#nextLimitMs
+    this.#nextBatch = undefined
+    this.#nextLimitMs = limitMsMax
+    this.#start += this.#log.splice(0, this.#log.length - logMax).length
+    for (const receiver of this.#receivers.values()) this.#sendTo(receiver)
+    return this.#wait(limitMs)
   }
 
-  #wait(): Promise<boolean> | true {
+  #wait(limitMs: number): Promise<boolean> | true {
     const pending = new Set(this.#receivers.values().filter(({ isBehind }) => !isBehind))
     if (pending.size === 0) return true
     return new Promise((resolve) => {
@@ -119,7 +120,7 @@ export class InvalidationStream {
         resolve(wait.isComplete)
       }
       const wait = { end: this.#end, pending, isComplete: true, finish }
-      const timer = this.#clock.after(this.#limitMs, () => {
+      const timer = this.#clock.after(limitMs, () => {
         for (const receiver of pending) this.#giveUp(receiver)
       })
       this.#waits.add(wait)
@@ -135,7 +136,7 @@ export class InvalidationStream {
     receiver.isDue = false
     receiver.inFlight++
     void receiver
-      .send({ from, hashes: this.#log.slice(from - this.#start), hasGap: from > sent }, this.#limitMs)
+      .send({ from, hashes: this.#log.slice(from - this.#start), hasGap: from > sent }, limitMsMax)
       .then(
         () => this.#onAcknowledged(receiver, end),
         () => this.#onFailed(receiver, sent, isResending),

@@ -168,6 +168,16 @@ describe('invalidations across the cluster', () => {
       ])
     })
 
+  it('wait for a distant data plane of the writing node, with queued batches', async () => {
+    x.roundTripMs = 400
+    for (let hash = 0; hash < 10; hash++) {
+      void a.invalidator.publish(hash)
+      await pass(0)
+    }
+    await pass(1500)
+    expect([x.hashes.size, a.invalidator.counts.incomplete]).to.deep.equal([10, 0])
+  })
+
   it('purge a paused node that has fallen behind the log', async () => {
     c.inbox = []
     await write(a, 0)
