@@ -1,17 +1,17 @@
 // Compares everything that a node serves from with the datastore, and repairs and reports differences: the
 // cache entries and projected rows of the main thread and of its workers.
-import { type Clock, type Timer, withTimeout } from '../base/clock.ts'
+import { type Clock, type Timer, waitAtMost, withTimeout } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Stamp } from '../base/stamp.ts'
 import type { TakeRows } from '../datastore/rows/store.ts'
 import { type Lookup, lookupById, type Table } from '../model/tables/define.ts'
-import type { ConsistencyReport, Mismatch } from '../reports/node-reports.ts'
+import type { ConsistencyReport, Mismatch, VerifyStep } from '../reports/node-reports.ts'
 import { byCreation, type CachedValue, idOf } from './apply.ts'
 import { type InspectedThread, type TableName, valueHash } from './cache-inspector.ts'
 import type { ChangeMessage } from './change-broadcaster.ts'
 import { ComparisonTracker, FamilyDigests } from './comparison-tracker.ts'
-import { VerifyTimeout } from './errors.ts'
+import { VerifyInterrupted, VerifyTimeout } from './errors.ts'
 import { isInAllLists, type KeyValues, keyOfRow, keyPrefix, parseKey, type Query } from './keys.ts'
 import { isProjected, type Patch } from './projected-tables.ts'
 
@@ -72,6 +72,7 @@ interface RunningCheck {
   /** Returns undefined until the catalog has loaded. */
   readonly check: () => ConsistencyCheck | undefined
   callers: number
+  isDone: boolean
 }
 
 /** Hashing this many values blocks a thread for a millisecond, and one statement reads them. */
@@ -98,9 +99,9 @@ const absentHash = valueHash(null)
 /** Runs one check at a time. Callers that come meanwhile get the same report. */
 export class ConsistencyChecker {
   readonly #catalog: CheckedCatalog
+  /** The callers that are between two steps. */
+  readonly #kept = new Map<string, { readonly running: RunningCheck; readonly timer: Timer }>()
   #running: RunningCheck | undefined
-  /** Counts as a caller between two steps. */
-  #kept: { readonly running: RunningCheck; readonly timer: Timer } | undefined
   #repair: Promise<unknown> | undefined
 
   constructor(catalog: CheckedCatalog) {
@@ -114,8 +115,8 @@ export class ConsistencyChecker {
    */
   async run(limitMs: number): Promise<ConsistencyReport> {
     const running = this.#join()
+    const timeout = () => new VerifyTimeout(limitMs, running.check()?.compared ?? 0)
     try {
-      const timeout = () => new VerifyTimeout(limitMs, running.check()?.compared ?? 0)
       return await withTimeout(this.#catalog.clock, limitMs, running.report, timeout)
     } finally {
       this.#leave(running)
@@ -123,24 +124,21 @@ export class ConsistencyChecker {
   }
 
   /**
-   * Like `run`, but returns null after `limitMs` if the check has made progress. It then goes on for a while
-   * without a caller, so that the next step can join it.
-   * @param isFirst  true if this caller must not get the report of a check that an earlier one gave up
+   * Like `run`, but returns null after `limitMs` if the check has made progress. It then goes on for a while,
+   * until the next step of this caller.
+   * @throws {VerifyInterrupted} if it has made none, or if the step comes too late; the errors of `run`
    */
-  async step(limitMs: number, isFirst: boolean): Promise<ConsistencyReport | null> {
-    if (isFirst) this.#stopKeeping()
-    const running = this.#join()
-    this.#stopKeeping()
+  async step(limitMs: number, { caller, isFirst }: VerifyStep): Promise<ConsistencyReport | null> {
+    const { clock } = this.#catalog
+    const running = isFirst ? this.#join() : this.#resume(caller)
     const progressBefore = running.check()?.progress ?? 0
     try {
-      return await this.run(limitMs)
-    } catch (error) {
-      const hasProgressed = (running.check()?.progress ?? 0) !== progressBefore
-      if (!(error instanceof VerifyTimeout && hasProgressed)) throw error
-      this.#kept ??= {
-        running: this.#join(),
-        timer: this.#catalog.clock.after(keptMs, () => this.#stopKeeping()),
-      }
+      await waitAtMost(clock, limitMs, Promise.allSettled([running.report]))
+      if (running.isDone) return await running.report
+      if ((running.check()?.progress ?? 0) === progressBefore)
+        throw new VerifyInterrupted(`it made no progress for ${limitMs} ms`)
+      running.callers++
+      this.#kept.set(caller, { running, timer: clock.after(keptMs, () => this.#leave(this.#resume(caller))) })
       return null
     } finally {
       this.#leave(running)
@@ -165,22 +163,24 @@ export class ConsistencyChecker {
   }
 
   #join(): RunningCheck {
-    this.#running ??= this.#start()
+    if (!this.#running || this.#running.isDone) this.#running = this.#start()
     this.#running.callers++
     return this.#running
+  }
+
+  /** A new check would hide the differences that the former one has repaired. */
+  #resume(caller: string): RunningCheck {
+    const kept = this.#kept.get(caller)
+    if (!kept) throw new VerifyInterrupted('the node restarted, or the command was suspended')
+    this.#kept.delete(caller)
+    kept.timer.cancel()
+    return kept.running
   }
 
   #leave(running: RunningCheck): void {
     if (--running.callers > 0) return
     running.abandoned.abort()
-    this.#running = undefined
-  }
-
-  #stopKeeping(): void {
-    if (!this.#kept) return
-    this.#kept.timer.cancel()
-    this.#leave(this.#kept.running)
-    this.#kept = undefined
+    if (this.#running === running) this.#running = undefined
   }
 
   #start(): RunningCheck {
@@ -196,7 +196,11 @@ export class ConsistencyChecker {
         if (report) return report
       }
     }
-    return { report: run(), abandoned, check: () => check, callers: 0 }
+    const report = run().finally(() => {
+      running.isDone = true
+    })
+    const running: RunningCheck = { report, abandoned, check: () => check, callers: 0, isDone: false }
+    return running
   }
 }
 

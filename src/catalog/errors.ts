@@ -41,6 +41,12 @@ export class VerifyTimeout extends TroopError {
   }
 }
 
+export class VerifyInterrupted extends TroopError {
+  constructor(reason: string) {
+    super('audit-timeout', `verification was interrupted: ${reason}`, { hint: 'run the command again' })
+  }
+}
+
 export class LinkLost extends TroopError {
   constructor(reason: string) {
     super('link-lost', `this worker no longer receives changes: ${reason}`)

@@ -132,13 +132,17 @@ export const consistencyReport = z.object({
 })
 export type ConsistencyReport = z.infer<typeof consistencyReport>
 
+/** `caller` is the same for all steps of one command. */
+const verifyStep = z.object({ caller: z.string().max(64), isFirst: z.boolean() })
+export type VerifyStep = z.infer<typeof verifyStep>
+
 export const verifyRequest = z.object({
   limitMs: z.number().nonnegative(),
   /**
    * If set, a node that has made progress responds with null after `limitMs`, and expects the next step.
    * Otherwise, as on nodes before 0.9.0, `limitMs` limits the whole check.
    */
-  step: z.enum(['first', 'next']).optional(),
+  step: verifyStep.optional(),
   /** The nodes to ask. Default: all. */
   only: z.array(z.string()).optional(),
 })

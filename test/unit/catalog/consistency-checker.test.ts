@@ -281,46 +281,57 @@ describe('ConsistencyChecker', () => {
   })
 
   describe('in steps', () => {
-    /** The first step has ended after the rows were read, and the check waits for the cached entry. */
-    async function afterFirstStep() {
+    const first = (caller: string) => ({ caller, isFirst: true })
+    const later = (caller: string) => ({ caller, isFirst: false })
+
+    /** The first steps have ended after the rows were read, and the check waits for a wrong entry's rows. */
+    async function afterFirstStep(...callers: string[]) {
       const clock = Object.assign(new ManualClock(), { sleep: settle })
       const world = await loaded({ clock })
-      await world.findKey('k2')
+      await world.spoil('k2')
       world.datastore.answers = undefined
-      const first = world.catalog.verifyStep(1000, true)
+      const steps = callers.map((caller) => world.catalog.verifyStep(1000, first(caller)))
       await (await world.next()).answer()
       const entries = await world.next()
       clock.advance(1000)
-      expect(await first).to.equal(null)
-      return { ...world, clock, entries }
+      for (const step of steps) expect(await step).to.equal(null)
+      async function finish(): Promise<void> {
+        world.datastore.answers = () => undefined
+        await entries.answer()
+        for (let n = 0; n < 50; n++) await settle()
+      }
+      return { ...world, clock, finish }
     }
 
-    it('goes on beyond its limit while it makes progress, and reads nothing twice', async () => {
-      const { catalog, datastore, entries } = await afterFirstStep()
-      await entries.answer()
-      expect((await catalog.verifyStep(1000, false))?.checked).to.include({ entries: 1, rows: 1 })
-      expect(datastore.questions).to.have.length(0)
+    it('goes on beyond its limit while it makes progress, and gives each caller the findings', async () => {
+      const { catalog, finish } = await afterFirstStep('a', 'b')
+      const newcomer = catalog.verifyStep(1000, first('c'))
+      await finish()
+      for (const step of [newcomer, ...['a', 'b'].map((one) => catalog.verifyStep(1000, later(one)))])
+        expect((await step)?.wrong).to.have.length(1)
     })
 
     it('ends after a step without progress', async () => {
-      const { catalog, clock } = await afterFirstStep()
-      const second = codeFrom(catalog.verifyStep(1000, false))
+      const { catalog, clock } = await afterFirstStep('a')
+      const second = catalog.verifyStep(1000, later('a')).catch((error) => error.message)
       clock.advance(1000)
-      expect(await second).to.equal('audit-timeout')
+      expect(await second).to.include('no progress for 1000 ms')
     })
 
-    for (const [when, waitMs, isFirst] of [
-      ['for another command', 0, true],
-      ['if the next step does not come', 30_000, false],
-    ] as const)
-      it(`starts over ${when}`, async () => {
-        const { catalog, datastore, clock, entries, findKey } = await afterFirstStep()
-        await entries.answer()
-        datastore.answers = () => undefined
-        await findKey('k3')
-        clock.advance(waitMs)
-        expect((await catalog.verifyStep(1000, isFirst))?.checked.entries).to.equal(2)
-      })
+    it('gives a new caller no report that was finished before it came', async () => {
+      const { catalog, spoil, finish } = await afterFirstStep('a')
+      await finish()
+      expect((await catalog.verify(1000)).wrong).to.have.length(0)
+      await spoil('k3')
+      expect((await catalog.verifyStep(1000, first('b')))?.wrong).to.have.length(1)
+    })
+
+    it('fails for a caller whose next step comes too late, since its findings are lost', async () => {
+      const { catalog, clock, finish } = await afterFirstStep('a')
+      await finish()
+      clock.advance(30_000)
+      expect(await codeFrom(catalog.verifyStep(1000, later('a')))).to.equal('audit-timeout')
+    })
   })
 
   it('ends when its last caller stops waiting', async () => {

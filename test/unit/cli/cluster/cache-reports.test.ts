@@ -13,8 +13,10 @@ describe('the reports about caches', () => {
   it('are requested again only from the nodes that have not finished', async () => {
     const [a, b] = [{ error: 'of a' }, { error: 'of b' }]
     const { requests, reports } = await run({ a: null, b }, { a: null }, { a })
-    const next = { limitMs: 1000, step: 'next', only: ['a'] }
-    expect(requests).to.deep.equal([{ limitMs: 1000, step: 'first', only: undefined }, next, next])
+    const caller = requests[0]?.step?.caller
+    const first = { limitMs: 1000, step: { caller, isFirst: true }, only: undefined }
+    const next = { limitMs: 1000, step: { caller, isFirst: false }, only: ['a'] }
+    expect(requests).to.deep.equal([first, next, next])
     expect(reports).to.deep.equal({ a, b })
   })
 
