@@ -1,6 +1,7 @@
 // The process of configuration-processes.ts. It has a connection of its own to the datastore.
 
 import { flushCompileCache } from 'node:module'
+import { getHeapStatistics } from 'node:v8'
 import { GatewayConfiguration } from '../../admin/declarative/configuration.ts'
 import type { TakeKind } from '../../admin/declarative/configuration-reader.ts'
 import {
@@ -13,6 +14,7 @@ import { rewindBy } from '../../admin/history/past.ts'
 import { UndoPlanner } from '../../admin/history/undo-planner.ts'
 import { systemClock as clock } from '../../base/clock.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
+import { collectNow, heldBytes } from '../../base/node-internals/thread-heap.ts'
 import { offerToOomKiller } from '../../base/os/process.ts'
 import { systemRandom as random } from '../../base/random.ts'
 import { portOf, ThreadRpc } from '../../base/threads/thread-rpc.ts'
@@ -29,6 +31,7 @@ import { workingDirAt } from '../../node/host/working-dir.ts'
 import { loadPlugins } from '../../plugins/api/plugin-loader.ts'
 import { decodeError, encodeError } from './child-errors.ts'
 import type { ChildMethods, ConfigurationSetup, ParentMethods } from './configuration-processes.ts'
+import { collectOnGrowth } from './job-garbage.ts'
 
 async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const { database, customPlugins, pluginDir, pluginVersions, apiTimeouts, streamListeners } = setup
@@ -53,6 +56,10 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
 
 // If the memory budget is too late, the kernel would kill the larger process, which is the node.
 offerToOomKiller()
+
+// Half of the heap, up to the size of a large plan, which has little garbage.
+const floorBytes = Math.min(getHeapStatistics().heap_size_limit / 2, 300 * 2 ** 20)
+collectOnGrowth(clock, { heldBytes, collectNow }, floorBytes)
 
 // Node writes the compile cache at exit, but this process ends by SIGKILL. The node's cache is for other V8
 // flags.
