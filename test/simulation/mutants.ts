@@ -1,6 +1,6 @@
 // npm run simulate:mutants: how many seeds it takes to find each mistake of mutations.ts.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { numberOf, toolArgs } from '../support/tool-args.ts'
 import { mutations } from './mutations.ts'
 import { type Found, Workshop } from './workshop.ts'
@@ -34,35 +34,32 @@ try {
 } finally {
   await workshop.close()
 }
-const table = tableOf(found)
-/** Above the table. */
-const caption = `Seeds from ${values.seed} on, at most ${values.most} for each mistake.`
-process.stdout.write(`\n${table}`)
-const escaped = found.filter(({ seeds }) => seeds === undefined)
+const escaped = found.filter(({ seeds, scenario }) => seeds === undefined && !scenario)
 if (escaped.length > 0) {
   process.stdout.write(`\nnot seen: ${escaped.map(({ mistake }) => mistake).join('; ')}\n`)
   process.exitCode = 1
 }
-if (values.write)
-  writeFileSync(
-    page,
-    readFileSync(page, 'utf8').replace(block, () => `\n${caption}\n\n${table}\n`),
-  )
+if (values.write) writeFileSync(page, readFileSync(page, 'utf8').replace(block, updateTable))
 
-function outcomeOf({ seeds, claim }: Found): string {
-  return seeds === undefined ? `not in ${values.most} seeds` : `${claim} after ${seeds}`
+function outcomeOf({ seeds, claim, scenario }: Found): string {
+  if (scenario) return basename(scenario)
+  return seeds === undefined ? 'not found' : `${claim} after ${seeds}`
 }
 
-function tableOf(all: readonly Found[]): string {
-  const rows = all.map(({ mistake, seeds, claim }) => {
-    const seen = seeds === undefined ? ['', `more than ${values.most}`, ''] : [claim, seeds, lastOf(seeds)]
-    return [mistake, ...seen]
+/** A mistake that this run has left out keeps its row. */
+function updateTable(former: string): string {
+  const rows = mutations.flatMap(({ mistake }) => {
+    const one = found.find((other) => other.mistake === mistake)
+    if (one) return `| ${[mistake, ...cellsOf(one)].join(' | ')} |`
+    return former.split('\n').filter((line) => line.startsWith(`| ${mistake} |`))
   })
-  const lines = [
-    ['mistake', 'violated claim', 'seeds needed', 'failing seed'],
-    ['---', '---', '---', '---'],
-  ]
-  return [...lines, ...rows].map((cells) => `| ${cells.join(' | ')} |\n`).join('')
+  const head = ['| mistake | violated claim | seeds needed | failing seed |', '| --- | --- | --- | --- |']
+  return `\n${[...head, ...rows].join('\n')}\n\n`
+}
+
+function cellsOf({ seeds, claim, scenario }: Found): unknown[] {
+  if (scenario) return [`a scenario in \`${basename(scenario)}\``, '', '']
+  return seeds === undefined ? ['', `more than ${values.most}`, ''] : [claim, seeds, lastOf(seeds)]
 }
 
 /** The seed that broke it. */

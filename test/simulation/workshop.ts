@@ -13,6 +13,8 @@ export interface Found {
   readonly seeds: number | undefined
   /** What did not hold. */
   readonly claim: string | undefined
+  /** The file of the scenario that has found it in place of a seed. */
+  readonly scenario?: string
 }
 
 /** The copy that mistakes are made in, one after the other. */
@@ -47,7 +49,9 @@ export class Workshop {
    * Runs seeds until one fails.
    * @throws when the mistake can't be made any more
    */
-  async try({ mistake, edits, hybrid, fleet }: Mutation, seed: number): Promise<Found> {
+  async try({ mistake, edits, hybrid, fleet, scenario }: Mutation, seed: number): Promise<Found> {
+    if (scenario && (await this.#fails(scenario)))
+      throw new Error(`"${mistake}": its scenario fails without it`)
     const originals = new Map<string, string>()
     try {
       for (const { file, from, to } of edits) {
@@ -59,6 +63,10 @@ export class Workshop {
           text.replace(from, () => to),
         )
       }
+      if (scenario) {
+        const isFound = await this.#fails(scenario)
+        return { mistake, seeds: undefined, claim: undefined, ...(isFound && { scenario: scenario.file }) }
+      }
       return { mistake, ...(await this.#seedsUntilFailure(seed, hybrid, fleet)) }
     } finally {
       for (const [file, text] of originals) await writeFile(join(this.#dir, file), text)
@@ -67,6 +75,17 @@ export class Workshop {
 
   async close(): Promise<void> {
     await rm(this.#dir, { recursive: true, force: true })
+  }
+
+  async #fails({ file, title }: NonNullable<Mutation['scenario']>): Promise<boolean> {
+    const mocha = join(root, 'node_modules/mocha/bin/mocha.js')
+    const flags = ['--no-config', '--no-package', '--exit', '--fail-zero', '--timeout', '300000']
+    return promisify(execFile)(process.execPath, [mocha, ...flags, '--fgrep', title, file], {
+      cwd: this.#dir,
+    }).then(
+      () => false,
+      () => true,
+    )
   }
 
   async #seedsUntilFailure(

@@ -52,6 +52,39 @@ describe('simulated cluster with local copies', () => {
       expect(world.marks.counts.get('said: the start from the local copy is completed')).to.equal(3)
     }))
 
+  it('answers from the copy after a purge, whatever error the datastore gives', () =>
+    withCopies(({ world, node, run }) => {
+      const endDisturbance = world.disturb()
+      world.server.errorPart = 1
+      node(1).agent.catalog.purgeAll()
+      run(100)
+      askForEverything(world)
+      run(2000)
+      expect(world.marks.counts.get('request: 503')).to.equal(undefined)
+      world.server.errorPart = 0
+      endDisturbance()
+    }))
+
+  it('replaces a deleted copy although nothing is read or written', () =>
+    withCopies(({ node, run }) => {
+      const disk = node(1).directory.disk as Disk
+      disk.replaceCopy(undefined)
+      run(5000)
+      expect(disk.peek('copy')).to.not.equal(undefined)
+    }))
+
+  it('does not start from the copy with on_stale: refuse, even with `always`', () =>
+    scenario(
+      3,
+      (playing) => {
+        const ends = rebootAlone(playing)
+        playing.run(3000)
+        expect(playing.node(1).obstacle).to.equal('cluster.on_stale is refuse')
+        ends.call()
+      },
+      { copy: { ...copy, start: 'always' }, onStale: 'refuse', maxStalenessMs: 3000 },
+    ))
+
   it('counts a node that has restarted without the datastore in the next write @slow', () =>
     withCopies(({ node, change, strike, run }) => {
       strike('restart in a partition', 0, restarts.stop, 0.9)
