@@ -126,7 +126,8 @@ export class ConsistencyChecker {
   /**
    * Like `run`, but returns null after `limitMs` if the check has made progress. It then goes on for a while,
    * until the next step of this caller.
-   * @throws {VerifyInterrupted} if it has made none, or if the step comes too late; the errors of `run`
+   * @throws {VerifyInterrupted} if the check has stalled, or if this step comes after `keptMs`; the datastore
+   *   errors of `run`
    */
   async step(limitMs: number, { caller, isFirst }: VerifyStep): Promise<ConsistencyReport | null> {
     const { clock } = this.#catalog

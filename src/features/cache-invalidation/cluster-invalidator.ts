@@ -24,7 +24,7 @@ const ends = z.array(z.tuple([streamId, z.int()]))
 
 /**
  * A relay waits less than the node before it, so that one slow node makes no other node seem slow. The
- * difference must cover two round trips, since a batch may be queued behind those that wait for that node.
+ * gap between two timeouts must cover two round trips, since invalidations queue behind unanswered calls.
  */
 const relayLimitsMs = { fromDataPlane: 750, fromMesh: 500 }
 

@@ -14,8 +14,8 @@ const heapMbMax = { writer: 4096, reader: 1024 }
 const initialHeapMb = 300
 
 /**
- * V8 lets garbage fill the whole heap. With this size, an export still fits beside a busy node in 256
- * MB. It applies even if less is free, because the node then returns its spare pages.
+ * With a heap of this size, an export still fits beside a busy node in 256 MB. It applies even if less is
+ * free, because the node then returns its spare pages.
  */
 const heapMbMin = 52
 
@@ -41,7 +41,7 @@ export class JobMemory {
     this.#clock = clock
   }
 
-  /** Returns flags that make V8 collect garbage before the job reaches the end of the free memory. */
+  /** Returns V8 flags that fit the heap into the free memory. job-garbage.ts keeps it from filling up. */
   heapFlags(kind: JobKind): readonly string[] {
     const { usedBytes } = this.#memory.measure()
     const freeMb = Math.floor((this.#memory.thresholds.ceiling - usedBytes) / 2 ** 20) - overheadMb

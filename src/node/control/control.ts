@@ -118,7 +118,7 @@ const nodeReplies = z.record(
 /** First message on every connection. */
 export const hello = z.object({ token: z.string(), protocol: z.literal(1) })
 
-/** Report of a node, or the reason why there is none. */
+/** A node's result in `troop cluster verify`: its consistency report, or an error message. */
 export type VerifyReport = { readonly value: ConsistencyReport } | { readonly error: string }
 
 /** The node is on this machine: one that takes longer hangs or is gone. */
