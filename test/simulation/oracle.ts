@@ -807,8 +807,9 @@ export class Oracle {
     if (node.hasForgotten()) return
     // The first fault purges caches. An entry that a worker has read from the copy then depends on the copy.
     const had = (fault: string) => marks.counts.has(`fault: ${fault}`)
-    const hasLostCopy = node.directory.disk && (had('copy deleted') || had('copy replaced'))
-    if (had('row deleted without an event') && hasLostCopy) return
+    const wasRepaired = had('row deleted without an event')
+    const losses = ['copy deleted', 'copy replaced', 'disk fails']
+    if (wasRepaired && node.directory.disk && losses.some(had)) return
     const before = this.#answerable.get(worker)?.get(question.text)
     const state = record.states.at(-1)
     if (!before || !state || before.loads !== record.loads) return
@@ -818,8 +819,9 @@ export class Oracle {
     const keys = keysFor(state, question)
     const keysThen = keysFor(record.states[before.states - 1] as State, question)
     if (keys.join() !== keysThen.join() || keys.some((key) => touched.includes(key))) return
-    // That there is no such key was told by the keys that there are, which are read again after a join.
-    if (record.joined && keys.some((key) => valueAt(state, key) === null)) return
+    // That there is no such key was told by the keys that there are, which are read again after a join or a
+    // repair.
+    if ((record.joined || wasRepaired) && keys.some((key) => valueAt(state, key) === null)) return
     this.fail('C7', `${what()}; it was answered before, and nothing of it has changed since`)
   }
 

@@ -417,7 +417,12 @@ export class World {
     if (nodes.length === 0 || plan.settings.onStale === 'refuse' || this.marks.counts.has('fault: set clock'))
       return
     // A copy lacks the last few ms of changes. A write can end that late if it has waited for a row lock.
-    scheduler.runUntil(() => scheduler.now - this.datastore.head.at > copyLagMs, settleMs, 50)
+    const isQuiet = () => scheduler.now - this.datastore.head.at > copyLagMs
+    // A repair can be announced this late, and a node cannot start from a copy that it is rebuilding.
+    const isRepaired = ({ agent }: SimulatedNode) =>
+      agent.copyState.state === 'complete' && agent.copy?.purged.length === 0
+    const hasRepair = this.marks.counts.has('fault: row deleted without an event')
+    scheduler.runUntil(() => isQuiet() && (!hasRepair || nodes.every(isRepaired)), settleMs, 50)
     this.strike({ id: plan.faults.length, kind: 'datastore down', forMs: settleMs, draws: [0, 0, 0] })
     for (const { process, directory, host } of nodes) {
       process.kill()

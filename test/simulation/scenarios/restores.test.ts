@@ -80,6 +80,28 @@ describe('simulated cluster with an unusable datastore', () => {
       expect(node(1).applied.digest).to.equal(former.digest)
     }))
 
+  it('keeps its configuration if it reads the log of an empty cluster while it seeks a sponsor @slow', () =>
+    scenario(
+      { controlPlanes: 1, dataPlanes: 1 },
+      ({ world, node, strike, run }) => {
+        const [controlPlane, dataPlane] = [node(1), node(2)]
+        const endBreak = world.breakLinks()
+        for (const one of [dataPlane, controlPlane]) {
+          void one.stop()
+          run(1000)
+        }
+        strike('emptied', 0.999)
+        world.start(controlPlane.host, { name: undefined })
+        run(1500)
+        expect(node(1).applied.digest).to.equal(world.datastore.head.digest)
+        world.start(dataPlane.host, dataPlane.directory)
+        run(2000)
+        expect([node(2).serves(), node(2).applied]).to.deep.equal([true, dataPlane.applied])
+        endBreak()
+      },
+      { copy: { ...copy, start: 'always' } },
+    ))
+
   it('starts from the copy if the registration is refused after the trial write @slow', () =>
     withCopies(({ node, strike, run }) => {
       strike('registration refused', 0, 0, 0.9)
