@@ -162,6 +162,28 @@ describe('a simulated data plane with a sponsor @slow', () => {
       start(directory)
     }))
 
+  it('waits if its receipt is ahead of the sponsor', () =>
+    inOutage(({ world, node, run, start, changePast, ends }) => {
+      const cut = new Ends()
+      ends.add(cut.call)
+      cut.add(world.network.cut(node(1).host, node(2).host))
+      const otherHost = world.newHost()
+      cut.add(world.network.cut(otherHost, node(1).host))
+      world.start(otherHost, { name: undefined, isDataPlane: true })
+      run(3000)
+      changePast(1)
+      run(1500)
+      const { directory, applied } = node(4)
+      expect(applied.position).to.be.above(node(1).applied.position)
+      void node(4).stop()
+      run(1000)
+      start(directory)
+      run(8000)
+      expect(node(3).serves()).to.equal(false)
+      expect(node(3).agent.sponsoredStart?.refusal).to.include('it is missing changes that this node has had')
+      world.start(otherHost, { name: undefined, isDataPlane: true })
+    }))
+
   it('waits without a receipt, since its last run may have been ahead of the sponsor', () =>
     inOutage(({ node, run, start }) => {
       start({ name: 'sim_data-plane_0' })

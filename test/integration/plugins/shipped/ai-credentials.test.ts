@@ -56,6 +56,17 @@ const typescriptToken = definePlugin({
   priority: 900,
   phases: { access: (request) => void request.headers.set('Authorization', 'Bearer sk-short-lived') },
 })
+/** Passes a token on as openid-connect does for a browser with a cookie. */
+const typescriptSession = definePlugin({
+  name: 'typescript-session',
+  priority: 1050,
+  phases: {
+    access(request) {
+      request.callerToken = 'token-of-the-session'
+      return void request.headers.set('X-Access-Token', request.callerToken)
+    },
+  },
+})
 const luaCheck =
   'if kong.request.get_header("authorization") ~= "Bearer gateway-key" then kong.response.exit(401) end'
 const setsHeader = (value: string) => `kong.service.request.set_header("Authorization", ${value})`
@@ -78,7 +89,7 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     )
     surroundings = await new GuardSamples().start()
     at = await startModelRoute('ai-proxy', {
-      plugins: [typescriptGuard, typescriptToken, ...inLua],
+      plugins: [typescriptGuard, typescriptToken, typescriptSession, ...inLua],
       lua: luaOptions(),
       tls: { clientAuthoritiesFor: () => [] },
     })
@@ -165,6 +176,12 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     const copies = value && { authorization: `Bearer ${value}`, 'x-api-key': value }
     return { ...caller, headers: { ...copies, ...caller.headers } }
   }
+
+  it("include the access token of a session, which is not in the client's request", async () => {
+    const copying = { add: { headers: ['Authorization:Bearer $(headers["x-access-token"])'] } }
+    await use({ 'typescript-session': {}, 'request-transformer': copying })
+    await expectNoExtras({})
+  })
 
   it('include those of every shipped authentication plugin', () => {
     expect(authenticators).include.members(

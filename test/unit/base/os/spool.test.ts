@@ -51,6 +51,14 @@ describe('a spool', () => {
     expect(await collect(spool.read()).catch((error) => error)).to.be.an('error')
   })
 
+  it('writes equal texts as different bytes', async function () {
+    if (process.platform !== 'linux') this.skip()
+    await using spool = new Spool(dir)
+    for (let i = 0; i < 2; i++) await spool.add('x'.repeat(3e6))
+    const content = await readFile((await openFiles())[0] as string)
+    expect(content.indexOf(content.subarray(0, 32), 1)).to.equal(-1)
+  })
+
   it('keeps its texts in memory if it cannot write to its directory', async () => {
     await using spool = await filled(join(dir, 'absent'))
     expect((await collect(spool.read())).join('') === texts.join('')).to.equal(true)
