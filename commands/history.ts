@@ -4,7 +4,13 @@ import { type AdminAccess, askAdmin, withQuery } from '../src/cli/admin-client.t
 import { historyLines } from '../src/cli/config/history-list.ts'
 import { momentFlag } from '../src/cli/config/moment.ts'
 import { Printer } from '../src/cli/printer.ts'
-import { adminFlag, configFlag, jsonFlag, TroopCommand } from '../src/cli/troop-command.ts'
+import {
+  adminFlag,
+  configFlag,
+  jsonFlag,
+  showCustomStringsFlag,
+  TroopCommand,
+} from '../src/cli/troop-command.ts'
 import { type HistoryEntry, type HistoryPage, historyPage } from '../src/reports/history.ts'
 
 type Query = Readonly<Record<string, unknown>>
@@ -49,6 +55,7 @@ export class History extends TroopCommand {
       default: 20,
       min: 1,
     }),
+    'show-secrets': showCustomStringsFlag,
     admin: adminFlag,
     config: configFlag,
     json: jsonFlag,
@@ -59,15 +66,16 @@ export class History extends TroopCommand {
     this.printsJsonErrors = this.argv.includes('--json')
     const { args, flags } = await this.parse(History)
     const { by: actor, since, until, tags, all, limit } = flags
+    const show_secrets = flags['show-secrets']
     const isChange = args.name === undefined && /^\d+$/.test(args.kind ?? '')
     if (args.kind !== undefined && args.name === undefined && !isChange)
       throw new Errors.CLIError('Expected a change number, or an entity type and a name: route orders-write')
     const admin = await this.findAdmin(flags)
     const page = isChange
-      ? await readChange(admin, { change: args.kind, actor, tags })
+      ? await readChange(admin, { change: args.kind, actor, tags, show_secrets })
       : await readChanges(
           admin,
-          { entity: args.kind, name: args.name, actor, since, until, tags, all },
+          { entity: args.kind, name: args.name, actor, since, until, tags, all, show_secrets },
           limit,
         )
     if (flags.json) this.printJson({ ...page, errors: [] })

@@ -16,6 +16,7 @@ import {
   undoneLines,
   wordsOfUndone,
 } from '../src/cli/config/undo-words.ts'
+import { showCustomStringsFlag } from '../src/cli/troop-command.ts'
 import type { ReportedError } from '../src/reports/configuration-change.ts'
 import { nameOfRange, type UndoReport, type UndoRequest, undoReport } from '../src/reports/undo.ts'
 
@@ -59,6 +60,7 @@ export class Undo extends ApplyingCommand {
       description:
         'do not prompt if the undo would allow requests that are currently rejected (not implied by --yes)',
     }),
+    'show-secrets': showCustomStringsFlag,
     ...applyFlags,
   }
 
@@ -67,7 +69,7 @@ export class Undo extends ApplyingCommand {
     const { args, flags } = await this.parse(Undo)
     const undone = parseUndone(args.change, args.name, flags)
     const admin = await this.findAdmin(flags)
-    const request = { ...undone, message: flags.message }
+    const request = { ...undone, message: flags.message, show_secrets: flags['show-secrets'] }
     const plan = await askReport(admin, '/config/undo/plan', request, 'Planning', undoReport)
     if (plan.outcome === 'refused') return this.end(plan, 'the undo', flags)
     if (!flags.json) this.#printUndo(plan, flags.by)
@@ -94,6 +96,7 @@ export class Undo extends ApplyingCommand {
       allow_opening: flags['allow-opening'] || plan.openings.length > 0,
       message: flags.message,
       timeout_ms: flags.timeout,
+      show_secrets: flags['show-secrets'],
     }
     this.retry = `Run ${this.undoCommand(wordsOfUndone(undone), flags)}. It changes nothing if the undo was saved.`
     const startedAt = systemClock.monotonic()

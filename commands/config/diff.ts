@@ -7,6 +7,7 @@ import { type AdminAccess, askAdmin, failureOf, withQuery } from '../../src/cli/
 import { planLines } from '../../src/cli/config/change-list.ts'
 import { printErrors, printFaults, withRemedy } from '../../src/cli/config/error-list.ts'
 import { momentForms, parseMoment, requireHistory } from '../../src/cli/config/moment.ts'
+import { maskedForOlder } from '../../src/cli/config/older-plans.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import {
   adminFlag,
@@ -77,10 +78,6 @@ export class ConfigDiff extends TroopCommand {
     const { args, flags } = await this.parse(ConfigDiff)
     const { from, to, paths } = parseSides(args.sides)
     if (paths.length === 0 && flags.tags !== undefined) throw new Errors.CLIError('--tags requires files')
-    if (paths.length === 0 && flags['show-secrets'])
-      throw new Errors.CLIError(
-        '--show-secrets requires files; to see earlier secrets, use "troop config export --at"',
-      )
     const files = paths.length > 0 ? await readFiles(paths, this.callerDir).catch(withForms) : undefined
     const admin = await this.findAdmin(flags)
     const scope = {
@@ -90,7 +87,7 @@ export class ConfigDiff extends TroopCommand {
     }
     const difference = files
       ? await compareFiles(admin, { ...contentsOf(files, flags.env), ...scope }, from)
-      : await compareMoments(admin, from, to)
+      : await compareMoments(admin, { from, to, show_secrets: flags['show-secrets'] })
     if (difference.errors.length > 0) process.exitCode = 1
     else if (flags['exit-code'] && difference.changes.length > 0) process.exitCode = differsExitCode
     if (flags.json) this.printJson(difference)
@@ -128,8 +125,11 @@ function withForms(error: unknown): never {
   throw new FileMissing(error.message, `expected a file, ${momentForms}`)
 }
 
-async function compareMoments(admin: AdminAccess, from?: Moment, to?: Moment): Promise<Difference> {
-  const { body } = await askAdmin(admin, withQuery('/config/diff', { from, to }))
+async function compareMoments(
+  admin: AdminAccess,
+  query: Readonly<Record<string, unknown>>,
+): Promise<Difference> {
+  const { body } = await askAdmin(admin, withQuery('/config/diff', query))
   return { ...configurationDifference.parse(body), errors: [], warnings: [] }
 }
 
@@ -146,7 +146,8 @@ async function compareFiles(
   })
   const { data: plan } = configurationReport.safeParse(reply.body)
   if (!plan) throw failureOf(admin.url, reply)
-  const { position: from, create, update, changes, errors, warnings } = plan
+  const { position: from, create, update, errors, warnings } = plan
+  const changes = maskedForOlder(plan.changes, reply.headers, request)
   return { from, to: null, create, update, delete: plan.delete, changes, errors, warnings }
 }
 

@@ -145,10 +145,18 @@ export async function openAdmin(admin: AdminAccess, path: string, question: Admi
 
 /** @throws {AdminFailed} if the node is older than the question */
 function requireVersion(url: string, headers: Headers, { sinceVersion }: AdminCall): void {
-  const [, version] = /^troop\/(\d+\.\d+\.\d+)/.exec(headers.get('Server') ?? '') ?? []
-  if (!sinceVersion || !version || version.localeCompare(sinceVersion, 'en', { numeric: true }) >= 0) return
+  if (!sinceVersion || !isOlderThan(headers, sinceVersion)) return
   const hint = `upgrade that node, or use --admin to select one with ${sinceVersion} or newer`
-  throw new AdminFailed(url, `its node runs version ${version}`, undefined, hint)
+  throw new AdminFailed(url, `its node runs version ${versionOf(headers)}`, undefined, hint)
+}
+
+/** Returns false for a response that does not name its version. */
+export function isOlderThan(headers: Headers, version: string): boolean {
+  return (versionOf(headers) ?? version).localeCompare(version, 'en', { numeric: true }) < 0
+}
+
+function versionOf(headers: Headers): string | undefined {
+  return /^troop\/(\d+\.\d+\.\d+)/.exec(headers.get('Server') ?? '')?.[1]
 }
 
 export async function overNetwork<T>({ url }: AdminAccess, act: () => Promise<T>): Promise<T> {

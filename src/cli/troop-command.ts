@@ -37,6 +37,10 @@ export const showSecretsFlag = Flags.boolean({
   description: 'show header values, Lua code, variables and other values that may contain secrets',
 })
 
+export const showCustomStringsFlag = Flags.boolean({
+  description: 'show the strings that custom plugins do not declare as secrets',
+})
+
 export const adminFlag = Flags.string({
   helpValue: '<url>',
   description: 'use this Admin API instead of the local node, authenticating with TROOP_ADMIN_TOKEN',

@@ -38,6 +38,9 @@ export const undoRequest = z
       .describe('with `name`: undo the last change to an entity of this type, e.g. `routes`'),
     name: text.min(1).exactOptional().describe('the name or id of the entity'),
     allow_opening: flag.default(false).describe('accept the `openings` in the plan'),
+    show_secrets: flag
+      .exactOptional()
+      .describe('show the strings that custom plugins do not declare as secrets'),
     ...configurationRequest.pick({ message: true, planned_at: true, timeout_ms: true }).shape,
   })
   .refine(

@@ -278,7 +278,7 @@ export class GatewayConfiguration {
     if (Array.isArray(plan)) return { report: undoRefusal(plan) }
     const { undoes, openings } = plan
     const warnings = [...plan.warnings, ...(await this.#findUnmet(plan.changes))]
-    const made = { ...plan, warnings }
+    const made = { ...plan, warnings, masking: { showsCustomTexts: request.show_secrets === true } }
     if (actor === undefined) return { report: { ...(await this.#preview(made)), undoes, openings } }
     if (openings.length > 0 && !request.allow_opening)
       return { report: { ...refusal([notAllowed(openings)]), undoes, openings } }

@@ -35,7 +35,7 @@ export async function reportSteps(
     const some = steps.slice(start, start + rowsAtOnce)
     const referred = await readReferred(sources, some)
     const labels = new RowLabels(entities, (kind) => referred.get(kind) ?? [])
-    reports.push(...some.map((step) => reportStep(step, labels, sources.isReader === true)))
+    reports.push(...some.map((step) => reportStep(step, labels, sources.showsCustomTexts === true)))
     await nextTurn()
   }
   return reports
@@ -44,17 +44,17 @@ export async function reportSteps(
 function reportStep(
   { entity, old, new: next }: RowStep,
   labels: RowLabels,
-  isReader: boolean,
+  showsCustomTexts: boolean,
 ): ReportedChange {
   const change = {
     action: old && next ? 'update' : next ? 'create' : 'delete',
     kind: entity.name,
-    label: labels.of(entity.name, maskRow(entity, (old ?? next) as Row, isReader)),
+    label: labels.of(entity.name, maskRow(entity, (old ?? next) as Row, !showsCustomTexts)),
     ...(old && { before: old }),
     ...(next && { after: next }),
     fields: old && next ? differingFields(entity, old, next) : [],
   } as const
-  return reportChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id, { isReader })
+  return reportChange(change, entity, (kind, id) => labels.nameOf(kind, id) ?? id, { showsCustomTexts })
 }
 
 /** Returns the masked rows that labels mention, by kind. A route without a name is called by its service. */
@@ -72,7 +72,7 @@ async function readReferred(sources: HistorySources, steps: readonly RowStep[]):
       const found = await readLastImages(sources, entity, ids)
       referred.set(kind, [
         ...(referred.get(kind) ?? []),
-        ...found.map((row) => maskRow(entity, row, sources.isReader === true)),
+        ...found.map((row) => maskRow(entity, row, !sources.showsCustomTexts)),
       ])
       rows.push(...found.map((row) => ({ entity, row })))
     }

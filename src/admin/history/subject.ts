@@ -20,6 +20,8 @@ export interface HistorySources {
   readonly model: GatewayModel
   /** True for a token that can only read, from which custom plugins hide more fields. */
   readonly isReader?: boolean
+  /** See `Masking`. */
+  readonly showsCustomTexts?: boolean
   /** True for a caller that manages users. Only it sees their changes. */
   readonly showsUsers?: boolean
 }

@@ -23,6 +23,7 @@ import { ChangeWatch } from './change-watch.ts'
 import { agreementAfterShadow, agreementTo } from './confirmation.ts'
 import { printErrors, printFaults, withRemedy } from './error-list.ts'
 import { messageFlag } from './message-flag.ts'
+import { maskedForOlder } from './older-plans.ts'
 import { type WatchReport, watchExitCodes, watchLines } from './watch-report.ts'
 
 export const laggingExitCode = 3
@@ -263,7 +264,7 @@ function isIncomplete({ lagging, failed = [] }: ConfigurationReport, flags: Appl
 }
 
 /** @param act  shown on a terminal if it takes long */
-export async function askReport<Report>(
+export async function askReport<Report extends Pick<ConfigurationReport, 'changes'>>(
   admin: AdminAccess,
   path: string,
   body: object,
@@ -274,7 +275,7 @@ export async function askReport<Report>(
   try {
     const reply = await askAdmin(admin, path, { body, accepts: reportStatuses })
     const { data } = schema.safeParse(reply.body)
-    if (data) return data
+    if (data) return { ...data, changes: maskedForOlder(data.changes, reply.headers, body) }
     throw failureOf(admin.url, reply)
   } finally {
     progress?.stop()

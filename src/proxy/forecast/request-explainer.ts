@@ -98,7 +98,7 @@ export async function explainRequest(
       ...groupOf(step.row, resolution.match),
       ...forecasts.of(request as ProxyRequest, step),
       ...(step.plugin.name === cache && { outcome: 'answers' }),
-      config: maskedConfig(step.plugin, step.config, isReader),
+      config: maskedConfig(step.plugin, step.config, isReader || !question.show_secrets),
     })),
     ...(disabled.length > 0 && {
       disabled_plugins: disabled.map((row) => ({ id: row.id, name: row.name, on: scopeOf(row) })),

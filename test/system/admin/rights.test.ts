@@ -159,7 +159,7 @@ describe('a token that can only read', () => {
       })
   })
 
-  it('gets no text of a custom plugin from the past or an explanation, unlike the other token', async () => {
+  it('gets no text of a custom plugin from the past or an explanation, unlike the other token if it asks', async () => {
     const before = await head()
     const setOwner = (key: string) =>
       write('PATCH /plugins/keyring', { config: { owners: { [key]: 'mira' } } })
@@ -174,9 +174,22 @@ describe('a token that can only read', () => {
       [`GET /config?at=${changed}`],
       ['POST /explain', { url: 'http://shop.test/side' }],
     ] as const) {
-      const { status, text } = await read(request, body)
+      const isMasked = /diff|history|explain/.test(request)
+      const asked = isMasked && !body ? `${request}&show_secrets=true` : request
+      const askedBody = body && { ...body, show_secrets: true }
+      const { status, text } = await read(asked, askedBody)
       expect([status, showsSecret(text)], request).to.deep.equal([200, false])
-      expect((await write(request, body)).text, request).to.contain(marker)
+      expect((await write(asked, askedBody)).text, request).to.contain(marker)
+      expect(showsSecret((await write(request, body)).text), request).to.equal(!isMasked)
+    }
+    const config = { owners: { [`${marker}-planned`]: 'mira' } }
+    const text = JSON.stringify({ _format_version: '3.0', plugins: [{ name: 'keyring', config }] })
+    for (const [request, body] of [
+      ['POST /config/plan', { files: [{ name: 'a.json', text }] }],
+      ['POST /config/undo/plan', { position: await head() }],
+    ] as const) {
+      expect(showsSecret((await write(request, body)).text), request).to.equal(false)
+      expect((await write(request, { ...body, show_secrets: true })).text, request).to.contain(marker)
     }
   })
 

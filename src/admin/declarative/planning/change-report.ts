@@ -19,8 +19,8 @@ type Difference = readonly [path: string, old: Json, next: Json]
 const impliedFields = ['id', 'created_at', 'updated_at', 'name', 'expires_at']
 
 export interface Masking {
-  /** True if the token can only read; see `maskRow`. */
-  readonly isReader?: boolean
+  /** Shows the texts that custom plugins do not declare as secrets. Never for a token that can only read. */
+  readonly showsCustomTexts?: boolean
   /** Shows the values that `maskRow` hides, except those of fields that are declared as secrets. */
   readonly showsValues?: boolean
   /** Masks the fields that variables have filled. */
@@ -32,10 +32,10 @@ export function reportChange(
   change: Change,
   entity: Entity,
   nameOf: Plan['nameOf'],
-  { isReader = false, showsValues = false, files }: Masking = {},
+  { showsCustomTexts = false, showsValues = false, files }: Masking = {},
 ): ReportedChange {
   const real = reportRows(change, entity, nameOf)
-  const hide = (row: Row | undefined) => (showsValues ? row : row && maskRow(entity, row, isReader))
+  const hide = (row: Row | undefined) => (showsValues ? row : row && maskRow(entity, row, !showsCustomTexts))
   const [before, after] = [hide(change.before), hide(change.after)]
   const isPlain = isDeepStrictEqual([before, after], [change.before, change.after])
   const masked = { ...change, ...(before && { before }), ...(after && { after }) }
@@ -47,7 +47,13 @@ export function reportChange(
     const changed = isPairList(after, path) || isPairList(before, path) ? changedNames(field) : []
     return [path, changed.length > 0 ? { ...values, changed } : values] as const
   })
-  const report = { ...shown, fields: Object.fromEntries(fields) }
+  // The key of a custom plugin's entity can be a masked text.
+  const hiddenKey = real.name !== null && real.name !== shown.name ? [real.name] : []
+  const report = {
+    ...shown,
+    label: replaceSecrets(shown.label, hiddenKey, mask),
+    fields: Object.fromEntries(fields),
+  }
   if (!files) return report
   // The label of a renamed entity has its old name.
   const key = entity.key ?? entity.keyWithin ?? 'name'

@@ -100,7 +100,7 @@ function filledNameOf({ entity, source }: Entry): string[] {
 
 /** Returns the texts that the history would mask, and their values if they are `name:value`. */
 const secretsOf = memoize(({ entity, fields }: Entry): string[] => {
-  const shown = new Set(stringsIn(maskRow(entity, fields, false)))
+  const shown = new Set(stringsIn(maskRow(entity, fields)))
   return stringsIn(fields)
     .filter((text) => !shown.has(text))
     .flatMap((text) => [text, text.slice(text.indexOf(':') + 1).trim()])

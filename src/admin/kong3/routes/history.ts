@@ -30,6 +30,12 @@ const pageRowsMax = 5000
 export const momentParameter = (name: string, description: string) =>
   queryParameter(name, `${description}: a change number, or a time such as 2026-03-01T12:00:00Z`, text)
 
+const showSecrets = queryParameter(
+  'show_secrets',
+  'show the strings that custom plugins do not declare as secrets',
+  flag,
+)
+
 const historyParameters = [
   queryParameter('entity', 'with `name`: only this entity and its children; for example `routes`', text),
   queryParameter('name', "the entity's id, or its current or previous name", text),
@@ -47,14 +53,20 @@ const historyParameters = [
   queryParameter('size', 'changes per page', count.default(sizeDefault)),
   queryParameter('rows', 'entities to return per change', count.default(rowsDefault)),
   queryParameter('skip', 'entities to skip in each change', count),
+  showSecrets,
 ]
 
-const differenceParameters = [momentParameter('from', 'required'), momentParameter('to', 'defaults to now')]
+const differenceParameters = [
+  momentParameter('from', 'required'),
+  momentParameter('to', 'defaults to now'),
+  showSecrets,
+]
 
 export function historyRoutes(sources: HistorySources): readonly AdminOperation[] {
   const sourcesFor = (ctx: RouterContext) => ({
     ...sources,
     isReader: isReader(ctx),
+    showsCustomTexts: parseFlag('show_secrets', queryOf(ctx).show_secrets) && !isReader(ctx),
     showsUsers: hasRight(ctx, 'users'),
   })
   return [
