@@ -12,6 +12,7 @@ import { type CheckedKind, CheckedRows, checkedKinds } from '../../model/warning
 import { findEntityWarnings } from '../../model/warnings/entity-warnings.ts'
 import { routeConditions } from '../../model/warnings/equal-routes.ts'
 import { isCors, lacksOptions } from '../../model/warnings/preflights.ts'
+import { verifiesProbes } from '../../model/warnings/service-addresses.ts'
 import { prefersSameZone } from '../../model/zone-tags.ts'
 import type { NeighbourReader } from './memory-reader.ts'
 
@@ -38,6 +39,8 @@ export async function findWriteWarnings(
   if (kind === 'routes') await neighbours.readForRoute(row as RouteRow)
   if (kind === 'plugins') await neighbours.readForPlugin(row as PluginRow, model)
   if (kind === 'upstreams') await neighbours.readTargets([row])
+  if (kind === 'upstreams' && verifiesProbes(row) && (await neighbours.maySearch('services')))
+    await neighbours.read('services', { host: String(row.name) })
   if (kind === 'targets')
     await neighbours.readTargets(await neighbours.read('upstreams', { id: String(row.upstream) }))
   const check = () => {

@@ -6,7 +6,7 @@ import { checkDisabledPlugins } from './disabled-plugins.ts'
 import { checkEqualRoutes } from './equal-routes.ts'
 import { checkPathPatterns } from './path-patterns.ts'
 import { checkPreflights } from './preflights.ts'
-import { checkPorts, checkUpstreamHosts } from './service-addresses.ts'
+import { checkPorts, checkProbeTrust, checkUpstreamHosts } from './service-addresses.ts'
 import { checkClosedStreams, checkStreamListeners } from './stream-routes.ts'
 import { checkZones, checkZoneTags } from './zone-preference.ts'
 
@@ -14,6 +14,7 @@ export function findEntityWarnings(rows: CheckedRows, model: GatewayModel): Enti
   return [
     ...checkUpstreamHosts(rows),
     ...checkPorts(rows),
+    ...checkProbeTrust(rows),
     ...checkZones(rows, model.zones),
     ...checkZoneTags(rows),
     ...checkPathPatterns(rows),

@@ -1,5 +1,5 @@
 // Warns of hosts and ports at which a service is unlikely to answer.
-import type { Row } from '../../base/json.ts'
+import { memberAt, type Row } from '../../base/json.ts'
 import { nearest } from '../../base/text.ts'
 import type { CheckedRows, EntityWarning } from './checked-rows.ts'
 
@@ -41,6 +41,38 @@ export function* checkPorts(rows: CheckedRows): Generator<EntityWarning> {
         hint: `set the protocol to ${protocol}s`,
       }
   }
+}
+
+/** Probes belong to the upstream, which can have several services, so they ignore a service's TLS fields. */
+export function* checkProbeTrust(rows: CheckedRows): Generator<EntityWarning> {
+  const { source } = rows
+  const upstreams = new Map(
+    source
+      .rowsOf('upstreams')
+      .filter(verifiesProbes)
+      .map((row) => [row.name, row]),
+  )
+  for (const service of rows.services) {
+    const upstream = upstreams.get(service.host)
+    const field =
+      service.tls_verify === false ? 'tls_verify' : service.ca_certificates?.length && 'ca_certificates'
+    if (!upstream || !field) continue
+    const warning = {
+      message: `the active health checks of the upstream ${upstream.name} ignore the ${field} of the service ${service.name ?? service.id}, so they may mark all targets as unhealthy`,
+      hint: 'add the CA to the proxy.upstream_certificate_authority setting, or set healthchecks.active.https_verify_certificate to false',
+    }
+    if (source.isWritten(service)) yield { row: service, path: [field], ...warning }
+    else if (source.isWritten(upstream)) yield { row: upstream, path: ['healthchecks'], ...warning }
+  }
+}
+
+export function verifiesProbes({ healthchecks }: Row): boolean {
+  const active = (...path: string[]) => memberAt(healthchecks ?? null, ['active', ...path])
+  return (
+    ['https', 'grpcs'].includes(String(active('type'))) &&
+    active('https_verify_certificate') !== false &&
+    ['healthy', 'unhealthy'].some((state) => Number(active(state, 'interval')) > 0)
+  )
 }
 
 function servicesWithoutUpstream(rows: CheckedRows): CheckedRows['services'] {

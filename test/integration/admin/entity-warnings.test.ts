@@ -29,6 +29,9 @@ const stream = (protocol: string, fields = {}) =>
   route({ paths: null, protocols: [protocol], destinations: [{ port: 9443 }], ...fields })
 const plugin = (name: string, fields = {}): Write => ['plugins', { name, ...fields }]
 const upstream: Write = ['upstreams', { name: 'shop.pool' }]
+const active = { type: 'https', healthy: { interval: 1 } }
+const probing: Write = ['upstreams', { name: 'h.test', healthchecks: { active } }]
+const unverified = service({ protocol: 'https', port: 443, tls_verify: false })
 const consumer = (fields = {}): Write => ['consumers', { username: 'ann', ...fields }]
 const methods = ['GET', 'POST']
 
@@ -42,6 +45,8 @@ const doubtful: Readonly<Record<string, readonly [RegExp, ...Write[]]>> = {
   'two paths in one': [/write \/ui and \/ui2 as separate/, route({ paths: ['/ui, /ui2'] })],
   'https on port 80': [/set the port to 443/, service({ protocol: 'https' })],
   'http on port 443': [/set the protocol to https/, service({ port: 443 })],
+  'a service whose probes do not trust it': [/ignore the tls_verify.*add the CA/, probing, unverified],
+  'probes that do not trust a service': [/ignore the tls_verify.*add the CA/, unverified, probing],
   'a misspelt upstream': [/did you mean shop.pool/, upstream, service({ host: 'shp.pool' })],
   'equal routes': [
     /route q .*same conditions.*delete one/,
