@@ -116,10 +116,7 @@ function checkStreams({ streams }: Plugin, row: Row, streamRoutes: readonly Row[
 
 function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Finding[] {
   const complete = completeConfig(plugin, row.config as Row)
-  // This thread opens no plugin, so it does not know their phases. Guards declare one of these for
-  // `troop explain`.
-  const canRefuse = plugin.foresees === true || plugin.authenticates !== undefined
-  const fault = findConfigFault(plugin, complete, fillConfig(plugin, complete, row, vaults), canRefuse)
+  const fault = findConfigFault(plugin, complete, fillConfig(plugin, complete, row, vaults))
   const [lacking] = vaults?.findLacking(complete, plugin.schema?.fields.config?.fields) ?? []
   if (!vaults || !lacking || vaults.findSealed(complete)) return fault ? [{ field: 'config', ...fault }] : []
   if (!fault) return [{ field: 'config', closes: false, reason: describeLack(lacking, vaults) }]

@@ -4,6 +4,7 @@ import { isObject, type Json, type JsonObject, type Row } from '../../base/json.
 import { checkConstraints } from '../checks/constraints.ts'
 import { isVaultReference } from '../checks/formats.ts'
 import { sharedSecret } from '../fields.ts'
+import type { Field, Fields } from '../schema.ts'
 import { isMeantAsReference, takesNoReference } from '../tables/reference-text.ts'
 import type { VaultValue } from './vault-values.ts'
 
@@ -90,24 +91,37 @@ export function findUnusableSetting(
   return undefined
 }
 
-/** Like `findUnusableSetting`, for a plugin in which any text may be a secret, also in lists and maps. */
-export function findUnusableText(
+/**
+ * Like `findUnusableSetting`, for every field that takes a reference, also in lists and maps.
+ * @param isNeeded  gets the path of a field
+ */
+export function findLackingReference(
+  fields: Fields,
+  stored: JsonObject,
+  filled: JsonObject,
+  isNeeded: (path: string) => boolean,
+): UnusableSecret | undefined {
+  return lackingIn({ type: 'record', fields }, stored, filled, []).find(({ field }) => isNeeded(field))
+}
+
+function* lackingIn(
+  field: Field | undefined,
   stored: Json,
   filled: Json | undefined,
-  path: readonly string[] = [],
-): UnusableSecret | undefined {
-  const field = path.join('.')
-  if (typeof stored !== 'object' || stored === null) {
+  path: readonly string[],
+): Generator<UnusableSecret> {
+  if (!field || field.isWithoutEffect) return
+  const isShorter = Array.isArray(stored) && Array.isArray(filled) && filled.length < stored.length
+  if (isShorter) yield { field: path.join('.'), reason: 'has a reference without a valid value' }
+  else if (typeof stored === 'object' && stored !== null)
+    for (const [name, member] of Object.entries(stored)) {
+      const inner = field.fields?.[name] ?? field.elements ?? field.values
+      yield* lackingIn(inner, member, (filled as JsonObject | undefined)?.[name], [...path, name])
+    }
+  else if (field.referenceable && filled !== '') {
     const reason = whyUnusable(stored, filled)
-    return reason === undefined ? undefined : { field, reason }
+    if (reason !== undefined) yield { field: path.join('.'), reason }
   }
-  if (Array.isArray(stored) && Array.isArray(filled) && filled.length < stored.length)
-    return { field, reason: 'has a reference without a valid value' }
-  return Object.entries(stored)
-    .map(([name, member]) =>
-      findUnusableText(member, (filled as JsonObject | undefined)?.[name], [...path, name]),
-    )
-    .find((unusable) => unusable)
 }
 
 function whyUnusable(written: Json | undefined, value: Json | undefined): string | undefined {

@@ -40,7 +40,7 @@ function pluginOf(server: PluginServer, served: ServedPlugin): ShippedPlugin {
     schema: schemaOf(server, served),
     isLua: true,
     [serverKey]: server,
-    needsAllReferences: phases.some((phase) => phase !== 'log'),
+    needsReference: () => phases.some((phase) => phase !== 'log'),
     rewritesFirst: () => phases.includes('rewrite'),
     hasAccess: () => phases.includes('access'),
     readsBodyLate: () => phases.includes('response'),

@@ -180,7 +180,7 @@ export class PluginChains {
     if (this.#isForNamesake?.(plugin, row.config)) return new RowUnusable('plugin', row, notInstalled)
     const complete = cachedConfig(installed, row.config)
     const config = fillConfig(plugin, complete, row, vaults)
-    const fault = findConfigFault(plugin, complete, config, (phases.access ?? phases.preread) !== undefined)
+    const fault = findConfigFault(plugin, complete, config, phases)
     return fault?.closes
       ? new RowUnusable('plugin', row, fault.reason)
       : { ...installed, row, config: plugin.configOfRow?.(config, row) ?? config, vaults }

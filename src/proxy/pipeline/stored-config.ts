@@ -3,10 +3,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { fillRow } from '../../model/row.ts'
-import { findUnusableSetting, findUnusableText } from '../../model/secrets/unusable-secrets.ts'
+import { findLackingReference, findUnusableSetting } from '../../model/secrets/unusable-secrets.ts'
 import { embeddedValuesOf } from '../../model/secrets/vault-values.ts'
 import { trimTable } from '../../model/tables/trimming.ts'
 import type { VaultValues } from '../../plugins/api/host.ts'
+import type { Phases } from '../../plugins/api/plugin.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 
 export interface ConfigFault {
@@ -52,21 +53,32 @@ export function mayGuard({ streams }: Pick<ShippedPlugin, 'streams'>, config: Js
   return streams !== 'logs' && config.fault_tolerant !== true
 }
 
-/** @param canRefuse  whether the plugin has the phase `access` */
+/** @param phases  undefined on a thread that opens no plugin */
 export function findConfigFault(
   plugin: ShippedPlugin,
   complete: JsonObject,
   filled: JsonObject,
-  canRefuse: boolean,
+  phases?: Phases,
 ): ConfigFault | undefined {
-  const text = plugin.needsAllReferences && findUnusableText(complete, filled)
-  if (text) return { reason: `${text.field} ${text.reason}`, closes: true }
+  const fields = plugin.schema?.fields.config?.fields
+  const isNeeded = (path: string) => plugin.needsReference?.(path, filled) ?? true
+  const mayInterfere = mayGuard(plugin, filled) && !(phases && onlyLogs(phases))
+  const lacking = fields && mayInterfere && findLackingReference(fields, complete, filled, isNeeded)
+  if (lacking) return { reason: `${lacking.field} ${lacking.reason}`, closes: true }
   const missing = filled !== complete && embeddedValuesOf(filled).find(([, value]) => value === null)
   if (missing) return { reason: `${missing[0]} has no valid value`, closes: true }
   const refusal = plugin.checkStored?.(filled)
   // An authentication plugin without its secret might accept an empty one, or the vault reference itself.
-  const secret = findUnusableSetting(plugin.schema?.fields.config?.fields ?? plugin.config, complete, filled)
+  const secret = findUnusableSetting(fields ?? plugin.config, complete, filled)
   const reason = secret ? `${secret.field} ${secret.reason}` : refusal
   if (reason === undefined) return undefined
+  // Guards declare one of the last two for `troop explain`.
+  const canRefuse = Boolean(
+    phases ? (phases.access ?? phases.preread) : plugin.foresees || plugin.authenticates,
+  )
   return { reason, closes: refusal !== undefined || (canRefuse && filled.fault_tolerant === undefined) }
+}
+
+function onlyLogs({ certificate, preread, rewrite, access, headers }: Phases): boolean {
+  return !(certificate ?? preread ?? rewrite ?? access ?? headers)
 }

@@ -1,4 +1,5 @@
 // The settings of a Redis server, and the names that they had before Kong 3.6.
+import type { JsonObject } from '../../../base/json.ts'
 import { described, integer, record, required, text, when } from '../../../model/fields.ts'
 import type { EntityCheck, Field } from '../../../model/schema.ts'
 import type { ValuesOf } from '../../../model/values.ts'
@@ -28,6 +29,11 @@ const fields = {
 export const redis = record(fields)
 
 export type RedisSettings = ValuesOf<typeof fields>
+
+/** Only `policy: redis` uses the references of a limit, which are its login to Redis. */
+export function usesRedis(_path: string, { policy }: JsonObject): boolean {
+  return policy === 'redis'
+}
 
 /** Required fields of `policy: redis`. */
 export const redisChecks: readonly EntityCheck[] = ['host', 'port', 'timeout'].map((name) =>

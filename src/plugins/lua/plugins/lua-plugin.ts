@@ -36,6 +36,8 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
     schema,
     isLua: true,
     luaFolder: folder,
+    needsReference: () =>
+      requestPhases.some((phase) => phase !== 'log' && description.phases.includes(phase)),
     needsAllConfigs: description.phases.includes('configure'),
     rewritesFirst: () => description.phases.includes('rewrite'),
     hasAccess: () => description.phases.includes('access'),

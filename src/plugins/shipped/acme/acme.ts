@@ -31,6 +31,7 @@ export const acme = defineShippedPlugin({
     harmlessValues: { 'config.storage_config.redis.cloud_authentication': withoutCloud },
   },
   streams: 'skips',
+  needsReference: () => false,
   gatewayEntities: [acmeAccounts, acmeOrders, acmeChallenges],
   schema: {
     fields: {

@@ -6,6 +6,7 @@ import { defineShippedPlugin, takesDraft } from '../../api/shipped.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { orderFault } from '../../kit/limits/limits.ts'
 import { periodLimitChecks, periodLimitPlainFields } from '../../kit/limits/period-limit.ts'
+import { usesRedis } from '../../kit/limits/redis-fields.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { budgetFields } from './budget-fields.ts'
 import { budgetTokens } from './metrics.ts'
@@ -19,6 +20,7 @@ export const aiBudget = defineShippedPlugin({
   },
   // The plugin runs just after ai-proxy, so it reserves for the prompt as the provider gets it.
   priority: 769,
+  needsReference: usesRedis,
   traits: {
     role: 'refuses',
     distinctiveFields: ['hide_client_headers'],

@@ -7,7 +7,7 @@ import { llmChecks, type Provider, plainModelFields, type RouteType } from '../.
 import { validateProvider, warnOfProvider, withCompatibleEndpoint } from '../../kit/ai/llm-support.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
-import { lacksKey, type ProxyConfig, providersOf, proxyFields } from './proxy-fields.ts'
+import { type ProxyConfig, providersOf, proxyFields } from './proxy-fields.ts'
 import { addErrorMember } from './sdk-errors.ts'
 
 export const aiProxy = defineShippedPlugin({
@@ -32,8 +32,8 @@ export const aiProxy = defineShippedPlugin({
     standIn: 'providers',
     plainFields: ['model', 'fallbacks.model'].flatMap(plainModelFields),
   },
-  checkStored: (config) =>
-    lacksKey(config as ProxyConfig) ? 'auth has a vault reference without a valid value' : undefined,
+  // A fallback without its key is skipped.
+  needsReference: (path) => !path.startsWith('fallbacks.'),
   schema: {
     fields: {
       ...forHttp,

@@ -44,7 +44,7 @@ export function providersOf(config: ProxyConfig): readonly Provider[] {
 }
 
 /** Returns true if `auth` has a reference that its vault has not filled. */
-export function lacksKey({ auth }: Provider): boolean {
+function lacksKey({ auth }: Provider): boolean {
   const written = auth && writtenFormOf(auth)
   return Object.entries(auth ?? {}).some(([name, value]) => !value && written?.[name])
 }

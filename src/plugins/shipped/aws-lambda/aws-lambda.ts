@@ -17,8 +17,6 @@ export const awsLambda = defineShippedPlugin({
     standIn: 'function',
     plainFields: ['function_name', 'qualifier', 'aws_region', 'aws_role_session_name', 'host'],
   },
-  // Without its key or its role, a call would be made with the rights of the node.
-  needsAllReferences: true,
   schema,
   open: (host) => lazyPhases(async () => (await import('./invoker.ts')).openPhases(host)),
 })

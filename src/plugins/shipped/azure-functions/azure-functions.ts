@@ -17,7 +17,6 @@ export const azureFunctions = defineShippedPlugin({
     standIn: 'function',
     plainFields: ['appname', 'hostdomain', 'routeprefix', 'functionname'],
   },
-  needsAllReferences: true,
   schema,
   open: (host) => lazyPhases(async () => (await import('./invoker.ts')).openPhases(host)),
 })

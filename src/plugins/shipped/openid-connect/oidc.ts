@@ -191,7 +191,6 @@ export const oidc = defineShippedPlugin({
   },
   foresees: true,
   authenticates: 'token',
-  checkStored: ({ client_id }) => (client_id ? undefined : 'client_id has no value in its vault'),
   schema: {
     fields: {
       ...forHttp,

@@ -39,10 +39,6 @@ export const openidConnect = defineShippedPlugin({
   traits: openidTraits,
   foresees: true,
   authenticates: 'token',
-  checkStored(config) {
-    const missing = ['client_id', 'client_secret'].find((name) => isEmptyList(config[name]))
-    return missing && `${missing} has no value in its vault`
-  },
   schema: {
     fields: {
       ...forHttp,

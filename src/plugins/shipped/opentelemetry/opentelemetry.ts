@@ -81,6 +81,7 @@ export const opentelemetry = defineShippedPlugin({
     },
   },
   streams: 'skips',
+  needsReference: () => false,
   foresees: true,
   schema: {
     fields: {

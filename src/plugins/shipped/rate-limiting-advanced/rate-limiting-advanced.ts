@@ -20,6 +20,7 @@ export const rateLimitingAdvanced = defineShippedPlugin({
     usualFields: ['limit', 'window_size', 'identifier', 'strategy'],
   },
   priority: 910,
+  needsReference: (_path, config) => strategyOf(config as WindowConfig) === 'redis',
   traits: {
     role: 'refuses',
     distinctiveFields: ['disable_penalty'],

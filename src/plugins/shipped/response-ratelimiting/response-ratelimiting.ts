@@ -17,7 +17,7 @@ import {
   policyField,
 } from '../../kit/limits/limits.ts'
 import { PolicyCounters } from '../../kit/limits/policy-counters.ts'
-import { formerRedisFields, redis, redisChecks } from '../../kit/limits/redis-fields.ts'
+import { formerRedisFields, redis, redisChecks, usesRedis } from '../../kit/limits/redis-fields.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
 import { metrics } from './metrics.ts'
 import { limitUsage, setLimitHeaders } from './usage-limiter.ts'
@@ -30,6 +30,7 @@ export const responseRatelimiting = defineShippedPlugin({
     usualFields: ['limits', 'limit_by', 'policy'],
   },
   priority: 900,
+  needsReference: usesRedis,
   traits: {
     role: 'refuses',
     dependsOnTraffic: true,

@@ -127,7 +127,7 @@ describe('session', () => {
   it('is named as a problem of the node if its stored secret is the placeholder or null', () => {
     for (const secret of ['<random>', null]) {
       const config = completeConfig(session, { secret })
-      expect(findConfigFault(session, config, config, true)).to.deep.equal({
+      expect(findConfigFault(session, config, config)).to.deep.equal({
         reason: "secret is missing or is the schema's placeholder",
         closes: true,
       })
