@@ -4,11 +4,12 @@ import { Headers } from '../../proxy/http/headers.ts'
 import type { ProxyRequest } from '../../proxy/pipeline/proxy-request.ts'
 
 /** As `Dialect.upstreamHeaders`. */
-export function upstreamHeaders({ clientAddress, scheme, port, headers, host }: ProxyRequest): Headers {
+export function upstreamHeaders(request: ProxyRequest): Headers {
+  const { clientAddress, scheme, port, host } = request
   const fields = [makeNamedField(names.host, host)]
   let forwardedFor = ''
   let seen = 0
-  for (const field of headers.fields) {
+  for (const field of request.forwardedFields) {
     seen |= field.flags
     if ((field.flags & headerFlags.setByGateway) === 0) fields.push(field)
     else if ((field.flags & headerFlags.forwardedFor) !== 0) forwardedFor += `${field.value}, `

@@ -74,6 +74,7 @@ export interface HeaderName {
   readonly flags: number
   /** True for a valid name (RFC 9110, 5.6.2). */
   readonly isToken: boolean
+  readonly hasUnderscore: boolean
   /** A bit of its own if only the first such line of a response counts, or else 0. */
   readonly singleBit: number
   /**
@@ -103,6 +104,7 @@ function classify(text: string): HeaderName {
     lower,
     flags: flagsFor(lower),
     isToken: token.test(text),
+    hasUnderscore: text.includes('_'),
     singleBit: single.includes(lower) ? 1 << single.indexOf(lower) : 0,
     lastValue: undefined,
     lastLine: undefined,

@@ -5,6 +5,7 @@ import { headerFlags } from './field-names.ts'
 import { type HeaderField, parsedFields, rawOf } from './header-field.ts'
 import { Headers } from './headers.ts'
 import type { IncomingRequest } from './request.ts'
+import { WatchedHeaders } from './watched-headers.ts'
 
 /**
  * Returns the client's headers without hop-by-hop fields, those that only the gateway sets, and those that
@@ -20,9 +21,14 @@ export function clientHeaders(
 ): Headers {
   const fields = without(incoming.headers.fields, dropped)
   let seen = 0
-  for (const field of fields) seen |= field.flags
+  let hasUnderscore = false
+  for (const { header } of fields) {
+    seen |= header.flags
+    hasUnderscore ||= header.hasUnderscore
+  }
   const keepsAll = (seen & claimFlags) === 0 || peerTrust?.(incoming)
-  const headers = new Headers(keepsAll ? fields : fields.filter((field) => (field.flags & claimFlags) === 0))
+  const kept = keepsAll ? fields : fields.filter((field) => (field.flags & claimFlags) === 0)
+  const headers = hasUnderscore ? new WatchedHeaders(kept) : new Headers(kept)
   if ((seen & headerFlags.tagCondition) !== 0) removeTagSuffixes(headers)
   return headers
 }

@@ -24,13 +24,13 @@ import {
 import type { Headers } from '../http/headers.ts'
 import type { Client, GatewayResponse, IncomingRequest } from '../http/request.ts'
 import { parseTarget, type Target } from '../http/url.ts'
+import { WatchedHeaders } from '../http/watched-headers.ts'
 import { AccessPhase } from './access-phase.ts'
 import type { Admission } from './fair-share.ts'
 import type { Match, OpenOptions, RoutedRequest } from './match.ts'
 import { type AttemptDeps, MatchAttempt } from './match-attempt.ts'
 import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
-import { WatchedHeaders } from './watched-headers.ts'
 
 /**
  * Times that a request is resolved before it gets 503. Each repetition needs a change of what the request

@@ -64,13 +64,14 @@ export class RequestFields implements Fields {
 
   /**
    * If the fields were copied from the request, as with `get_headers`, a claim of an untrusted client among
-   * them stays withheld.
+   * them stays withheld, and a name with `_` still counts as the client's.
    */
   putAll(fields: readonly Field[]): void {
     const repeated = fields.filter(([name, values]) => name === name.toLowerCase() && this.#has(name, values))
     const claims = repeated.filter(([name]) => this.#isWithheldClaim(name))
     const isCopy = repeated.length > claims.length
-    for (const field of fields) if (!isCopy || !claims.includes(field)) this.put(...field)
+    const skipped = isCopy ? [...claims, ...repeated.filter(([name]) => name.includes('_'))] : []
+    for (const field of fields) if (!skipped.includes(field)) this.put(...field)
   }
 
   #has(name: string, values: readonly string[]): boolean {

@@ -6,6 +6,9 @@ import type { FunctionClient } from '../../kit/functions/function-client.ts'
 import { functionPhases, type Invoke } from '../../kit/functions/function-phases.ts'
 import type { AzureConfig } from './schema.ts'
 
+/** Also matches a client's spellings with `_`. */
+const ownNames = /^x[-_]functions[-_](?:key|clientid)$/i
+
 export function openPhases(host: NodeHost) {
   return functionPhases(host, invoker)
 }
@@ -13,7 +16,7 @@ export function openPhases(host: NodeHost) {
 function invoker(client: FunctionClient): Invoke<AzureConfig> {
   return (request, { headers, body }, config) => {
     const fields = endToEndFields({
-      ...headers,
+      ...Object.fromEntries(Object.entries(headers).filter(([name]) => !ownNames.test(name))),
       'x-functions-key': config.apikey ? [config.apikey] : [],
       'x-functions-clientid': config.clientid ? [config.clientid] : [],
     })

@@ -3,7 +3,7 @@
 import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { bytesPerMatch, formCost } from '../../../base/parsing/text-cost.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { parseMemoryOf } from '../../api/shipped.ts'
+import { type NotedRequest, parseMemoryOf } from '../../api/shipped.ts'
 import { type Editable, type Edits, edit, editableHeaders, isEmpty } from '../../kit/editing/edits.ts'
 import { type BodyReader, bodyReader } from '../../kit/editing/named-values.ts'
 import { Parameters } from '../../kit/query.ts'
@@ -43,8 +43,13 @@ function encodeTarget(text: string): string {
   return text.toWellFormed().replace(/[^!-~]|#/gu, encodeURIComponent)
 }
 
-export function editHeaders(request: PluginRequest, edits: Edits): void {
-  if (!isEmpty(edits)) edit(headersOf(request), edits)
+export function editHeaders(request: NotedRequest, edits: Edits): void {
+  if (isEmpty(edits)) return
+  edit(headersOf(request), edits)
+  // These edits depend on which headers the client has sent.
+  for (const [name] of edits.replace) request.reserveHeader?.(name)
+  for (const [name] of edits.add) request.reserveHeader?.(name)
+  for (const [, to] of edits.rename) request.reserveHeader?.(to)
 }
 
 /** @param isSorted  sorts a changed query by name, as upstreams of Kong 3 get it */

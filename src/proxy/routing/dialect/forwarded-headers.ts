@@ -13,14 +13,14 @@ import type { GatewayHeaders } from './gateway-headers.ts'
  * @throws {TypeError} for an invalid host
  */
 export function forwardedHeaders(request: ProxyRequest, own: GatewayHeaders): Headers {
-  const { incoming, target, headers, host, clientAddress, scheme, id, prefix } = request
+  const { incoming, target, host, clientAddress, scheme, id, prefix } = request
   const fields: HeaderField[] = [makeNamedField(names.host, host)]
   let forwardedFor = ''
   let forwardedProto: string = scheme
   let via = ''
   let takesTrailers = false
   let seen = 0
-  for (const field of headers.fields) {
+  for (const field of request.forwardedFields) {
     const { flags } = field
     if ((flags & replaced) === 0) fields.push(field)
     else if ((flags & headerFlags.forwardedFor) !== 0) forwardedFor += `${field.value}, `
