@@ -76,7 +76,7 @@ export class AccessPhase {
     for (;;) {
       if (this.#request.afterAccess) return this.#runBefore(this.#request.afterAccess)
       const step = this.#steps[this.#next]
-      if (!step) return this.#prepareStandIn()
+      if (!step) return this.#finish()
       this.#next++
       this.#currentPlugin = step.plugin.name
       const { needsVariant, followsVariant } = step.plugin
@@ -85,6 +85,14 @@ export class AccessPhase {
       if (answer instanceof Promise) return answer.then((answer) => answer ?? this.#run())
       if (answer) return answer
     }
+  }
+
+  #finish(): undefined | Promise<undefined> {
+    const { lastAccess } = this.#request
+    if (!lastAccess) return this.#prepareStandIn()
+    this.#request.lastAccess = undefined
+    this.#currentPlugin = this.#steps.find(({ precedesCode }) => precedesCode)?.plugin.name
+    return andThen(lastAccess(), () => this.#prepareStandIn())
   }
 
   #prepareStandIn(): undefined | Promise<undefined> {
@@ -152,7 +160,7 @@ export class AccessPhase {
     this.#request.turns = [...turns, { step, headers: headers.copy(), query, consumer, credential }]
   }
 
-  #toolsFor({ plugin, row, vaults }: PluginStep): NodeTools {
+  #toolsFor({ plugin, row, vaults, precedesCode }: PluginStep): NodeTools {
     const once = onceFor(this.#request.incoming, plugin.name)
     return {
       catalog: this.#attempt.view,
@@ -161,6 +169,7 @@ export class AccessPhase {
       groups: this.#match.groups,
       once,
       attempt: this.#attempt,
+      precedesCode,
     }
   }
 

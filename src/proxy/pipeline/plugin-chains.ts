@@ -44,6 +44,8 @@ export interface PluginStep extends OpenedPlugin {
   readonly movedFrom?: number
   /** True if the step adds to `NotedRequest.turns`. */
   readonly recordsTurn?: boolean
+  /** See `NodeTools.precedesCode`. */
+  readonly precedesCode?: boolean
 }
 
 /** The fields that the rows of plugins have for routes and for APIs alike. */
@@ -156,7 +158,7 @@ export class PluginChains {
     const recordsTurns =
       steps.some(({ plugin }) => plugin[traitsKey]?.standIn === 'providers') && steps.some(isCustomCode)
     const marked = recordsTurns ? steps.map((step) => ({ ...step, recordsTurn: true })) : steps
-    return { steps: inOrder(marked), unusable, unusableRewrite }
+    return { steps: inOrder(marked).map(withLaterCode), unusable, unusableRewrite }
   }
 
   /**
@@ -204,6 +206,11 @@ function inOrder(steps: readonly PluginStep[]): PluginStep[] {
     return { ...step, order: caller.order - 1 / step.order, movedFrom: step.order }
   }
   return steps.map(moved).sort((a, b) => a.order - b.order)
+}
+
+function withLaterCode(step: PluginStep, index: number, steps: readonly PluginStep[]): PluginStep {
+  const precedesCode = step.plugin.needsFinalRequest && steps.slice(index + 1).some(isCustomCode)
+  return precedesCode ? { ...step, precedesCode } : step
 }
 
 function cachedConfig({ plugin, configs }: OpenedPlugin, stored: JsonObject): JsonObject {

@@ -22,7 +22,7 @@ import {
 } from './client-request.ts'
 import { type PdkContext, withRequest } from './context.ts'
 import { type Fields, inAllSpellings } from './fields.ts'
-import { responseFieldsOf, statusOf } from './kong-response.ts'
+import { responseFieldsOf, sourceOf, statusOf } from './kong-response.ts'
 import { serviceFieldsOf, serviceStatusOf, setPath, setQuery, setScheme } from './kong-service.ts'
 import { knownBodyOf } from './ngx-differences.ts'
 import { isoTime, logTime } from './ngx-time.ts'
@@ -99,7 +99,7 @@ const variables: Readonly<Record<string, Variable>> = {
   status: (state) => statusOf(state) ?? '000',
   time_iso8601: (_, { clock }) => isoTime(clock.now()),
   time_local: (_, { clock }) => logTime(clock.now()),
-  upstream_addr: (state) => joined(triedAddressesOf(state), ', '),
+  upstream_addr: (state) => joined(triedAddressesOf(state), ', ') ?? standInAddressOf(state),
   upstream_host: ({ request }) => request.host,
   upstream_scheme: ({ service }) => String(service.protocol ?? ''),
   upstream_status: serviceStatusOf,
@@ -221,6 +221,13 @@ function triedAddressesOf({ record, response }: RequestState): string[] {
     return triesOf(record).map(({ ip, port }) => formatAddress({ host: String(ip), port: Number(port) }))
   const attempts = (response.head as NodeResponse | undefined)?.exchange?.attempts ?? []
   return attempts.map(({ address, port }) => formatAddress({ host: address, port }))
+}
+
+/** A cache hit or a function's result counts as the service's response, although no address was tried. */
+function standInAddressOf(state: RequestState): string | undefined {
+  if (sourceOf(state) !== 'service') return undefined
+  const { host, port } = state.service
+  return formatAddress({ host: String(host ?? 'localhost'), port: Number(port ?? 80) })
 }
 
 /** Returns 4 or 16 bytes. */

@@ -15,7 +15,14 @@ import {
 import { smallBodyBytes, uncountedHold } from '../../api/body-hold.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest, ResponseObserver } from '../../api/request.ts'
-import { defineShippedPlugin, holdBodyOf, type NodeHost, type TypedRequest } from '../../api/shipped.ts'
+import {
+  defineShippedPlugin,
+  holdBodyOf,
+  type NodeHost,
+  type NodeTools,
+  type TypedRequest,
+  type TypedTools,
+} from '../../api/shipped.ts'
 import { isSourceFinal } from '../../api/stand-in.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../kit/schema-fields.ts'
@@ -25,7 +32,7 @@ import { cacheKeyOf, headerText, type KeyConfig, resourceOf } from './cache-key.
 import { type CachedResponse, isKept, readResponse, showResponse } from './cached-response.ts'
 import { notModified } from './not-modified.ts'
 import { answers } from './purges.ts'
-import { configuredFreshness, ResponseRecorder, usualTtl } from './response-recorder.ts'
+import { configuredFreshness, ResponseRecorder, type StorageConfig, usualTtl } from './response-recorder.ts'
 
 /** Enough for a single thread. */
 const ownBytes = 16 * 2 ** 20
@@ -49,6 +56,7 @@ export const proxyCache = defineShippedPlugin({
   streams: 'skips',
   foresees: true,
   needsVariant: true,
+  needsFinalRequest: true,
   schema: {
     fields: {
       ...forAllProtocols,
@@ -125,69 +133,13 @@ export const proxyCache = defineShippedPlugin({
   open: ({ clock, invalidate, responseCache: cache = new SharedCache(sharedCacheBuffer(ownBytes)) }) => ({
     access(request, config, tools) {
       if (isSourceFinal(request)) return undefined
-      const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives
       const outcome: Outcome = { status: 'Bypass' }
       outcomes.set(request, outcome)
-      const isClustered = config.invalidation === 'cluster'
-      if (isWrite(request, config.request_method))
-        request.observeResponse(outdating(request, cache, isClustered ? invalidate : undefined))
-      if (!isCacheable(request, config.request_method, directives)) return undefined
-      const { purges } = cache
-      const id = tools.plugin.id
-      return andThen(keyOf(request, config, tools), (key) => {
-        outcome.key = key
-        const version = cache.versionOf(resourceOf(request))
-        const epoch = isClustered ? cache.epoch : undefined
-        const found = readResponse(cache, key)
-        const storedSeconds = found ? Math.max(0, Math.floor((clock.now() - found.storedAtMs) / 1000)) : 0
-        const isKnown =
-          found?.version === version &&
-          found.epoch === epoch &&
-          isKept(storedSeconds, config.storage_ttl) &&
-          isSameVariant(found, request)
-        if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
-          const unchanged = notModified(request, found)
-          // A hit is a copy that waits in memory, whereas the service's response passes in chunks.
-          const hold = unchanged || found.body.length <= smallBodyBytes ? uncountedHold : holdBodyOf(request)
-          if (!hold.keep(found.body.length) && !directives.has('only-if-cached')) return undefined
-          request.standIn = {
-            kind: 'cache',
-            plugin: tools.plugin.name,
-            show: () => showResponse(found, key),
-            answer() {
-              // The gateway counts the body again when it responds.
-              hold.release()
-              Object.assign(outcome, { status: 'Hit', ageSeconds: found.initialAgeSeconds + storedSeconds })
-              return unchanged ?? { status: found.status, headers: found.headers, body: found.body }
-            },
-          }
-          return undefined
-        }
-        if (directives.has('only-if-cached')) {
-          outcomes.set(request, undefined)
-          throw notCached
-        }
-        // Without `storage_ttl`, Kong forgets a response as soon as it is stale.
-        const isRefresh = isKnown && (config.storage_ttl !== null || storedSeconds < found.ttlSeconds)
-        request.observeResponse(
-          new ResponseRecorder({
-            request,
-            config,
-            cache,
-            key,
-            purges,
-            version,
-            epoch,
-            plugin: id,
-            askedAt: clock.monotonic(),
-            nowMs: () => clock.now(),
-            onStored() {
-              outcome.status = isRefresh ? 'Refresh' : 'Miss'
-            },
-          }),
-        )
-        return undefined
-      })
+      const consult = () => consultCache({ request, config, tools, outcome }, { clock, invalidate, cache })
+      // The key must be that of the final request. A forecast runs each plugin only in its own turn.
+      if (!(tools as AccessTools as NodeTools).precedesCode || tools.explain) return consult()
+      request.lastAccess = consult
+      return undefined
     },
     headers({ headers }, { response_headers }, request) {
       const outcome = outcomes.get(request)
@@ -200,6 +152,86 @@ export const proxyCache = defineShippedPlugin({
     },
   }),
 })
+
+interface CacheConfig extends KeyConfig, StorageConfig {
+  readonly request_method: readonly string[]
+  readonly invalidation: 'node' | 'cluster' | null
+}
+
+interface CacheAccess {
+  readonly request: TypedRequest
+  readonly config: CacheConfig
+  readonly tools: TypedTools
+  readonly outcome: Outcome
+}
+
+/** Sets a stand-in for a hit, or observes the response of the service. */
+function consultCache(
+  { request, config, tools, outcome }: CacheAccess,
+  { clock, invalidate, cache }: Pick<NodeHost, 'clock' | 'invalidate'> & { readonly cache: SharedCache },
+): undefined | Promise<undefined> {
+  const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives
+  const isClustered = config.invalidation === 'cluster'
+  if (isWrite(request, config.request_method))
+    request.observeResponse(outdating(request, cache, isClustered ? invalidate : undefined))
+  if (!isCacheable(request, config.request_method, directives)) return undefined
+  const { purges } = cache
+  const id = tools.plugin.id
+  return andThen(keyOf(request, config, tools), (key) => {
+    outcome.key = key
+    const version = cache.versionOf(resourceOf(request))
+    const epoch = isClustered ? cache.epoch : undefined
+    const found = readResponse(cache, key)
+    const storedSeconds = found ? Math.max(0, Math.floor((clock.now() - found.storedAtMs) / 1000)) : 0
+    const isKnown =
+      found?.version === version &&
+      found.epoch === epoch &&
+      isKept(storedSeconds, config.storage_ttl) &&
+      isSameVariant(found, request)
+    if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
+      const unchanged = notModified(request, found)
+      // A hit is a copy that waits in memory, whereas the service's response passes in chunks.
+      const hold = unchanged || found.body.length <= smallBodyBytes ? uncountedHold : holdBodyOf(request)
+      if (!hold.keep(found.body.length) && !directives.has('only-if-cached')) return undefined
+      request.standIn = {
+        kind: 'cache',
+        plugin: tools.plugin.name,
+        show: () => showResponse(found, key),
+        answer() {
+          // The gateway counts the body again when it responds.
+          hold.release()
+          Object.assign(outcome, { status: 'Hit', ageSeconds: found.initialAgeSeconds + storedSeconds })
+          return unchanged ?? { status: found.status, headers: found.headers, body: found.body }
+        },
+      }
+      return undefined
+    }
+    if (directives.has('only-if-cached')) {
+      outcomes.set(request, undefined)
+      throw notCached
+    }
+    // Without `storage_ttl`, Kong forgets a response as soon as it is stale.
+    const isRefresh = isKnown && (config.storage_ttl !== null || storedSeconds < found.ttlSeconds)
+    request.observeResponse(
+      new ResponseRecorder({
+        request,
+        config,
+        cache,
+        key,
+        purges,
+        version,
+        epoch,
+        plugin: id,
+        askedAt: clock.monotonic(),
+        nowMs: () => clock.now(),
+        onStored() {
+          outcome.status = isRefresh ? 'Refresh' : 'Miss'
+        },
+      }),
+    )
+    return undefined
+  })
+}
 
 /** Clients see it in headers. */
 interface Outcome {

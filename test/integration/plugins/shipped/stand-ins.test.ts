@@ -59,6 +59,47 @@ describe('stand-ins for the service', () => {
         .and.not.have.any.keys('age', 'via')
     })
 
+    it('is that of the request as the last plugin has left it', async () => {
+      route.upstream.answer = ({ headers }, response) =>
+        response.setHeader('Content-Type', 'application/json').end(`"${headers['x-tenant']}"`)
+      await route.configure({ ...cached, vary_headers: ['X-Tenant'] })
+      await route.setup.add('post-function', {
+        access: ['ngx.req.set_header("X-Tenant", kong.request.get_header("X-Org"))'],
+      })
+      const seen = []
+      for (const org of [[], ['X-Org', 'acme'], ['X-Org', 'globex'], ['X-Org', 'acme']]) {
+        const { body, headers } = await route.send('/', org)
+        seen.push(`${headers['x-cache-status']} ${JSON.parse(body)}`)
+      }
+      expect(seen).deep.equal(['Miss undefined', 'Miss acme', 'Miss globex', 'Hit acme'])
+    })
+
+    it('is that of the caller whom a later plugin has authenticated', async () => {
+      late.access = (request) => {
+        request.credential = { id: request.headers.get('x-name') ?? null }
+        return undefined
+      }
+      await route.configure(cached)
+      route.upstream.answer = (_, response) =>
+        response.setHeader('Content-Type', 'application/json').end('{}')
+      const statuses = []
+      for (const name of ['bob', 'ann', 'bob'])
+        statuses.push((await route.send('/', ['X-Name', name])).headers['x-cache-status'])
+      expect(statuses).deep.equal(['Miss', 'Miss', 'Hit'])
+    })
+
+    it("has the service's address for Lua", async () => {
+      await route.configure(cached)
+      await route.setup.add('post-function', {
+        header_filter: ['kong.response.set_header("X-Served-By", ngx.var.upstream_addr)'],
+      })
+      await route.send('/')
+      expect((await route.send('/')).headers).include({
+        'x-cache-status': 'Hit',
+        'x-served-by': `127.0.0.1:${route.upstream.port}`,
+      })
+    })
+
     it("is masked by a plugin that edits only the service's responses", async () => {
       route.upstream.answer = (_, response) =>
         response.setHeader('Content-Type', 'application/json').end('{}')
