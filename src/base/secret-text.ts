@@ -3,14 +3,15 @@
 /** A shorter value, such as `eu` or `none`, also occurs by chance inside other words. */
 export const secretCharsMin = 8
 
-/** Returns each secret as it is, and as JSON and URLs encode it. */
+/** Returns each secret as it is, and as JSON and URLs encode it, also in a URL within a URL. */
 export function spellingsOf(secrets: readonly string[]): string[] {
   const spellings = secrets.flatMap((secret) => {
     const inJson = JSON.stringify(secret).slice(1, -1)
     const inForm = new URLSearchParams({ '': secret }).toString().slice('='.length)
     const inUrl = encodeURIComponent(secret.toWellFormed())
     const inNginx = inUrl.replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
-    return [secret, inJson, inJson.replaceAll('/', '\\/'), inForm, inUrl, inNginx]
+    const encoded = [inForm, inUrl, inNginx]
+    return [secret, inJson, inJson.replaceAll('/', '\\/'), ...encoded, ...encoded.map(encodeURIComponent)]
   })
   return longestFirst(spellings.filter((spelling) => spelling !== ''))
 }

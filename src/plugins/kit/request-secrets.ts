@@ -1,14 +1,17 @@
-// Keeps the vault values that a request carries to its service out of log records, spans and explanations.
+// Keeps the vault values that a request carries to its service out of log records, spans,
+// explanations and links.
 import { type Json, type JsonObject, mapStrings } from '../../base/json.ts'
 import { longestFirst, withoutSecrets } from '../../base/secret-text.ts'
 import type { LogRecord } from '../api/request.ts'
 import type { NotedRequest } from '../api/shipped.ts'
+import { removeSecretParameters } from './secret-links.ts'
 
 /** @param spellings  from `spellingsOf` */
 export function noteSecrets(request: NotedRequest, spellings: readonly string[]): void {
   // This edit comes first, since Lua's edits may remove members, or add a vault's value on purpose.
   if (!request.secrets)
     request.recordEdits = [(record) => redactRecord(record, request), ...(request.recordEdits ?? [])]
+  request.cleanHead ??= (headers) => removeSecretParameters(headers, request)
   request.secrets = request.secrets ? longestFirst([...request.secrets, ...spellings]) : spellings
 }
 
