@@ -171,14 +171,14 @@ function chosenParts(program: string, folder: string): string {
 /**
  * Ids are numbered through all sections. What diff.mjs leaves out of responses, headers of the connection and
  * names of products, also stands in log records and in what receivers get. Troop's own metrics are left out,
- * as its own headers and proxy-cache's `invalidation` are.
+ * as its own headers and its own unset fields are.
  */
 function comparable(lines: string): string {
   const connection = ['connection', 'transfer-encoding', 'te']
   const isHidden = (name: string, value: unknown) =>
     connection.includes(name) ||
     name.startsWith('troop_') ||
-    (name === 'invalidation' && value === null) ||
+    (/^(?:invalidation|upstream_headers_(?:claims|names))$/.test(name) && value === null) ||
     (name === 'user-agent' && String(value).startsWith('lua-resty-http/'))
   const records = lines
     .replace(/<id \d+>/g, '<id>')

@@ -56,8 +56,7 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
         expect(await readConfiguration(node)).to.deep.equal(original)
       }
       if (versions[0] !== versions[1]) await expectVerified(nodes[0])
-      if (versions[index] === version)
-        await expectClusterInvalidation(nodes[index], versions[1 - index] === version)
+      if (versions[index] === version) await expectNewFields(nodes[index], versions[1 - index] === version)
       expect([...(await traffic.stop()).values()].map(Object.keys)).to.deep.equal([['200'], ['401']])
     })
 
@@ -75,10 +74,22 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
     expect(output).to.match(/all right; copy not compared: .*older than 0\.9\.0/)
   }
 
-  async function expectClusterInvalidation(node: NodeProcess, isAllowed: boolean): Promise<void> {
-    const plugin = { name: 'proxy-cache', config: { strategy: 'memory', invalidation: 'cluster' } }
-    const { status, text } = await node.askGateway('POST', '/plugins', plugin)
-    expect([status === 201, text.includes('before 0.9.0')], text).to.deep.equal([isAllowed, !isAllowed])
+  async function expectNewFields(node: NodeProcess, isAllowed: boolean): Promise<void> {
+    const claims = { upstream_headers_claims: ['sub'], upstream_headers_names: ['X-User'] }
+    for (const plugin of [
+      { name: 'proxy-cache', config: { strategy: 'memory', invalidation: 'cluster' } },
+      { name: 'jwt', config: claims },
+    ]) {
+      const { status, text, body } = await node.askGateway('POST', '/plugins', plugin)
+      expect([status === 201, text.includes('before 0.9.0')], text).to.deep.equal([isAllowed, !isAllowed])
+      if (isAllowed) await node.askGateway('DELETE', `/plugins/${body.id}`)
+    }
+    if (isAllowed) return
+    const { status, body } = await node.askGateway('POST', '/plugins', { name: 'jwt' })
+    const old = nodes.find((other) => other !== node) as NodeProcess
+    const changed = await old.askGateway('PATCH', `/plugins/${body.id}`, { config: { realm: 'shop' } })
+    expect([status, changed.status], changed.text).to.deep.equal([201, 200])
+    await node.askGateway('DELETE', `/plugins/${body.id}`)
   }
 
   /** Waits until each node lists both as alive, and no further node. */

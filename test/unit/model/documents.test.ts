@@ -10,6 +10,7 @@ import { record, text, when } from '../../../src/model/fields.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import { LuaPattern } from '../../../src/model/regex/lua-pattern.ts'
 import { pluginTypeOf } from '../../../src/plugins/api/plugin-type.ts'
+import { claimHeaderFields } from '../../../src/plugins/kit/auth/claim-headers.ts'
 import { proxyFields } from '../../../src/plugins/shipped/ai-proxy/proxy-fields.ts'
 import { gatewayPlugins } from '../../../src/plugins/shipped/plugins.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -178,6 +179,7 @@ function withOwnFields(plugin: string, document: JsonObject): JsonObject {
     opentelemetry: [{ sampling_strategy: { type: 'string', one_of } }],
     'ai-proxy': schemaDocument({ fields: { fallbacks, include_usage } }).fields as JsonObject[],
     'proxy-cache': [{ invalidation: { type: 'string', one_of: ['node', 'cluster'] } }],
+    jwt: schemaDocument({ fields: claimHeaderFields }).fields as JsonObject[],
     acl: [{ include_consumer_groups: { type: 'boolean', required: false, default: false } }],
   }
   const fields = (document.fields as readonly JsonObject[]).map((field) => {

@@ -2,7 +2,19 @@
 
 import { cookieInAnyCase } from '../../../base/http/cookie.ts'
 import type { Json, JsonObject, Row } from '../../../base/json.ts'
-import { described, flag, notForConsumers, number, record, set, text, when } from '../../../model/fields.ts'
+import { memoize } from '../../../base/memoize.ts'
+import { Fault } from '../../../model/fault.ts'
+import {
+  added,
+  described,
+  flag,
+  notForConsumers,
+  number,
+  record,
+  set,
+  text,
+  when,
+} from '../../../model/fields.ts'
 import { tableOf } from '../../../model/stored.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
@@ -15,6 +27,13 @@ import {
   staysPreflight,
 } from '../../kit/auth/authenticator.ts'
 import { afterOtherText, bearerTokens } from '../../kit/auth/bearer.ts'
+import {
+  type ClaimHeaderConfig,
+  claimHeaderFields,
+  claimHeadersOf,
+  removeForgeries,
+  validateClaimHeaders,
+} from '../../kit/auth/claim-headers.ts'
 import { BadToken, type Token } from '../../kit/auth/token.ts'
 import { algorithmNames, unusable } from '../../kit/auth/token-algorithms.ts'
 import { TokenCache } from '../../kit/auth/token-cache.ts'
@@ -40,7 +59,15 @@ export const jwt = defineShippedPlugin({
     role: 'identifies',
     credentialNames: ({ header_names, uri_param_names }) =>
       [header_names ?? [], uri_param_names ?? [], 'cookie'].flat() as string[],
-    plainFields: ['anonymous', 'realm', 'uri_param_names', 'cookie_names', 'header_names', 'key_claim_name'],
+    plainFields: [
+      'anonymous',
+      'realm',
+      'uri_param_names',
+      'cookie_names',
+      'header_names',
+      'key_claim_name',
+      ...Object.keys(claimHeaderFields),
+    ],
   },
   foresees: true,
   authenticates: 'token',
@@ -49,33 +76,46 @@ export const jwt = defineShippedPlugin({
     fields: {
       ...forHttp,
       ...notForConsumers,
-      config: record({
-        anonymous,
-        realm,
-        uri_param_names: described(
-          set(text(), { default: ['jwt'] }),
-          'The query parameters that can hold the token.',
-        ),
-        cookie_names: described(set(text(), { default: [] }), 'The cookies that can hold the token.'),
-        header_names: described(
-          set(text(), { default: ['authorization'] }),
-          'The headers that can hold the token, after `Bearer`.',
-        ),
-        key_claim_name: described(
-          text({ default: 'iss' }),
-          "The claim that holds the credential's `key`. Troop also looks for it in the token's header.",
-        ),
-        secret_is_base64: described(flag(false), 'Decodes credential secrets from base64 before using them.'),
-        claims_to_verify: described(
-          set(text({ one_of: ['exp', 'nbf'] })),
-          'The time claims that a token must have and that are verified: `exp` (expiration) and `nbf` (not before).',
-        ),
-        run_on_preflight: runOnPreflight,
-        maximum_expiration: described(
-          number(0, yearSeconds, { default: 0 }),
-          'Rejects tokens that expire more than this many seconds from now. Requires `exp` in `claims_to_verify`. 0 means no limit.',
-        ),
-      }),
+      config: record(
+        {
+          anonymous,
+          realm,
+          uri_param_names: described(
+            set(text(), { default: ['jwt'] }),
+            'The query parameters that can hold the token.',
+          ),
+          cookie_names: described(set(text(), { default: [] }), 'The cookies that can hold the token.'),
+          header_names: described(
+            set(text(), { default: ['authorization'] }),
+            'The headers that can hold the token, after `Bearer`.',
+          ),
+          key_claim_name: described(
+            text({ default: 'iss' }),
+            "The claim that holds the credential's `key`. Troop also looks for it in the token's header.",
+          ),
+          secret_is_base64: described(
+            flag(false),
+            'Decodes credential secrets from base64 before using them.',
+          ),
+          claims_to_verify: described(
+            set(text({ one_of: ['exp', 'nbf'] })),
+            'The time claims that a token must have and that are verified: `exp` (expiration) and `nbf` (not before).',
+          ),
+          run_on_preflight: runOnPreflight,
+          maximum_expiration: described(
+            number(0, yearSeconds, { default: 0 }),
+            'Rejects tokens that expire more than this many seconds from now. Requires `exp` in `claims_to_verify`. 0 means no limit.',
+          ),
+          upstream_headers_claims: added(claimHeaderFields.upstream_headers_claims),
+          upstream_headers_names: added(claimHeaderFields.upstream_headers_names),
+        },
+        {
+          check(config: Json) {
+            const fault = validateClaimHeaders(config as ClaimHeaderConfig)
+            return fault === undefined ? undefined : new Fault('plugin', fault)
+          },
+        },
+      ),
     },
     entity_checks: [
       when('config.maximum_expiration', { gt: 0 }, 'config.claims_to_verify', { contains: 'exp' }),
@@ -110,11 +150,14 @@ export const jwt = defineShippedPlugin({
         if (faults) return new Denial(faults, invalidToken, describeFaults(faults))
         request.callerToken = token.text
         request.verifiedJwt = token.text
+        if (config.upstream_headers_names)
+          for (const [name, value] of headersFor(config)(token.claims)) request.headers.set(name, value)
         return credential
       })
     }
     return {
       access(request, config, tools) {
+        if (config.upstream_headers_names) removeForgeries(request.headers, config.upstream_headers_names)
         if (!config.run_on_preflight && staysPreflight(request)) return undefined
         return authenticator.authenticate(request, config, tools, () =>
           findCredential(request, config, tools),
@@ -127,7 +170,11 @@ export const jwt = defineShippedPlugin({
 const credentials = tableOf(jwtSecrets)
 const byKey = lookupBy(credentials, 'key')
 
-interface TokenConfig extends JsonObject {
+const headersFor = memoize((config: ClaimHeaderConfig) =>
+  memoize((claims: JsonObject) => claimHeadersOf(config, claims)),
+)
+
+interface TokenConfig extends JsonObject, ClaimHeaderConfig {
   readonly uri_param_names: readonly string[] | null
   readonly cookie_names: readonly string[] | null
   readonly header_names: readonly string[] | null

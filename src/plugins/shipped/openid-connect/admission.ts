@@ -9,6 +9,7 @@ import { lookupBy } from '../../../model/tables/define.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import { claimHeadersOf, type Header } from '../../kit/auth/claim-headers.ts'
 import { claimText } from '../../kit/auth/claims.ts'
 import { headerValue } from '../../kit/auth/identity.ts'
 import type { FailureLog } from '../../kit/failure-log.ts'
@@ -28,7 +29,7 @@ interface Admission {
   readonly hasUnknownGroups: boolean
   readonly credential: Row
   readonly groups: readonly string[] | null
-  readonly headers: readonly (readonly [name: string, value: string])[]
+  readonly headers: readonly Header[]
   /** The names of the headers that have a token, except `Authorization`, which no record shows. */
   readonly tokenNames: readonly string[]
 }
@@ -44,10 +45,11 @@ const admissionsOf = memoize((settings: Settings) =>
       isLeftOut(claims, groupsPath) ||
       (lacksUserInfo(caller, settings) && memberAt(claims, groupsPath) === undefined)
     const id = nameAt(claims, settings.credential_claim) ?? callerNameOf(claims)
-    const headers = settings.headers.flatMap(([name, valueFor]) => {
-      const value = valueFor(caller) ?? null
-      return value === null ? [] : [[name, headerValue(textOf(value))] as const]
+    const tokenHeaders = settings.headers.flatMap(([name, valueFor]): Header[] => {
+      const value = valueFor(caller)
+      return value === undefined ? [] : [[name, headerValue(value)]]
     })
+    const headers = [...claimHeadersOf(settings, claims), ...tokenHeaders]
     return {
       lacks: requirements.find(
         (kind) =>
@@ -158,9 +160,4 @@ function wordsAt(claims: JsonObject, path: readonly string[], areScopes = false)
   const value = memberAt(claims, path)
   const parts = typeof value === 'string' && hasSpaces ? value.split(' ') : [value].flat()
   return parts.flatMap((part) => (typeof part === 'boolean' ? String(part) : claimText(part) || []))
-}
-
-function textOf(value: unknown): string {
-  if (Array.isArray(value)) return value.map(textOf).join(', ')
-  return typeof value === 'string' ? value : JSON.stringify(value)
 }

@@ -6,7 +6,7 @@ import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { Authenticator, Denial } from '../../kit/auth/authenticator.ts'
-import { removeOwnCopies } from '../../kit/auth/identity.ts'
+import { removeForgeries } from '../../kit/auth/claim-headers.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
 import { isGrpcCall } from '../../kit/grpc-call.ts'
@@ -48,13 +48,10 @@ const noToken = new Denial({ message: 'Unauthorized' })
 const invalidToken = new Denial({ message: 'Unauthorized' }, 'error="invalid_token"')
 const strayCallback = 'This browser has not begun this sign-in, or it took too long'
 
-/**
- * `Authorization` stays until the plugin replaces it, since it holds the credentials for this plugin and for
- * others.
- */
-const ownNamesOf = memoize(({ headers }: Settings) =>
-  headers.map(([name]) => name).filter((name) => name.toLowerCase() !== 'authorization'),
-)
+const ownNamesOf = memoize(({ upstream_headers_names, headers }: Settings) => [
+  ...(upstream_headers_names ?? []),
+  ...headers.map(([name]) => name),
+])
 
 export class Guard {
   readonly #authenticator: Authenticator
@@ -90,8 +87,7 @@ export class Guard {
   }
 
   access(request: PluginRequest, settings: Settings, tools: AccessTools): Outcome {
-    const ownNames = ownNamesOf(settings)
-    if (ownNames.length > 0) removeOwnCopies(request.headers, ownNames)
+    removeForgeries(request.headers, ownNamesOf(settings))
     const access = { request, settings, tools }
     const secrets = uses(settings, 'session') ? takeSecrets(request, settings) : undefined
     if (settings.skips(request)) return undefined

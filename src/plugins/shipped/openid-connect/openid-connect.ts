@@ -5,6 +5,7 @@ import { Fault } from '../../../model/fault.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'
 import type { Alias } from '../../../model/schema.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
+import { validateClaimHeaders } from '../../kit/auth/claim-headers.ts'
 import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { kongFields } from './kong-fields.ts'
@@ -62,14 +63,12 @@ function listOf(value: Json): Json {
   return isEmptyList(value) ? null : value
 }
 
-const pairs = [
-  ['upstream_headers_claims', 'upstream_headers_names'],
-  ['authorization_query_args_names', 'authorization_query_args_values'],
-] as const
-
 function validateConfig(config: OpenidConfig): string | undefined {
-  const uneven = pairs.find(([one, other]) => (config[one]?.length ?? 0) !== (config[other]?.length ?? 0))
-  if (uneven) return `${uneven.join(' and ')} must have the same length`
+  const { authorization_query_args_names: names, authorization_query_args_values: values } = config
+  const fault = validateClaimHeaders(config)
+  if (fault) return fault
+  if ((names?.length ?? 0) !== (values?.length ?? 0))
+    return 'authorization_query_args_names and authorization_query_args_values must have the same length'
   if (uses(config, 'bearer') || uses(config, 'introspection') || uses(config, 'session')) return undefined
   return 'no caller would be able to authenticate: auth_methods requires bearer, or a client_id with session or introspection'
 }

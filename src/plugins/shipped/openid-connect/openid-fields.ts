@@ -6,6 +6,7 @@ import { added, described, flag, integer, list, required, text } from '../../../
 import type { Format } from '../../../model/schema.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import { authenticationFields, runOnPreflight } from '../../kit/auth/authenticator.ts'
+import { claimHeaderFields } from '../../kit/auth/claim-headers.ts'
 import { fieldName, httpUrl } from '../../kit/schema-fields.ts'
 
 export const secret = text({ referenceable: true, encrypted: true, format: withoutPartialReference })
@@ -172,8 +173,7 @@ export const openidFields = {
   ),
   anonymous: authenticationFields.anonymous,
   run_on_preflight: runOnPreflight,
-  upstream_headers_claims: described(words, 'The claims to send to the service as headers.'),
-  upstream_headers_names: described(list(headerName), 'The names of these headers, in the same order.'),
+  ...claimHeaderFields,
   upstream_access_token_header: described(
     text({ default: 'authorization:bearer', format: tokenHeader }),
     'The header that carries the access token to the service. Append `:bearer` to the name to prefix the value with `Bearer`.',

@@ -8,10 +8,11 @@ import { clientIdOf, type IssuerSettings } from '../../kit/openid/issuer-setting
 import type { OpenidConfig } from './openid-fields.ts'
 import { hasAudience, isIdToken } from './token-kinds.ts'
 
-export type UpstreamHeader = readonly [name: string, valueFor: (caller: Caller) => unknown]
+export type UpstreamHeader = readonly [name: string, valueFor: (caller: Caller) => string | undefined]
 
 export interface Settings extends OpenidConfig, Pick<IssuerSettings, 'isUserInfoOptional'> {
   readonly realm: string | null
+  /** The headers with tokens or the user info. */
   readonly headers: readonly UpstreamHeader[]
   /** True for a request that passes without authentication. */
   readonly skips: (request: PluginRequest) => boolean
@@ -48,10 +49,7 @@ export function settingsOf(config: OpenidConfig): Settings {
 }
 
 function headersOf(config: OpenidConfig): UpstreamHeader[] {
-  const headers = (config.upstream_headers_names ?? []).map((name, i): UpstreamHeader => {
-    const claim = config.upstream_headers_claims?.[i] ?? ''
-    return [name, ({ claims }) => (Object.hasOwn(claims, claim) ? claims[claim] : undefined)]
-  })
+  const headers: UpstreamHeader[] = []
   const [name, scheme] = config.upstream_access_token_header?.split(':') ?? []
   if (name) headers.push([name, ({ accessToken }) => (scheme ? `Bearer ${accessToken}` : accessToken)])
   if (config.upstream_id_token_header)

@@ -1,5 +1,5 @@
 // jwt on real sockets. Good tokens are made by jose, a library of others; bad ones by hand.
-import { constants, generateKeyPairSync, type KeyObject, sign as signBytes } from 'node:crypto'
+import { constants, createHmac, generateKeyPairSync, type KeyObject, sign as signBytes } from 'node:crypto'
 import { expect } from 'chai'
 import { SignJWT } from 'jose'
 import type { JsonObject } from '../../../../src/base/json.ts'
@@ -109,6 +109,52 @@ describe('jwt for a route', () => {
       expect(await signing('other')).deep.equal(refused({ message: 'Invalid signature' }))
     })
   }
+
+  describe('with claim headers', () => {
+    const config = {
+      upstream_headers_claims: ['sub', 'roles'],
+      upstream_headers_names: ['X-User', 'X-Roles'],
+    }
+
+    /** @param claims  JSON, since a number of JavaScript would lose digits */
+    async function headersFor(claims: string | undefined, method = 'GET'): Promise<JsonObject> {
+      const signed = `${encodedPart({ alg: 'HS256' })}.${Buffer.from(`{"iss":"bobs"${claims}}`).toString('base64url')}`
+      const token = `${signed}.${createHmac('sha256', secret).update(signed).digest('base64url')}`
+      const forged = ['X-User', 'admin', 'x_user', 'admin', 'X-Roles', 'admin']
+      const login = claims === undefined ? [] : ['Authorization', `Bearer ${token}`]
+      const { body } = await ask(gateway.port, '/', {
+        method,
+        headers: ['Host', 'test', ...forged, ...login],
+      })
+      const seen = Object.entries<string>(JSON.parse(body).headers)
+      return Object.fromEntries(seen.filter(([name]) => /^x[-_](?:user|roles)$/.test(name)))
+    }
+
+    for (const [claims, expected] of [
+      [',"sub":"alice","roles":["a","b"]', { 'x-user': 'alice', 'x-roles': 'a, b' }],
+      [
+        ',"sub":12345678901234567891,"roles":{"a":1}',
+        { 'x-user': '12345678901234567891', 'x-roles': '{"a":1}' },
+      ],
+      [',"sub":"a\\r\\nX-Roles: admin"', { 'x-user': 'a%0D%0AX-Roles: admin' }],
+      [',"sub":null', {}],
+      ['', {}],
+    ] as const)
+      it(`passes {${claims.slice(1)}} on, and nothing of the client's`, async () => {
+        await setup.add('jwt', config)
+        expect([await headersFor(claims), await headersFor(claims)]).to.deep.equal([expected, expected])
+      })
+
+    it("removes the client's headers from anonymous requests and from unchecked preflights", async () => {
+      await setup.add('jwt', { ...config, anonymous: 'bob', run_on_preflight: false })
+      expect([await headersFor(undefined), await headersFor(undefined, 'OPTIONS')]).to.deep.equal([{}, {}])
+    })
+
+    it('refuses lists of different lengths', async () => {
+      const refusal = await setup.add('jwt', { ...config, upstream_headers_names: ['X-User'] }).catch(String)
+      expect(refusal).to.include('must have the same length')
+    })
+  })
 
   it('finds X-Token under the name x_token', async () => {
     await setup.add('jwt', { header_names: ['x_token'] })
