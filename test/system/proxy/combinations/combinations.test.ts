@@ -15,6 +15,7 @@ import { isolateAws } from '../../../support/plugins/aws-environment.ts'
 import { people } from '../../../support/plugins/guard-samples.ts'
 import { Client } from './client.ts'
 import { startGuardServers, writeCustomGuards } from './custom-guards.ts'
+import { missingReferences } from './missing-references.ts'
 import { allPairs, describePair, drawPairs, fileOf, globalsOf, type Pair } from './pairs.ts'
 import { samplesFor } from './samples.ts'
 import { Servers } from './servers.ts'
@@ -76,6 +77,24 @@ describe('combinations of plugins', () => {
   it('has a sample of each shipped plugin', () => {
     const sampled = samplesFor(servers).flatMap(({ plugins }) => plugins.map(({ name }) => name))
     expect(gatewayPlugins.map(({ name }) => name).filter((name) => !sampled.includes(name))).to.deep.equal([])
+  })
+
+  it('returns 503 for a reference without a value, unless no request depends on it', async () => {
+    const cases = missingReferences(samplesFor(servers)).map(({ sample, closes }, number) => {
+      const scope = sample.plugins[0]?.name === 'acme' ? 'global' : 'route'
+      const pair: Pair = { check: { sample, scope }, other: undefined, login: undefined }
+      return { pair, number, expected: closes ? 503 : 'served' }
+    })
+    const wrong: string[] = []
+    for (const batch of Map.groupBy(cases, ({ pair }) => globalsOf(pair)).values()) {
+      await apply(new Map(batch.map(({ number, pair }) => [routeNameOf(number), pair])))
+      for (const { pair, number, expected } of batch) {
+        const outcome = await new Trial(pair, number, client, servers).tryValid()
+        if (outcome !== expected) wrong.push(`${pair.check.sample.name}: ${outcome}, not ${expected}`)
+      }
+    }
+    console.log(`      ${cases.length} references, ${wrong.length} violations`)
+    expect(wrong.join('\n')).to.equal('')
   })
 
   it(`keeps all properties in ${TEST_FULL_SIZE ? 'all pairs' : `the pairs of seed ${TEST_SEED}`}`, async function () {

@@ -1,18 +1,37 @@
 // Guards in TypeScript, in Lua and in a plugin server that run before and after all shipped plugins but
-// pre-function. Each rejects a request that has a header with its name.
+// pre-function. Each rejects a request that has a header with its name, and removes a header of its own.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { JsonObject } from '../../../../src/base/json.ts'
-import { ScriptedServer, scriptedSchema } from '../../../support/plugins/scripted-server.ts'
+import { ScriptedServer } from '../../../support/plugins/scripted-server.ts'
 
 const priorities = { early: 200_000, late: -5000 }
+
+const serverSchema = { fields: [{ config: { type: 'record', fields: [{ word: { type: 'string' } }] } }] }
 
 export const customGuards = Object.keys(priorities).flatMap((turn) =>
   ['typescript', 'lua', 'server'].map((kind) => `${turn}-${kind}`),
 )
 
 export function luaGuard(name: string): string {
-  return `if kong.request.get_header("${name}") then return kong.response.exit(403) end`
+  return `if kong.request.get_header("${name}") then return kong.response.exit(403) end
+    kong.service.request.clear_header("${ownHeaderOf(name)}")`
+}
+
+export function ownHeaderOf(name: string): string {
+  return `x-${name}-user`
+}
+
+/** Returns one configuration for each field of a custom guard that takes a reference. */
+export function customReferences(name: string, reference: string): JsonObject[] {
+  if (!customGuards.includes(name)) return []
+  if (!name.endsWith('lua')) return [{ word: reference }]
+  return [
+    { word: reference },
+    { words: ['a', reference] },
+    { named: { a: reference } },
+    { inner: { word: reference } },
+  ]
 }
 
 /** Returns the value of the setting `custom_plugins`. */
@@ -37,8 +56,9 @@ export async function startGuardServers(dir: string, resources: AsyncDisposableS
     const server = resources.adopt(await new ScriptedServer(socket).start(), (made) => made.stop())
     server.script = function* () {
       if (yield ['kong.request.get_header', Name]) yield ['kong.response.exit', 403]
+      else yield ['kong.service.request.clear_header', ownHeaderOf(Name)]
     }
-    const plugins = [{ Name, Priority, Phases: ['access'], Schema: scriptedSchema }]
+    const plugins = [{ Name, Priority, Phases: ['access'], Schema: { name: Name, ...serverSchema } }]
     setting[turn] = { socket, query: ['echo', JSON.stringify(plugins)] }
   }
   return setting
@@ -50,9 +70,11 @@ function typescriptPlugin(name: string, priority: number): string {
       name: '${name}',
       priority: ${priority},
       foresees: true,
+      schema: { fields: { config: { type: 'record', fields: { word: { type: 'string', referenceable: true } } } } },
       phases: {
         async access(request) {
           if (request.headers.has('${name}')) throw new Refusal(403, 'Forbidden')
+          request.headers.remove('${ownHeaderOf(name)}')
         },
       },
     })`
@@ -63,5 +85,11 @@ function luaHandler(name: string, priority: number): string {
 }
 
 function luaSchema(name: string): string {
-  return `return { name = "${name}", fields = { { config = { type = "record", fields = {} } } } }`
+  return `local word = { type = "string", referenceable = true }
+    return { name = "${name}", fields = { { config = { type = "record", fields = {
+      { word = word },
+      { words = { type = "array", elements = word } },
+      { named = { type = "map", keys = { type = "string" }, values = word } },
+      { inner = { type = "record", fields = { { word = word } } } },
+    } } } } }`
 }

@@ -9,7 +9,7 @@ import { lambdaAt } from '../../../support/plugins/aws-environment.ts'
 import { authorityId } from '../../../support/plugins/guard-samples.ts'
 import { signedByDate } from '../../../support/plugins/signing.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
-import { customGuards, luaGuard } from './custom-guards.ts'
+import { customGuards, luaGuard, ownHeaderOf } from './custom-guards.ts'
 import type { Servers } from './servers.ts'
 
 export type Person = 'ann' | 'bob'
@@ -41,6 +41,8 @@ export interface Sample {
   readonly needsConsumer?: true
   /** Headers that the service would take for this plugin's. */
   readonly vouchesFor?: readonly string[]
+  /** Headers that it sets or removes. The service must not get the client's spellings with `_`. */
+  readonly writes?: readonly string[]
   /** It is configured to change this body. */
   readonly edits?: 'request' | 'response'
   /** It translates the request and the response to and from gRPC. */
@@ -104,6 +106,11 @@ function authentication({ issuer, ldapPort }: Servers): Sample[] {
       { header_names: ['x-jwt'] },
       by((iss) => ({ query: { jwt: signedToken({ iss }, iss) } })),
     ),
+    sample('jwt', absentClaim, {
+      ...by((iss) => ({ query: { jwt: signedToken({ iss }, iss) } })),
+      name: 'jwt with claim headers',
+      vouchesFor: absentClaim.upstream_headers_names,
+    }),
     sample(
       'oauth2',
       {
@@ -112,7 +119,7 @@ function authentication({ issuer, ldapPort }: Servers): Sample[] {
         auth_header_name: 'x-token',
         hide_credentials: true,
       },
-      by((person) => ({ headers: { 'x-token': person } })),
+      { ...by((person) => ({ headers: { 'x-token': person } })), writes: ['x-token'] },
     ),
     sample(
       'mtls-auth',
@@ -169,6 +176,7 @@ function recipes(): Sample[] {
 
 function guards({ http }: Servers): Sample[] {
   const byHeader = (name: string): Facts => ({ rejects: { headers: { [name]: '1' } } })
+  const ofCode = (name: string): Facts => ({ ...byHeader(name), writes: [ownHeaderOf(name)] })
   const authorizer = { uri: `${http.url}/authorizer`, request_headers: ['x-pass'] }
   return [
     sample('acl', { allow: ['staff'] }, { rejects: { person: 'bob' }, needsConsumer: true }),
@@ -202,9 +210,9 @@ function guards({ http }: Servers): Sample[] {
       { needs: (_, body) => signedWebhook(body), rejects: {} },
     ),
     ...['pre-function', 'post-function'].map((name) =>
-      sample(name, { access: [luaGuard(name)] }, byHeader(name)),
+      sample(name, { access: [luaGuard(name)] }, ofCode(name)),
     ),
-    ...customGuards.map((name) => sample(name, {}, byHeader(name))),
+    ...customGuards.map((name) => sample(name, {}, ofCode(name))),
   ]
 }
 
@@ -265,7 +273,7 @@ function editors({ http }: Servers): Sample[] {
     sample('ai-response-transformer', transformer, { needsJson: true }),
     sample('canary', { upstream_uri: '/service/canary', percentage: 100 }),
     sample('compression'),
-    sample('correlation-id'),
+    sample('correlation-id', {}, { writes: ['kong-request-id'] }),
     sample('cors'),
     sample(
       'cors',
@@ -279,7 +287,17 @@ function editors({ http }: Servers): Sample[] {
       { transcodes: true, needs: () => ({ headers: { 'content-type': 'application/grpc-web' } }) },
     ),
     sample('redirect', { location: `${http.url}/logs` }, { responds: true }),
-    sample('request-transformer', { add: { body: addsJson } }, { edits: 'request' }),
+    sample(
+      'request-transformer',
+      {
+        remove: { headers: ['x-removed'] },
+        rename: { headers: ['x-absent:x-renamed'] },
+        replace: { headers: ['x-replaced:own'] },
+        add: { headers: ['x-added:own'], body: addsJson },
+        append: { headers: ['x-appended:own'] },
+      },
+      { edits: 'request', writes: ['x-removed', 'x-renamed', 'x-replaced', 'x-added', 'x-appended'] },
+    ),
     sample('response-transformer', { add: { json: addsJson } }, { edits: 'response' }),
   ]
 }

@@ -43,6 +43,13 @@ export class Trial {
     return [...new Set(this.#faults)]
   }
 
+  /** Returns `served`, or the status of a request that has all that it needs. */
+  async tryValid(): Promise<'served' | number> {
+    this.#servers.result = jsonResult
+    const response = await this.#client.send(this.#requestOf('valid', {}))
+    return isServed({ response, arrivals: this.#servers.takeArrivals() }) ? 'served' : response.status
+  }
+
   /** Without this expectation, a sample that rejects everything would pass all properties. */
   async #admit(turn: string, bytes?: Buffer): Promise<void> {
     const request = this.#requestOf(turn, {}, { bytes })
@@ -106,9 +113,12 @@ export class Trial {
       bytes ?? Buffer.from(`{"messages":[{"role":"user","content":"${prompt}"}],"seed":${longNumber}}`)
     const satisfied = this.#samples.slice(lacksCredentials ? 1 : 0)
     const callers = [...satisfied.map(({ needs }) => needs?.(person, body) ?? {}), own]
-    const vouched = this.#samples.flatMap(({ vouchesFor = [] }) =>
-      vouchesFor.map((name) => [name, forgedValue]),
-    )
+    const vouched = this.#samples
+      .flatMap(({ vouchesFor = [], writes = [] }) => [
+        ...vouchesFor,
+        ...[...vouchesFor, ...writes].map((name) => name.replaceAll('-', '_')),
+      ])
+      .map((name) => [name, forgedValue])
     const headers = {
       ...forgedHeaders,
       ...Object.fromEntries(vouched),
