@@ -1,6 +1,7 @@
 // The interface by which a worker's proxy reads the catalog.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
+import type { RowChange } from '../event-log/event.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
 
 /**
@@ -68,4 +69,13 @@ export interface ProjectionBuilder {
   commit(): void
 }
 
-export type { Lookup, Table }
+/**
+ * Called in the middle of a change, so it must not read the catalog.
+ * @param changes  undefined if any row of the table may have changed
+ */
+export type RowListener = (changes: readonly RowChange[] | undefined) => void
+
+/** Returns a function that ends the watch. */
+export type WatchRows = (table: Table, listener: RowListener) => () => void
+
+export type { Lookup, RowChange, Table }

@@ -10,6 +10,7 @@ import type { Clock } from '../base/clock.ts'
 import { ConcurrencyLimiter } from '../base/concurrency-limiter.ts'
 import type { Row } from '../base/json.ts'
 import type { Position, Stamp } from '../base/stamp.ts'
+import type { RowChange } from '../event-log/event.ts'
 import type { CacheOperation } from './apply.ts'
 import type { InspectedThread } from './cache-inspector.ts'
 import type { ReadableCopy } from './catalog-copy.ts'
@@ -23,6 +24,8 @@ export interface Changes extends Stamp {
   readonly patches: readonly Patch[]
   /** Whether the listener has the rows from `sendAhead`, and `patches` only the deleted ones. */
   readonly isAhead?: boolean
+  /** All changes of the tables that workers watch, unless there are too many. */
+  readonly rows?: readonly RowChange[]
 }
 
 /** Ends a snapshot. */
@@ -39,8 +42,8 @@ export type ChangeMessage =
   /** Replaces everything that the listener has. Comes before any change, and again after each reset. */
   | ({ readonly kind: 'snapshot' } & CatalogSnapshot)
   | ({ readonly kind: 'changes' } & Changes)
-  /** Makes all entries stale. */
-  | { readonly kind: 'purge'; readonly position: Position }
+  /** Makes all entries stale. `isRepair` is true if rows have changed without events. */
+  | { readonly kind: 'purge'; readonly position: Position; readonly isRepair?: boolean }
   /** Deletes one entry. */
   | { readonly kind: 'delete'; readonly key: string }
   /**

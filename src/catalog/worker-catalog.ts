@@ -18,7 +18,7 @@ import {
   type SingleFlight,
 } from './cache/cache.ts'
 import { CacheInspector } from './cache-inspector.ts'
-import type { Catalog, Projection, View } from './catalog.ts'
+import type { Catalog, Projection, RowListener, View } from './catalog.ts'
 import type { CatalogSnapshot, Changes } from './change-broadcaster.ts'
 import { DirectReads, type DirectReadsDeps } from './direct-reads.ts'
 import { LookupUnavailable } from './errors.ts'
@@ -28,6 +28,7 @@ import { PendingLoad } from './pending-load.ts'
 import { PositionWaiters } from './position-waiters.ts'
 import { type Patch, ProjectedTables } from './projected-tables.ts'
 import { RecentChanges } from './recent-changes.ts'
+import { RowWatchers } from './row-watchers.ts'
 import { type CatalogMessage, type Reply, type WorkerEnd, WorkerLink } from './worker-link.ts'
 
 /** The newest entries outlast a shrink, since Lua's late phases cannot wait for a consumer to load again. */
@@ -66,6 +67,7 @@ export class WorkerCatalog implements Catalog {
   readonly #inspector: CacheInspector
   readonly #link: WorkerLink
   readonly #direct: DirectReads
+  readonly #watchers = new RowWatchers()
   #recent = new RecentChanges({ position: 0, digest: '' })
   readonly #positionWaiters: PositionWaiters
   /** Lookups without a reply of the agent yet, by id. */
@@ -152,6 +154,12 @@ export class WorkerCatalog implements Catalog {
     return new WorkerView(this.#catchUp(), this.#source, onLookup)
   }
 
+  /** Returns a function that ends the watch. */
+  watchRows(table: Table, listener: RowListener): () => void {
+    this.#link.send({ kind: 'watch', table: table.name })
+    return this.#watchers.add(table, listener)
+  }
+
   close(): void {
     this.#link.close()
   }
@@ -219,17 +227,21 @@ export class WorkerCatalog implements Catalog {
         break
       case 'snapshot':
         this.#endLoading(message)
+        this.#watchers.onUnknownChanges()
         break
       case 'changes':
         this.#apply(message)
+        this.#watchers.onChanges(message)
         break
       case 'purge':
         this.#state = { ...this.#state, epoch: this.#state.epoch + 1 }
         this.#cache.purge(message.position)
+        if (message.isRepair) this.#watchers.onUnknownChanges()
         break
       case 'delete':
         this.#state = { ...this.#state, epoch: this.#state.epoch + 1 }
         this.#cache.delete(message.key)
+        this.#watchers.onRepaired(message.key)
         break
       case 'filter':
         this.#filter = message.filter && new KeyFilter(message.filter)

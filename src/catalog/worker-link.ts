@@ -58,6 +58,8 @@ export type CatalogRequest =
   | LookupRequest
   /** Requests wait for this position. There is no reply but the changes. */
   | { readonly kind: 'wait'; readonly position: Position }
+  /** Asks for the changed rows of a table with all later changes. */
+  | { readonly kind: 'watch'; readonly table: string }
   /** Asks for a `reader` of the local copy. There is no reply unless workers may read it. */
   | { readonly kind: 'connect' }
   /** Answers `build`, `list` or `inspect`, with the same id. */
@@ -179,6 +181,9 @@ export class AgentLink {
         break
       case 'wait':
         this.#options.catalog.requestPosition(message.position)
+        break
+      case 'watch':
+        this.#options.catalog.watchedTables.add(message.table)
         break
       case 'connect': {
         const port = this.#closed ? undefined : this.#options.catalog.connectReader()

@@ -22,7 +22,13 @@ import {
   withDefaultListeners,
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
-import { defaultBodyBudget, defaultCacheMb, memoryWarnings, workersWithin } from './memory-plan.ts'
+import {
+  defaultBodyBudget,
+  defaultCacheMb,
+  dictionaryWarnings,
+  memoryWarnings,
+  workersWithin,
+} from './memory-plan.ts'
 import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
 import { roleFaults, roleWarnings, takesTraffic } from './roles.ts'
 import { readSecretFiles } from './secret-files.ts'
@@ -143,6 +149,7 @@ export async function loadDespiteFaults(
       ...read.faults.filter(isIdle),
       ...empty.warnings,
       ...shortOfFiles(config, filesMax),
+      ...dictionaryWarnings(config['lua.shared_dicts'], limitBytes),
       ...memoryWarnings(config, isEmbedded(loaded) && config.role !== 'data_plane', limitBytes),
       ...listenerWarnings(config),
       ...tokenWarnings(config),

@@ -4,6 +4,7 @@
 import { memoryLimit, usableMemory } from '../base/os/container-memory.ts'
 import type { PressureThresholds } from '../base/threads/memory-pressure.ts'
 import type { ConfigIssue } from './errors.ts'
+import { dictionarySizes, grantedShare } from './shared-dicts.ts'
 
 const mb = 2 ** 20
 
@@ -88,6 +89,16 @@ interface Sizes {
   readonly memory_cache_size: number
   readonly 'proxy.response_cache_size': number
   readonly 'proxy.body_budget': number
+  readonly 'lua.shared_dicts'?: readonly string[]
+}
+
+/** Warns if the dictionaries of Lua get less than they have asked for. */
+export function dictionaryWarnings(entries: readonly string[], limitBytes: number): ConfigIssue[] {
+  const share = grantedShare(entries, limitBytes)
+  const reason = `the sizes are too large, so each dictionary gets ${Math.floor(100 * share)}% of its size`
+  return share < 1
+    ? [{ property: 'lua.shared_dicts', reason, remedy: 'lower the sizes, or raise the memory limit' }]
+    : []
 }
 
 /** Warns if the threads cannot fit beside full caches and bodies. */
@@ -99,6 +110,9 @@ export function memoryWarnings(sizes: Sizes, isEmbedded: boolean, limitBytes: nu
     workers: workers * workerBytes,
     memory_cache_size: sizes.memory_cache_size * mb,
     'proxy.response_cache_size': sizes['proxy.response_cache_size'] * mb,
+    'lua.shared_dicts': dictionarySizes(sizes['lua.shared_dicts'] ?? [], limitBytes)
+      .values()
+      .reduce((sum, bytes) => sum + bytes, 0),
     'proxy.body_budget': workers * sizes['proxy.body_budget'],
   }).filter(([, bytes]) => bytes > 0)
   const inMb = (bytes: number) => Math.ceil(bytes / mb)

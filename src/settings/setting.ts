@@ -77,6 +77,7 @@ export type Form =
   | 'response-header'
   | 'upstream-header'
   | 'port-map'
+  | 'shared-dict'
   | 'media-type'
   | 'gzip-condition'
   | 'retry-condition'

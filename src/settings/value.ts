@@ -21,6 +21,7 @@ import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import { zoneName } from '../base/net/zones.ts'
 import { parsePluginServers } from './plugin-servers.ts'
 import type { Form, Setting } from './setting.ts'
+import { sharedDictForm } from './shared-dicts.ts'
 import { parseSignInConf } from './sign-in-conf.ts'
 import { describeBadZoneName, parseZoneRanges } from './zone-ranges.ts'
 
@@ -319,6 +320,10 @@ const forms: Readonly<
     'off',
   ]),
   'upstream-header': wordForm(['off', 'X-Kong-Request-Id']),
+  'shared-dict': {
+    parse: (text) => (sharedDictForm.test(text) ? text : undefined),
+    reason: (text) => `${text} is not a name and a size, such as "bans 50m"`,
+  },
   'port-map': {
     parse: (text) => (/^\d+:\d+$/.test(text) && text.split(':').map(Number).every(isPort) ? text : undefined),
     reason: (text) => `${text} is not a public port and a listener port, such as 443:8443`,

@@ -1,20 +1,30 @@
 // Values by key with atomic changes, in memory that the threads of a node share. Records are appended, and
-// chained by the hash of their key. When the memory is full, the living records move to its start, and the
-// oldest ones give way.
+// chained by the hash of their key. When the memory is full, the living records move to its start. If that
+// frees too little, the group that is furthest above its size loses its oldest ones.
 import { crc32 } from 'node:zlib'
 import type { Clock } from '../clock.ts'
+import { planEviction } from './eviction-plan.ts'
 
-/** Keys and values have one character per byte. */
+/** Keys and values have one character per byte. The part of a key before `\0` names its group. */
 export interface DictionaryEntry {
   readonly value: string
   /** On the monotonic clock; `Infinity` for an entry that stays. */
   readonly expiresAt: number
 }
 
-const bucketCount = 2 ** 14
+export interface DictionaryOptions {
+  /** By group, the bytes that other groups cannot evict. The default for a group is 0. */
+  readonly sizes?: ReadonlyMap<string, number>
+  /** Called in the thread whose write has evicted living entries. It must not use the dictionary. */
+  readonly onEvicted?: (group: string, entries: number) => void
+}
+
+type Change = (entry?: DictionaryEntry) => DictionaryEntry | undefined
+
+/** There is one bucket for this many bytes of records. */
+const bytesPerBucket = 512
 /** Words of 32 bits. A bucket has the offset of its newest record, or 0. */
 const word = { lock: 0, turns: 1, losses: 2, end: 3, firstBucket: 4 } as const
-const recordsAt = (word.firstBucket + bucketCount) * 4
 /** Offsets in a record. The key and the value follow. */
 const field = { next: 0, keyBytes: 4, valueBytes: 8, expiresAt: 12, key: 20 } as const
 
@@ -23,26 +33,47 @@ const field = { next: 0, keyBytes: 4, valueBytes: 8, expiresAt: 12, key: 20 } as
  */
 const abandonedAfterMs = 5000
 
+/** The search for room reads all records, so a safe write that has found none is not repeated sooner. */
+const refusalMs = 1000
+
+/** All groups share this memory beyond their sizes. It is a little more than Kong's `kong` dictionary. */
+export const spareDictionaryBytes = 8 * 2 ** 20
+
 /**
  * The system provides the memory as it is used.
- * @param bytes  the default is a little more than Kong's `kong` dictionary
+ * @param bytes  must exceed the sum of `DictionaryOptions.sizes`
  */
-export function sharedDictionaryBuffer(bytes = 8 * 2 ** 20): SharedArrayBuffer {
-  return new SharedArrayBuffer(recordsAt + bytes)
+export function sharedDictionaryBuffer(bytes = spareDictionaryBytes): SharedArrayBuffer {
+  return new SharedArrayBuffer(
+    word.firstBucket * 4 + Math.ceil(bytes / bytesPerBucket) * (4 + bytesPerBucket),
+  )
 }
 
 export class SharedDictionary {
   readonly #words: Int32Array
   readonly #bytes: Buffer
   readonly #clock: Clock
-  /** A single record may take an eighth of the memory. */
+  readonly #options: DictionaryOptions
+  readonly #bucketCount: number
+  readonly #recordsAt: number
+  /** The living records take at most this after a compaction, so that the next one is far. */
+  readonly #keptBytesMax: number
+  /** The last group whose safe write this thread has refused. */
+  #refusal: { readonly group: string; readonly untilMs: number } | undefined
+  /** A single record may take an eighth of the spare memory. */
   readonly entryBytesMax: number
 
-  constructor(buffer: SharedArrayBuffer, clock: Clock) {
-    this.#words = new Int32Array(buffer, 0, recordsAt / 4)
+  constructor(buffer: SharedArrayBuffer, clock: Clock, options: DictionaryOptions = {}) {
+    this.#options = options
+    this.#bucketCount = (buffer.byteLength - word.firstBucket * 4) / (4 + bytesPerBucket)
+    this.#recordsAt = (word.firstBucket + this.#bucketCount) * 4
+    this.#words = new Int32Array(buffer, 0, this.#recordsAt / 4)
     this.#bytes = Buffer.from(buffer)
     this.#clock = clock
-    this.entryBytesMax = Math.floor((buffer.byteLength - recordsAt) / 8) - field.key
+    const recordBytes = buffer.byteLength - this.#recordsAt
+    const spareBytes = [...(options.sizes?.values() ?? [])].reduce((left, size) => left - size, recordBytes)
+    this.#keptBytesMax = recordBytes - spareBytes / 4
+    this.entryBytesMax = Math.floor(spareBytes / 8) - field.key
   }
 
   /** Changes whenever living entries have had to give way. */
@@ -58,16 +89,27 @@ export class SharedDictionary {
    * Replaces an entry by the result of `change`, with no other thread in between. Undefined deletes it.
    * @param change  its result must fit `entryBytesMax` together with the key
    */
-  update(
-    key: string,
-    change: (entry?: DictionaryEntry) => DictionaryEntry | undefined,
-  ): DictionaryEntry | undefined {
+  update(key: string, change: Change): DictionaryEntry | undefined {
+    return this.#update(key, change, false) as DictionaryEntry | undefined
+  }
+
+  /**
+   * Like `update`, but evicts entries only to give a group its own size.
+   * @returns false if there is no room, and the entry is unchanged
+   */
+  updateSafely(key: string, change: Change): boolean {
+    return this.#update(key, change, true) !== 'full'
+  }
+
+  #update(key: string, change: Change, isSafe: boolean): DictionaryEntry | undefined | 'full' {
     return this.#locked(() => {
       const at = this.#find(key)
       const before = at !== 0 && this.#isAlive(at) ? this.#entryAt(at) : undefined
       const after = change(before)
       if (after === before) return after
-      if (at !== 0) this.#unlink(key, at)
+      if (!after) this.#refusal = undefined
+      else if (!this.#makeRoom(key, field.key + key.length + after.value.length, isSafe)) return 'full'
+      this.#unlink(key)
       if (after) this.#append(key, after)
       return after
     })
@@ -100,14 +142,16 @@ export class SharedDictionary {
   }
 
   #find(key: string): number {
-    let at = this.#bytes.readInt32LE(bucketAt(key))
+    let at = this.#bytes.readInt32LE(this.#bucketAt(key))
     while (at !== 0 && this.#keyAt(at) !== key) at = this.#read(at, 'next')
     return at
   }
 
-  #unlink(key: string, at: number): void {
+  #unlink(key: string): void {
+    const at = this.#find(key)
+    if (at === 0) return
     // The link is the first field of a record, so a bucket and a record are followed alike.
-    let link = bucketAt(key)
+    let link = this.#bucketAt(key)
     while (this.#read(link, 'next') !== at) link = this.#read(link, 'next')
     this.#bytes.writeInt32LE(this.#read(at, 'next'), link)
     this.#bytes.writeDoubleLE(Number.NEGATIVE_INFINITY, at + field.expiresAt)
@@ -115,7 +159,6 @@ export class SharedDictionary {
 
   #append(key: string, { value, expiresAt }: DictionaryEntry): void {
     const bytes = this.#bytes
-    if (this.#end + field.key + key.length + value.length > bytes.length) this.#compact()
     const at = this.#end
     bytes.writeInt32LE(key.length, at + field.keyBytes)
     bytes.writeInt32LE(value.length, at + field.valueBytes)
@@ -126,38 +169,71 @@ export class SharedDictionary {
 
   /** Makes the record at the end a part of the dictionary. */
   #link(at: number): void {
-    const bucket = bucketAt(this.#keyAt(at))
+    const bucket = this.#bucketAt(this.#keyAt(at))
     this.#bytes.writeInt32LE(this.#bytes.readInt32LE(bucket), at + field.next)
     this.#bytes.writeInt32LE(at, bucket)
     this.#words[word.end] = at + this.#sizeAt(at)
   }
 
-  /** Frees at least a quarter of the memory, so that the next compaction is far. */
-  #compact(): void {
+  /** Returns false if a safe write must fail. */
+  #makeRoom(key: string, bytes: number, isSafe: boolean): boolean {
+    if (this.#end + bytes <= this.#bytes.length) return true
+    const group = groupOf(key)
+    const nowMs = this.#clock.monotonic()
+    if (isSafe && this.#refusal?.group === group && nowMs < this.#refusal.untilMs) return false
     const living = this.#living()
-    const room = (this.#bytes.length - recordsAt) * 0.75
-    let left = living.reduce((sum, at) => sum + this.#sizeAt(at), 0)
-    if (left > room) Atomics.add(this.#words, word.losses, 1)
-    this.#words.fill(0, word.end)
+    const neededBytes = living.reduce((sum, at) => sum + this.#sizeAt(at), -this.#keptBytesMax)
+    const excessBytes = neededBytes > 0 ? this.#excessOf(living) : new Map<string, number>()
+    if (isSafe && neededBytes > 0 && (excessBytes.get(group) ?? 0) + bytes > 0) {
+      this.#refusal = { group, untilMs: nowMs + refusalMs }
+      return false
+    }
+    this.#compact(neededBytes > 0 ? this.#evict(living, planEviction(excessBytes, neededBytes)) : living)
+    return true
+  }
+
+  #excessOf(living: readonly number[]): Map<string, number> {
+    const excessBytes = new Map([...(this.#options.sizes ?? [])].map(([group, size]) => [group, -size]))
     for (const at of living) {
-      const size = this.#sizeAt(at)
-      if (left > room) {
-        left -= size
-      } else {
-        this.#bytes.copyWithin(this.#end, at, at + size)
-        this.#link(this.#end)
-      }
+      const group = this.#groupAt(at)
+      excessBytes.set(group, (excessBytes.get(group) ?? 0) + this.#sizeAt(at))
+    }
+    return excessBytes
+  }
+
+  /** Returns the records that stay. */
+  #evict(living: readonly number[], dueBytes: Map<string, number>): number[] {
+    const evicted = new Map<string, number>()
+    const kept = living.filter((at) => {
+      const group = this.#groupAt(at)
+      const due = dueBytes.get(group) ?? 0
+      if (due <= 0) return true
+      dueBytes.set(group, due - this.#sizeAt(at))
+      evicted.set(group, (evicted.get(group) ?? 0) + 1)
+      return false
+    })
+    Atomics.add(this.#words, word.losses, 1)
+    for (const [group, entries] of evicted) this.#options.onEvicted?.(group, entries)
+    return kept
+  }
+
+  #compact(kept: readonly number[]): void {
+    this.#words.fill(0, word.end)
+    for (const at of kept) {
+      this.#bytes.copyWithin(this.#end, at, at + this.#sizeAt(at))
+      this.#link(this.#end)
     }
   }
 
   #living(): number[] {
     const living: number[] = []
-    for (let at = recordsAt; at < this.#end; at += this.#sizeAt(at)) if (this.#isAlive(at)) living.push(at)
+    for (let at = this.#recordsAt; at < this.#end; at += this.#sizeAt(at))
+      if (this.#isAlive(at)) living.push(at)
     return living
   }
 
   get #end(): number {
-    return this.#words[word.end] || recordsAt
+    return this.#words[word.end] || this.#recordsAt
   }
 
   #isAlive(at: number): boolean {
@@ -180,11 +256,19 @@ export class SharedDictionary {
     return field.key + this.#read(at, 'keyBytes') + this.#read(at, 'valueBytes')
   }
 
+  #groupAt(at: number): string {
+    return groupOf(this.#keyAt(at))
+  }
+
+  #bucketAt(key: string): number {
+    return (word.firstBucket + (crc32(key) % this.#bucketCount)) * 4
+  }
+
   #read(at: number, name: keyof typeof field): number {
     return this.#bytes.readInt32LE(at + field[name])
   }
 }
 
-function bucketAt(key: string): number {
-  return (word.firstBucket + (crc32(key) % bucketCount)) * 4
+function groupOf(key: string): string {
+  return key.slice(0, Math.max(0, key.indexOf('\0')))
 }

@@ -462,6 +462,11 @@ export const familyGroups: readonly FamilyGroup[] = [
         ({ plugins }) => plugins.timersRefused,
       ),
       counter(
+        'plugin_shared_evictions_total',
+        'Unexpired `ngx.shared` entries that were evicted because the shared memory was full.',
+        ({ plugins }) => plugins.sharedEvictions,
+      ),
+      counter(
         'plugin_unhandled_errors_total',
         'Unhandled promise rejections in custom plugins, and exceptions thrown in their timers and ' +
           'listeners.',

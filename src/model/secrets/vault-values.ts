@@ -43,6 +43,12 @@ export function embeddedValuesOf(filled: JsonObject): EmbeddedValue[] {
   return [...own, ...Object.values(filled).filter(isObject).flatMap(embeddedValuesOf)]
 }
 
+/** Returns the texts of `filled` that come from vaults. */
+export function vaultValuesOf(filled: JsonObject): string[] {
+  const written = writtenFormOf(filled)
+  return written ? [...new Set(stringsIn(filled)).difference(new Set(stringsIn(written)))] : []
+}
+
 /** Returns the record from which `withVaultValues` has made `filled`; undefined if it has no reference. */
 export function writtenFormOf(filled: object): JsonObject | undefined {
   return writtenForms.get(filled)

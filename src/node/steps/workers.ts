@@ -4,6 +4,7 @@ import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import { CounterQueue } from '../../limits/counters/counter-queue.ts'
 import { UsedUpLimits } from '../../limits/counters/used-up-limits.ts'
 import { listenerSettings, listenersOf } from '../../settings/listeners.ts'
+import { dictionarySizes } from '../../settings/shared-dicts.ts'
 import { listenersOnOnePort } from '../host/ports.ts'
 import { WorkerPool } from '../workers/worker-pool.ts'
 import type { WithAgent } from './agent.ts'
@@ -44,6 +45,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     stallLimitMs: config.worker_timeout,
     answerLimits: () => answerLimits(setup.config['cluster.ack_timeout']),
     responseCacheBytes: config['proxy.response_cache_size'] * 2 ** 20,
+    dictionarySizes: dictionarySizes(config['lua.shared_dicts']),
     apisMax: config['metrics.apis_max'],
     rowWriter: writer,
     writeLines: node.logs.write,

@@ -10,7 +10,7 @@ import { type Listener, nameListeners } from '../../base/net/listener.ts'
 import { MemoryLedger } from '../../base/threads/memory-ledger.ts'
 import { SharedCache, sharedCacheBuffer } from '../../base/threads/shared-cache.ts'
 import { SharedCounters, sumArrays } from '../../base/threads/shared-counters.ts'
-import { sharedDictionaryBuffer } from '../../base/threads/shared-dictionary.ts'
+import { sharedDictionaryBuffer, spareDictionaryBytes } from '../../base/threads/shared-dictionary.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { type CacheCounters, cacheCounterNames } from '../../catalog/cache/cache.ts'
@@ -56,6 +56,8 @@ export interface WorkerPoolOptions {
   readonly writeLines: WriteLines
   /** Memory for the responses of proxy-cache. */
   readonly responseCacheBytes: number
+  /** See `LuaOptions.sharedSizes`. */
+  readonly dictionarySizes: ReadonlyMap<string, number>
   /** Number of APIs with their own metrics, and of routes, and of services. */
   readonly apisMax: number
   /** Time that a worker may block before it is replaced; 0 for no limit. */
@@ -125,7 +127,7 @@ export class WorkerPool {
   readonly #localCounters = localCountersBuffer()
   readonly #retryBudget = retryBudgetBuffer()
   readonly #responseCache: SharedArrayBuffer
-  readonly #luaMemory = sharedDictionaryBuffer()
+  readonly #luaMemory: WorkerSetup['luaMemory']
   /** Responses that proxy-cache stores, shared by all workers. */
   readonly responseCache: SharedCache
   /** Takes an invalidation of that cache to the other nodes. A feature sets it. */
@@ -150,6 +152,9 @@ export class WorkerPool {
     this.#options = options
     this.#responseCache = sharedCacheBuffer(options.responseCacheBytes)
     this.responseCache = new SharedCache(this.#responseCache)
+    const sharedSizes = options.dictionarySizes
+    const luaBytes = sharedSizes.values().reduce((sum, size) => sum + size, spareDictionaryBytes)
+    this.#luaMemory = { sharedMemory: sharedDictionaryBuffer(luaBytes), sharedSizes }
     this.#proxy = options.setup.proxy
     this.#listeners = [
       ...options.listen,

@@ -83,7 +83,10 @@ export interface WorkerSetup {
   /** See base/threads/shared-cache.ts. */
   readonly responseCache: SharedArrayBuffer
   /** For `ngx.shared`, see base/threads/shared-dictionary.ts. */
-  readonly luaMemory: SharedArrayBuffer
+  readonly luaMemory: {
+    readonly sharedMemory: SharedArrayBuffer
+    readonly sharedSizes: ReadonlyMap<string, number>
+  }
   /** The running plugin and its request, see proxy/pipeline/plugin-activity-tracker.ts. */
   readonly pluginActivity: SharedArrayBuffer
   /** Limit of its own cache (L1), in estimated bytes. */

@@ -64,6 +64,8 @@ export interface LuaOptions {
   readonly heldBytesMax: number
   /** See base/threads/shared-dictionary.ts. */
   readonly sharedMemory: SharedArrayBuffer
+  /** By name, the bytes of `sharedMemory` that are reserved for a dictionary of `ngx.shared`. */
+  readonly sharedSizes?: ReadonlyMap<string, number>
   /** This thread's number from 0, and the number of workers. Default: the only worker. */
   readonly worker?: { readonly id: number; readonly count: number }
 }

@@ -10,6 +10,7 @@ export const pluginCounterNames = [
   'recordsQueued',
   'recordsDropped',
   'timersRefused',
+  'sharedEvictions',
   'unhandledErrors',
 ] as const
 

@@ -93,7 +93,6 @@ export const differingDirectives: Record<string, Row> = {
     'LUA_SOCKET_CONNECT_TIMEOUT LUA_SOCKET_SEND_TIMEOUT LUA_SOCKET_READ_TIMEOUT',
     difference('calls from Lua use the default timeouts unless the code sets its own'),
   ),
-  LUA_SHARED_DICT: difference('all ngx.shared dictionaries share 8 MB, and their oldest entries are evicted'),
   HTTP2: difference('proxy.http2 controls whether clients can use HTTP/2'),
   BROTLI: difference('only the compression plugin sends Brotli', oneOf('off')),
 }

@@ -1,5 +1,6 @@
 // The directives that Kong injects into nginx: `KONG_NGINX_PROXY_DENY` is `deny` in the block of the proxy.
 import type { SettingName } from '../settings.ts'
+import { sharedDictForm } from '../shared-dicts.ts'
 import { differingDirectives, differingStreamDirectives, differingWorkerDirectives } from './differences.ts'
 import { gzipDirectives } from './gzip-rows.ts'
 import { harmlessDirectives } from './harmless-directives.ts'
@@ -46,6 +47,7 @@ export const proxyDirectives: Record<string, Row> = {
     ...trustedAuthorities,
     help: 'It is read in the same way as the variable of the same name.',
   },
+  LUA_SHARED_DICT: withFollowers(translated(['lua.shared_dicts'], '', sharedDicts)),
   PROXY_SSL_VERIFY: flag('proxy.upstream_verify', 'Unlike in Kong, the default is `on`.'),
   PROXY_SSL_TRUSTED_CERTIFICATE: setting('proxy.upstream_certificate_authority'),
 }
@@ -89,7 +91,8 @@ export const commonDirectives: Record<string, Row> = {
   ...each(
     `SENDFILE TCP_NODELAY TCP_NOPUSH KEEPALIVE SERVER_TOKENS LOG_FORMAT ACCESS_LOG ERROR_LOG MAP PROXY_BUFFERS
      PROXY_MAX_TEMP_FILE_SIZE LUA_REGEX_MATCH_LIMIT LUA_REGEX_CACHE_MAX_ENTRIES LUA_MAX_RUNNING_TIMERS
-     LUA_MAX_PENDING_TIMERS LUA_CODE_CACHE LUA_PACKAGE_PATH LUA_PACKAGE_CPATH OUTPUT_BUFFERS PROXY_TEMP_FILE_WRITE_SIZE`,
+     LUA_MAX_PENDING_TIMERS LUA_CODE_CACHE LUA_PACKAGE_PATH LUA_PACKAGE_CPATH OUTPUT_BUFFERS PROXY_TEMP_FILE_WRITE_SIZE
+     LUA_SHARED_DICT`,
     tuning,
   ),
 }
@@ -157,6 +160,15 @@ function withFollowers(row: Row): Row {
     return outcomes.find(({ refusal }) => refusal) ?? row.translate(text, context)
   }
   return { ...row, translate }
+}
+
+/** Kong has one variable for the directive, so further ones follow as `a 1m; lua_shared_dict b 2m`. */
+function sharedDicts(text: string): Outcome {
+  const entries = `lua_shared_dict ${text}`.split(';').flatMap((statement) => {
+    const [directive, ...values] = wordsOf(statement)
+    return directive === 'lua_shared_dict' ? values.join(' ') : []
+  })
+  return { texts: { 'lua.shared_dicts': entries.filter((entry) => sharedDictForm.test(entry)).join(',') } }
 }
 
 const proxyProtocol = translated(['stream_proxy_protocol'], '', (text) =>

@@ -196,6 +196,15 @@ export const nodeSettings = {
     guard: true,
     help: 'Maximum memory that Lua can use in each worker. A request that needs more fails with a 500.',
   },
+  'lua.shared_dicts': {
+    type: 'list',
+    default: [],
+    items: 'shared-dict',
+    help:
+      'The sizes of `ngx.shared` dictionaries, such as `bans 50m`. No entry is evicted from a dictionary ' +
+      'that stays within its size. All dictionaries also share 8 MB. The sizes are reduced ' +
+      'proportionally if they add up to more than 512 MB or a quarter of the memory limit.',
+  },
   memory_cache_size: {
     type: 'number',
     defaultText: '128 MB; in a container with less than 960 MB, (its limit − 192 MB) / 6, down to 8 MB',

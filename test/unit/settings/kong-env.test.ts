@@ -6,6 +6,8 @@ import { poolLimitsOf } from '../../../src/node/host/network-options.ts'
 import { isDbless, type LoadedConfig, loadConfig, maskConfiguration } from '../../../src/settings/config.ts'
 import { ConfigurationInvalid, describeFaults } from '../../../src/settings/errors.ts'
 import { kongVariables, translateVariables } from '../../../src/settings/kong-env/kong-env.ts'
+import { dictionaryWarnings } from '../../../src/settings/memory-plan.ts'
+import { dictionarySizes } from '../../../src/settings/shared-dicts.ts'
 
 type Variables = Record<string, string>
 
@@ -632,13 +634,28 @@ describe("Kong's variables", () => {
       KONG_NGINX_PROXY_PROXY_REDIRECT: 'off',
       KONG_NGINX_HTTP_LOG_NOT_FOUND: 'off',
       KONG_NGINX_HTTP_GEO: '$a { default 1; }',
-      KONG_NGINX_HTTP_LUA_SHARED_DICT: 'a 1m; lua_shared_dict b 2m',
+      KONG_NGINX_STREAM_LUA_SHARED_DICT: 'a 1m; lua_shared_dict b 2m',
       KONG_NGINX_HTTP_LOG_FORMAT: `json '{"a": "$status"}; deny'`,
       KONG_NGINX_PROXY_SET: '$a 1',
       KONG_NGINX_PROXY_PROXY_PASS_REQUEST_HEADERS: 'on',
       KONG_NGINX_ADMIN_SSL_CLIENT_CERTIFICATE: '/ca.crt',
     }
     expect(await configOf(harmless)).to.deep.equal(await configOf({}))
+  })
+
+  it('lead from lua_shared_dict to the sizes of dictionaries, which must fit the memory', async () => {
+    const config = await configOf({ KONG_NGINX_HTTP_LUA_SHARED_DICT: 'bans  96m; lua_shared_dict b 32768K;' })
+    const mb = 2 ** 20
+    const sizesIn = (limitMb: number) => [...dictionarySizes(config['lua.shared_dicts'], limitMb * mb)]
+    expect(sizesIn(1024)).to.deep.equal([
+      ['bans', 96 * mb],
+      ['b', 32 * mb],
+    ])
+    expect(sizesIn(256)).to.deep.equal([
+      ['bans', 48 * mb],
+      ['b', 16 * mb],
+    ])
+    expect(dictionaryWarnings(config['lua.shared_dicts'], 256 * mb)[0]?.reason).to.include('50%')
   })
 
   it('lead from proxy_next_upstream and its limits to the settings for retries', async () => {

@@ -167,15 +167,23 @@ export function challengeHeader(
 
 export const unauthorized = 'Unauthorized'
 
-const accepted = new PerRequest<{ readonly credential: Row; readonly table: Table | undefined }>()
+/** A credential as it is stored. */
+export interface Accepted {
+  readonly credential: Row
+  /** Undefined for a user of a directory. */
+  readonly table: Table | undefined
+}
 
-/**
- * Returns the table that has `request.credential`; undefined if a directory, a session or a custom plugin has
- * set that.
- */
-export function credentialTableOf(request: PluginRequest): Table | undefined {
+const accepted = new PerRequest<Accepted>()
+
+export function noteAccepted(request: PluginRequest, origin: Accepted): void {
+  accepted.set(request, origin)
+}
+
+/** Returns the origin of `request.credential`; undefined if a session or a custom plugin has made that. */
+export function originOfCredential(request: PluginRequest): Accepted | undefined {
   const found = accepted.get(request)
-  return found?.credential.id === request.credential?.id ? found?.table : undefined
+  return found?.credential.id === request.credential?.id ? found : undefined
 }
 
 export function hasExpired({ expires_at }: Row, nowMs: number): boolean {

@@ -120,7 +120,12 @@ export class Background {
     const context = new PdkContext(thread, owner, 'timer', undefined, runtime)
     context.pluginId = pluginId
     context.warmup = warmup
-    context.timer = { isOver, tables: new Map(), leaveWarmup: (how) => warmup?.remove(callback, how) }
+    context.timer = {
+      isOver,
+      tables: new Map(),
+      leaveWarmup: (how) => warmup?.remove(callback, how),
+      onCallEnded: () => warmup?.onCallEnded(callback),
+    }
     if (isOfRequest) this.#backlog.add(context)
     try {
       return await context.call(fn, [argument])

@@ -3,6 +3,7 @@ import { once } from '../../../base/packages.ts'
 import { luaLibraries } from '../libraries.ts'
 import { absentMembers } from '../pdk/absent-members.ts'
 import { kongDbLimit } from '../pdk/kong-db.ts'
+import { findEventLack } from '../pdk/kong-events.ts'
 import { validateRegex } from '../pdk/ngx-re.ts'
 import { variableNames } from '../pdk/ngx-variables.ts'
 import { isLogMember, isSetMember } from '../pdk/request-tables.ts'
@@ -63,12 +64,14 @@ const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
 
 const files = /^io\b/
 const credentials = /^kong\.db\.(?:acls|jwt_secrets|\w+auth_credentials|oauth2_(?:credentials|tokens))\b/
+const events = /^kong\.worker_events\b/
 
 /** Only installed plugins have these names, with which they read the node's secrets. */
 const forPlugins: readonly (readonly [path: RegExp, what: string])[] = [
   [/^os\.getenv\b/, 'the environment'],
   [files, 'files'],
   [credentials, 'credentials'],
+  [events, 'events'],
 ]
 
 const declared = once(() => {
@@ -79,7 +82,7 @@ const declared = once(() => {
 
 /** True for a use of the libraries that need snippets to be isolated. */
 export function readsSecrets({ module, names }: Use): boolean {
-  return [files, credentials].some((pattern) => pattern.test(pathOf(module, names)))
+  return [files, credentials, events].some((pattern) => pattern.test(pathOf(module, names)))
 }
 
 export function isReplaceable(module: string): boolean {
@@ -100,7 +103,9 @@ export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack
     const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, around) : undefined)
     const fault = use.regex
       ? validateRegex(use.regex.pattern, use.regex.options, !!around.hasModule)
-      : validateWrite(use)
+      : use.event
+        ? findEventLack(use.event.source, use.event.name)
+        : validateWrite(use)
     // Only plugins have modules of their own.
     const refusal = around.hasModule ? undefined : findRefusal(use)
     const message = refusal ?? (name === undefined || defined.has(name) ? fault : describeLack(name))
@@ -131,7 +136,9 @@ function findUnsetMember({ module, names }: Use): string | undefined {
   return path === undefined || isSetMember(path) ? undefined : path
 }
 
-function isNeeded({ kind, module = '' }: Use): boolean {
+function isNeeded({ kind, module = '', names, isTested }: Use): boolean {
+  // Libraries differ between versions, so code tests their members. Kong's own are always there.
+  if (isTested && module !== '' && names.length > 0) return false
   return kind === 'read' || (kind === 'try' && modulesOfKong.test(module))
 }
 

@@ -16,6 +16,10 @@ export interface Use extends Reference {
   readonly regex?: { readonly pattern: string; readonly options: string }
   /** True for a call of `io.open` with a literal mode that writes. */
   readonly writesFile?: boolean
+  /** Set for a call of `kong.worker_events.register` whose source is a literal. */
+  readonly event?: { readonly source: string; readonly name: string | undefined }
+  /** True if an `if` tests the name first, so that the code can do without it. */
+  readonly isTested?: boolean
 }
 
 /** Returns the uses in the order of the text. Names that are computed at run time are not found. */
@@ -31,6 +35,8 @@ type Scope = Map<string, Reference | undefined>
 class UseFinder {
   readonly uses: Use[] = []
   readonly #scopes: Scope[] = []
+  /** The names that the enclosing conditions test. */
+  readonly #tested: string[] = []
 
   visit(node: Node): void {
     const reference = this.#referenceOf(node)
@@ -63,6 +69,14 @@ class UseFinder {
         this.#visitAll(node.iterators)
         this.#visitBlock(node.body, node.variables)
         break
+      case 'IfClause':
+      case 'ElseifClause': {
+        const tested = this.#testedBy(node.condition)
+        this.#tested.push(...tested)
+        this.#visitChildren(node)
+        this.#tested.length -= tested.length
+        break
+      }
       case 'RepeatStatement':
         this.#visitBlock([...node.body, node.condition])
         break
@@ -90,14 +104,26 @@ class UseFinder {
     }
   }
 
+  #testedBy(condition: Expression): string[] {
+    if (condition.type === 'LogicalExpression' && condition.operator === 'and')
+      return [condition.left, condition.right].flatMap((part) => this.#testedBy(part))
+    const reference = this.#referenceOf(condition)
+    return reference ? [pathOf(reference)] : []
+  }
+
   /** Adds a use for the literal arguments that Troop may refuse. */
   #addCall(call: CallExpression): void {
     const callee = this.#referenceOf(call.base)
     const second = textOf(call.arguments[1])
     if (!callee || second === undefined) return
-    const path = [callee.module ?? [], callee.names].flat().join('.')
+    const path = pathOf(callee)
     const use = { ...callee, line: call.loc?.start.line ?? 0, kind: 'read' } as const
     if (path === 'io.open') this.uses.push({ ...use, writesFile: /[wa+]/.test(second) })
+    if (path === 'kong.worker_events.register') {
+      const [, , ...events] = call.arguments
+      const names = events.length > 0 ? events.flatMap((event) => textOf(event) ?? []) : [undefined]
+      for (const name of names) this.uses.push({ ...use, event: { source: second, name } })
+    }
     if (!/^ngx\.re\.\w+$/.test(path)) return
     const options = textOf(call.arguments[path.endsWith('sub') ? 3 : 2]) ?? ''
     this.uses.push({ ...use, regex: { pattern: second, options } })
@@ -126,7 +152,8 @@ class UseFinder {
   }
 
   #add(reference: Reference, node: Node, kind: Use['kind']): void {
-    this.uses.push({ ...reference, line: node.loc?.start.line ?? 0, kind })
+    const isTested = this.#tested.includes(pathOf(reference))
+    this.uses.push({ ...reference, line: node.loc?.start.line ?? 0, kind, ...(isTested && { isTested }) })
   }
 
   #scopeOf(name: string): Scope | undefined {
@@ -166,6 +193,10 @@ class UseFinder {
     const reference = this.#referenceOf(node)
     return reference?.module === undefined && reference?.names.join('.') === name
   }
+}
+
+function pathOf({ module, names }: Reference): string {
+  return [module ?? [], names].flat().join('.')
 }
 
 function memberOf(table: Reference | undefined, name: string | undefined): Reference | undefined {

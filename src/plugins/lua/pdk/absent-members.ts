@@ -9,7 +9,7 @@ export const absentMembers: Readonly<Record<string, readonly string[]>> = {
   ],
   'Lua does not run for TCP connections': ['kong.service.request.disable_tls'],
   "Lua does not run between a request's retries": ['kong.service.set_target_retry_callback'],
-  'Lua does not receive events': [
+  'Lua receives only the events of consumers and credentials': [
     'kong.cluster_events',
     'kong.worker_events.post',
     'kong.worker_events.post_local',

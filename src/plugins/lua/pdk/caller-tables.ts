@@ -2,9 +2,13 @@
 // can change after it has assigned or read them. So a request keeps each table, and `settle` copies the
 // changes to the request for later plugins.
 import { isDeepStrictEqual } from 'node:util'
+import QuickLRU from 'quick-lru'
 import { isObject, type Row } from '../../../base/json.ts'
+import { memoize } from '../../../base/memoize.ts'
 import { loggedRow } from '../../../model/logged-row.ts'
+import type { Table } from '../../../model/tables/define.ts'
 import type { PluginRequest } from '../../api/request.ts'
+import { type Accepted, noteAccepted } from '../../kit/auth/authenticator.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
 import { fromData, type HostValue, type LuaRef, LuaTable, toData } from '../runtime/values.ts'
@@ -24,6 +28,15 @@ interface Kept {
   value: Row | readonly string[] | null
   /** The content of a row's table at that time. Undefined for a table that Lua has just assigned. */
   content?: unknown
+}
+
+/** Lua can keep a credential for later requests, so its runtime remembers the last ones that it has used. */
+const originsMax = 5000
+const originsIn = memoize((_runtime: TableRuntime) => new QuickLRU<string, Accepted>({ maxSize: originsMax }))
+
+/** Records that Lua has read a credential, so that a session which it starts ends with that credential. */
+export function noteOrigin(runtime: TableRuntime, credential: Row, table: Table): void {
+  originsIn(runtime).set(String(credential.id), { credential, table })
 }
 
 export class CallerTables {
@@ -80,6 +93,8 @@ export class CallerTables {
     if (row && part === 'consumer' && typeof row.id !== 'string')
       throw new LuaFault('consumer must have an id')
     this.#request[part] = row
+    const origin = part === 'credential' && row && originsIn(this.#runtime).get(String(row.id))
+    if (origin) noteAccepted(this.#request, origin)
     Object.assign(kept, { value: row, content })
   }
 

@@ -2,6 +2,7 @@
 // receives it.
 import type { Clock } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
+import { longestFirst } from '../../../base/secret-text.ts'
 import type { SharedDictionary } from '../../../base/threads/shared-dictionary.ts'
 import type { LuaOptions } from '../../api/host.ts'
 import type { NodeHost } from '../../api/shipped.ts'
@@ -13,6 +14,7 @@ import type { LuaRuntime } from '../runtime/runtime.ts'
 import type { HostValue, LuaRef, LuaValue } from '../runtime/values.ts'
 import type { CallerTables } from './caller-tables.ts'
 import type { RequestState } from './request-state.ts'
+import type { RowEvents } from './row-events.ts'
 
 export type RequestPhase = 'rewrite' | 'access' | 'response' | 'header_filter' | 'body_filter' | 'log'
 export type LuaPhase = RequestPhase | 'init_worker' | 'configure' | 'timer'
@@ -27,15 +29,22 @@ export interface LuaOwner {
    * restricts.
    */
   readonly modules?: ((name: string) => { source: string; chunk: string } | undefined) | undefined
+  /** Returns the spellings of the vault values in one configuration, or in all if the id is undefined. */
+  readonly secretsOf?: ((pluginId: string | undefined) => readonly string[] | undefined) | undefined
 }
 
 export interface ThreadServices {
   readonly host: ModuleHost &
     Pick<NodeHost, 'nodeId' | 'hasUpstream' | 'publicPorts' | 'errorTemplates' | 'pluginCounters'> &
-    Pick<NodeHost, 'trusts' | 'readVault' | 'kongConfiguration' | 'clusterId' | 'connectionCounts' | 'tables'>
+    Pick<
+      NodeHost,
+      'trusts' | 'readVault' | 'kongConfiguration' | 'clusterId' | 'connectionCounts' | 'tables'
+    > &
+    Pick<NodeHost, 'watchRows' | 'retired'>
   readonly options: LuaOptions
   readonly dictionary: SharedDictionary
   readonly runtime: LuaRuntime<PdkContext>
+  eventsOf(runtime: LuaRuntime<PdkContext>): RowEvents
 }
 
 export const beforeUpstream: readonly LuaPhase[] = ['rewrite', 'access']
@@ -63,7 +72,12 @@ export class PdkContext implements ModuleContext {
   pluginId: string | undefined
   /** A call in the phase `timer` has its own `ngx.ctx`, and can wait until its plugin stops. */
   timer:
-    | { readonly tables: Map<string, LuaRef>; isOver(): boolean; leaveWarmup(how?: EarlyEnd): void }
+    | {
+        readonly tables: Map<string, LuaRef>
+        isOver(): boolean
+        leaveWarmup(how?: EarlyEnd): void
+        readonly onCallEnded?: () => void
+      }
     | undefined
 
   constructor(
@@ -94,7 +108,8 @@ export class PdkContext implements ModuleContext {
 
   /** The runtime keeps these out of its errors. */
   get secrets(): readonly string[] | undefined {
-    return this.state?.request.secrets
+    const [ofRequest, ofConfig] = [this.state?.request.secrets, this.owner.secretsOf?.(this.pluginId)]
+    return ofRequest && ofConfig ? longestFirst([...ofRequest, ...ofConfig]) : (ofRequest ?? ofConfig)
   }
 
   /** `response` can wait for every response but a switch of protocols, whose head goes out at once. */
@@ -112,7 +127,9 @@ export class PdkContext implements ModuleContext {
 
   once<T>(call: CallIdentity, start: () => Promise<T>): Promise<T> {
     this.requireWaiting()
-    return this.state?.calls?.once(call, start) ?? start()
+    const result = this.state?.calls?.once(call, start) ?? start()
+    if (this.warmup && this.timer?.onCallEnded) result.then(this.timer.onCallEnded, () => undefined)
+    return result
   }
 
   requireWaiting(): void {

@@ -2,10 +2,12 @@
 // memory that the node's workers share, and a value counts only as long as the marks have not changed since
 // its load began.
 //
-// No change of a row reaches this cache, so a deleted consumer would stay in it. Therefore it does not store
-// the result of a callback that has looked up a row, found or not, also within the callback of another entry.
+// A write outdates only the keys that `cache_key` makes, so a deleted consumer would stay under another key.
+// Therefore the cache does not store the result of a callback that has looked up a row, found or not, also
+// within the callback of another entry.
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { PdkContext } from './context.ts'
+import { readableEntities } from './kong-db.ts'
 
 /** The cache has two generations of this size. A value that is not read during one of them is dropped. */
 const generationSize = 5000
@@ -18,11 +20,19 @@ const snippetCache = { name: 'snippets', ttl: 30, nilTtl: 5 }
 const pluginCache = { name: 'plugins', ttl: 0, nilTtl: 0 }
 const cacheOf = ({ modules }: PdkContext) => (modules ? pluginCache : snippetCache)
 
-const purgesOf = (context: PdkContext) => `cache purges ${cacheOf(context).name}`
-const markOf = (key: unknown) => `cache key ${String(key).slice(0, 1000)}`
+const purgesOf = (context: PdkContext) => `purges ${cacheOf(context).name}`
+const markOf = (key: unknown) => `key ${String(key).slice(0, 1000)}`
+/** The marks have no group, so no name of `ngx.shared` reaches them. */
+const markKeyOf = (mark: string) => mark.replaceAll('\0', ' ')
+
+/** Matches the results of `cache_key` in kong-db.lua. */
+const rowKey = /^\w+ (\w+):.*:::::$/s
 
 function setMark({ thread, host }: PdkContext, name: string): void {
-  thread.dictionary.update(name, () => ({ value: host.random.hex(8), expiresAt: Number.POSITIVE_INFINITY }))
+  thread.dictionary.update(markKeyOf(name), () => ({
+    value: host.random.hex(8),
+    expiresAt: Number.POSITIVE_INFINITY,
+  }))
 }
 
 export const kongCache: LuaLibrary<PdkContext> = {
@@ -32,8 +42,11 @@ export const kongCache: LuaLibrary<PdkContext> = {
     seconds: ({ clock }) => clock.monotonic() / 1000,
     // A full dictionary can evict a mark. `losses` changes then, so the invalidated value stays invalid.
     marks(context, key) {
-      const { dictionary } = context.thread
-      return `${dictionary.losses} ${dictionary.get(purgesOf(context))?.value} ${dictionary.get(markOf(key))?.value}`
+      const { thread, runtime } = context
+      const read = (mark: string) => thread.dictionary.get(markKeyOf(mark))?.value
+      const [, entity = ''] = rowKey.exec(String(key)) ?? []
+      const version = readableEntities.includes(entity) && thread.eventsOf(runtime).versionOf(entity)
+      return `${thread.dictionary.losses} ${read(purgesOf(context))} ${read(markOf(key))} ${version}`
     },
     row_lookups: ({ rowLookups }) => rowLookups,
     cache_name: (context) => cacheOf(context).name,

@@ -1,9 +1,9 @@
-// `kong.db`, which only reads consumers and credentials, and the events with which plugins in Kong follow
-// their changes.
+// `kong.db`, which only reads consumers and credentials.
 import type { Json, Row } from '../../../base/json.ts'
 import { findUnusableCredential, secretColumns } from '../../../model/secrets/unusable-secrets.ts'
+import type { VaultValue } from '../../../model/secrets/vault-values.ts'
 import { gatewayTables } from '../../../model/stored.ts'
-import { lookupBy, type Table } from '../../../model/tables/define.ts'
+import { lookupBy } from '../../../model/tables/define.ts'
 import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
 import { isUuid } from '../../../model/tables/uuid.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
@@ -13,9 +13,8 @@ import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts
 import type { HostValue } from '../runtime/values.ts'
 import { toText } from '../strings.ts'
 import { text } from './arguments.ts'
-import { tableOfRow } from './caller-tables.ts'
+import { noteOrigin, tableOfRow } from './caller-tables.ts'
 import { type PdkContext, withRequest } from './context.ts'
-import { writeLog } from './kong-log.ts'
 
 const { consumers } = gatewayTables
 
@@ -30,6 +29,8 @@ const keysOfEntities = {
   oauth2_credentials: ['id', 'client_id'],
   oauth2_tokens: ['access_token'],
 }
+
+export const readableEntities = Object.keys(keysOfEntities)
 
 const methodsById: Readonly<Record<string, string>> = { id: 'select', consumer: 'each_for_consumer' }
 
@@ -71,18 +72,6 @@ function entityLibrary(entity: string, keys: readonly string[]): LuaLibrary<PdkC
   }
 }
 
-/** Plugins ask for the events of these rows to clear `kong.cache`, which holds no rows in Troop. */
-export const kongWorkerEvents: LuaLibrary<PdkContext> = {
-  name: 'kong.worker_events',
-  kind: 'global',
-  functions: {
-    register(context, _callback, source, event) {
-      if (source === 'crud' && Object.hasOwn(keysOfEntities, String(event).replace(/:.*/, ''))) return
-      writeLog(context, 'warn', ['Troop never calls the handler of the worker event ', source, ' ', event])
-    },
-  },
-}
-
 /** Returns the consumer as a table, or nil. Each lookup counts, so that `kong.cache` skips its result. */
 export function findConsumer(
   context: PdkContext,
@@ -112,21 +101,30 @@ function findCredential(
   const table = context.host.tables?.find(({ name }) => name === `gateway_${entity}`)
   if (!tools || !table) throw new LuaFault('Troop cannot load a credential for this request')
   const lookup = lookupBy(table, field)
-  const convert = (row: Row | null) => (row ? tableOfCredential(context, table, row) : undefined)
+  const convert = (row: Row | null) => {
+    if (!row || hasExpired(row, context.clock.now())) return undefined
+    if (findUnusableCredential(table.name, row, readerOf(context)))
+      throw new Refusal(503, 'A credential is not available')
+    if (!lookup.many && row.consumer) noteOrigin(context.runtime, row, table)
+    return tableOfEntity(context, entity, row)
+  }
   return lookup.many
     ? andThen(tools.catalog.many(table, lookup, value), (rows) => rows.map(convert))
     : andThen(tools.catalog.one(table, lookup, value), convert)
 }
 
 /** The text of a vault reference must never serve as the secret. */
-function tableOfCredential({ host, clock }: PdkContext, { name }: Table, row: Row): HostValue {
-  if (hasExpired(row, clock.now())) return undefined
-  const read = host.readVault ?? (() => ({ variable: undefined, value: undefined }))
-  if (findUnusableCredential(name, row, read)) throw new Refusal(503, 'A credential is not available')
+export function tableOfEntity(context: PdkContext, entity: string, row: Row | null): HostValue {
+  if (!row) return undefined
   const { expires_at: expiresAt, ...shown }: Record<string, Json> = row
-  if (expiresAt) shown.ttl = Math.ceil((Number(expiresAt) - clock.now()) / 1000)
+  if (expiresAt) shown.ttl = Math.ceil((Number(expiresAt) - context.clock.now()) / 1000)
   if (shown.credential) shown.credential = { id: shown.credential }
-  for (const column of secretColumns[name.replace('gateway_', '')] ?? [])
-    if (isMeantAsReference(shown[column])) shown[column] = read(String(shown[column])).value ?? null
+  for (const column of secretColumns[entity] ?? [])
+    if (isMeantAsReference(shown[column]))
+      shown[column] = readerOf(context)(String(shown[column])).value ?? null
   return tableOfRow(shown)
+}
+
+function readerOf({ host }: PdkContext): (reference: string) => VaultValue {
+  return host.readVault ?? (() => ({ variable: undefined, value: undefined }))
 }

@@ -2,6 +2,7 @@
 // record.
 import { isObject, type Json, type JsonObject, memberAt } from '../../../base/json.ts'
 import type { LogLevel } from '../../../base/logs/log-threshold.ts'
+import { withoutSecrets } from '../../../base/secret-text.ts'
 import type { LogRecord } from '../../api/request.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
@@ -29,7 +30,8 @@ const messageBytesMax = 4096
 
 export function writeLog(context: PdkContext, level: LogLevel, parts: readonly LuaValue[]): void {
   const { owner, host, phase, state } = context
-  const message = toText(parts.map(shown).join('').slice(0, messageBytesMax))
+  const whole = toText(parts.map(shown).join('').slice(0, messageBytesMax))
+  const message = withoutSecrets(whole, { secrets: owner.secretsOf?.(context.pluginId) })
   const fields = { message, phase, route: state?.request.route?.id, requestId: state?.request.id }
   const logger = owner.logger ?? host.logger
   logger[level]('Lua wrote a message', fields)

@@ -4,12 +4,14 @@ import { SharedDictionary, sharedDictionaryBuffer } from '../../../base/threads/
 import type { LuaOptions } from '../../api/host.ts'
 import type { LogRecord, PluginRequest } from '../../api/request.ts'
 import type { NodeHost } from '../../api/shipped.ts'
+import { FailureLog } from '../../kit/failure-log.ts'
 import { renewBackgrounds, shedBackground } from '../background/background.ts'
 import { luaLibraries } from '../libraries.ts'
 import { defaultBounds } from '../runtime/budget.ts'
 import { LuaRuntime } from '../runtime/runtime.ts'
 import { type LuaOwner, type LuaPhase, PdkContext, type ThreadServices } from './context.ts'
 import { stateOf } from './request-state.ts'
+import { RowEvents } from './row-events.ts'
 
 export type LuaHost = ThreadServices['host']
 
@@ -26,19 +28,44 @@ export class LuaThread implements ThreadServices {
   /** See `RealmOptions`. It must be set before any Lua runs. */
   isolatesSnippets = false
   #runtime: LuaRuntime<PdkContext> | undefined
+  readonly #events = new WeakMap<LuaRuntime<PdkContext>, RowEvents>()
+  /** True once a reload has replaced this thread's plugins. */
+  #isRetired = false
   /** The oldest comes first. */
   #retired: WeakRef<LuaRuntime<PdkContext>>[] = []
 
   constructor(host: LuaHost) {
     this.host = host
     this.options = host.lua ?? defaultOptions()
-    this.dictionary = new SharedDictionary(this.options.sharedMemory, host.clock)
+    const { sharedMemory, sharedSizes: sizes = new Map() } = this.options
+    const log = new FailureLog(host, 'ngx.shared is full, so entries were evicted', (evicted) => ({
+      evicted,
+    }))
+    const onEvicted = (name: string, entries: number) => {
+      host.pluginCounters?.add('sharedEvictions', entries)
+      log.add(entries, `the dictionary ${name || 'of kong.cache'} exceeds its size in lua.shared_dicts`)
+    }
+    this.dictionary = new SharedDictionary(sharedMemory, host.clock, { sizes, onEvicted })
+    void host.retired?.then(() => {
+      this.#isRetired = true
+      if (this.#runtime) this.#events.get(this.#runtime)?.stop()
+    })
+  }
+
+  eventsOf(runtime: LuaRuntime<PdkContext>): RowEvents {
+    let events = this.#events.get(runtime)
+    if (!events) {
+      events = new RowEvents({ host: this.host, restart: (reason) => this.#restart(runtime, reason) })
+      this.#events.set(runtime, events)
+      if (runtime !== this.#runtime || this.#isRetired) events.stop()
+    }
+    return events
   }
 
   /** The runtime is replaced if its memory stays full, so references must be kept by their runtime. */
   get runtime(): LuaRuntime<PdkContext> {
     if (this.#runtime && !this.#runtime.exhausted) return this.#runtime
-    if (this.#runtime) this.#retire(this.#runtime)
+    if (this.#runtime) this.#retire(this.#runtime, 'the memory of Lua stayed full')
     this.#runtime = new LuaRuntime<PdkContext>({
       libraries: luaLibraries,
       clock: this.host.clock,
@@ -56,6 +83,7 @@ export class LuaThread implements ThreadServices {
   /** @throws {Error} if the code is part of a configuration, and `lua.enabled` is false */
   context(owner: LuaOwner, phase: LuaPhase, request?: PluginRequest, record?: LogRecord): PdkContext {
     this.requireEnabled(owner)
+    if (this.#runtime) this.#events.get(this.#runtime)?.deliver()
     const state = request && stateOf(request)
     if (state && record) state.record = record
     return new PdkContext(this, owner, phase, state)
@@ -66,9 +94,17 @@ export class LuaThread implements ThreadServices {
       throw new Error('Lua is disabled on this node by the lua.enabled setting')
   }
 
-  #retire(runtime: LuaRuntime<PdkContext>): void {
+  #restart(runtime: LuaRuntime<PdkContext>, reason: string): void {
+    if (runtime !== this.#runtime) return
+    runtime.retire()
+    this.#retire(runtime, `Lua restarts because ${reason}`)
+  }
+
+  #retire(runtime: LuaRuntime<PdkContext>, cause: string): void {
     const logger = this.host.logger.scope('plugins')
-    logger.warn('the memory of Lua stayed full, so its variables and caches start empty')
+    logger.warn(`${cause}, so its variables and caches start empty`)
+    this.#runtime = undefined
+    this.#events.get(runtime)?.stop()
     renewBackgrounds(this)
     this.#retired = [...this.#retired.filter((old) => old.deref()), new WeakRef(runtime)]
     const inUse = this.#retired.flatMap((old) => old.deref() ?? []).filter(({ tenants }) => tenants.size > 0)

@@ -1,4 +1,5 @@
-// `ngx.shared`: dictionaries that all workers of a node share. No dictionary has to be declared.
+// `ngx.shared`: dictionaries that all workers of a node share. Each is a group of one `SharedDictionary`, and
+// none has to be declared.
 import type { DictionaryEntry } from '../../../base/threads/shared-dictionary.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaValue, numberArgument } from '../runtime/values.ts'
@@ -8,7 +9,7 @@ import type { PdkContext, PdkFunction } from './context.ts'
 type Stored = string | number | boolean
 type Method = (context: PdkContext, key: string, ...args: LuaValue[]) => HostResult
 
-const prefixOf = (dictionary: LuaValue) => `shared ${dictionary}\0`
+const prefixOf = (dictionary: LuaValue) => `${dictionary}\0`
 
 /** Makes an internal function that takes the name of the dictionary and a key. */
 function withKey(method: Method): PdkFunction {
@@ -21,8 +22,10 @@ function withKey(method: Method): PdkFunction {
   }
 }
 
-/** @param refusalOf  says why the value is not stored */
-function storing(refusalOf: (exists: boolean, value: LuaValue) => string | false): PdkFunction {
+/** Returns why the value is not stored. */
+type Refuse = (exists: boolean, value: LuaValue) => string | false
+
+function storing(refusalOf: Refuse, isSafe = false): PdkFunction {
   return withKey((context, key, value, seconds, flags) => {
     if (typeof value === 'object') return results(undefined, 'bad value type')
     const { dictionary } = context.thread
@@ -31,11 +34,14 @@ function storing(refusalOf: (exists: boolean, value: LuaValue) => string | false
     if (key.length + (entry?.value.length ?? 0) > dictionary.entryBytesMax)
       return results(false, 'no memory', false)
     let refusal: string | false = false
-    dictionary.update(key, (before) => {
+    const change = (before?: DictionaryEntry) => {
       refusal = refusalOf(before !== undefined, value)
       return refusal ? before : entry
-    })
-    return results(!refusal, refusal || undefined, false)
+    }
+    const { losses } = dictionary
+    if (!isSafe) dictionary.update(key, change)
+    else if (!dictionary.updateSafely(key, change)) refusal = 'no memory'
+    return results(!refusal, refusal || undefined, !isSafe && dictionary.losses !== losses)
   })
 }
 
@@ -54,9 +60,8 @@ const increment: Method = (context, key, step, first, seconds) => {
 }
 
 const set = storing(() => false)
-const add = storing((exists, value) =>
-  value === undefined ? 'attempt to add or replace nil values' : exists && 'exists',
-)
+const refusalOfAdd: Refuse = (exists, value) =>
+  value === undefined ? 'attempt to add or replace nil values' : exists && 'exists'
 
 const methods: Readonly<Record<string, PdkFunction>> = {
   get: withKey(({ thread }, key) => {
@@ -65,9 +70,9 @@ const methods: Readonly<Record<string, PdkFunction>> = {
     return flags ? results(value, flags) : results(value)
   }),
   set,
-  safe_set: set,
-  add,
-  safe_add: add,
+  safe_set: storing(() => false, true),
+  add: storing(refusalOfAdd),
+  safe_add: storing(refusalOfAdd, true),
   replace: storing((exists) => !exists && 'not found'),
   delete: (context, dictionary, key) => set(context, dictionary, key),
   incr: withKey(increment),

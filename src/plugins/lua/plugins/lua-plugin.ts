@@ -6,10 +6,12 @@ import { threadOf } from '../pdk/lua-thread.ts'
 import { luaPhases } from '../pdk/phases.ts'
 import { configsOf } from '../row-config.ts'
 import { namesSentBody } from '../sent-body.ts'
+import { ConfigSecrets } from './config-secrets.ts'
 import { requestPhases } from './handler.ts'
 import { describePlugin, type PluginDescription } from './plugin-description.ts'
 import { PluginLife } from './plugin-life.ts'
 import { PluginSources } from './plugin-sources.ts'
+import { findReplacementFaults } from './replacement-faults.ts'
 
 /** The newest version of each folder, as a thread keeps the modules that it has imported. */
 const loaded = new Map<string, { readonly version: string; readonly plugin: ShippedPlugin }>()
@@ -30,6 +32,7 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
   const { name, priority, schema } = description
   const runsLate = description.phases.some((phase) => latePhases.includes(phase))
   const readsSentBody = runsLate && sources.files.some(({ source }) => namesSentBody(source))
+  const secrets = new ConfigSecrets()
   return Object.freeze({
     name,
     priority,
@@ -48,14 +51,29 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
     checkConfig: () => 'Lua plugins only work with services and routes',
     entities: [],
     migrations: {},
-    configOfRow: (config: JsonObject, row: Row) => configsOf(row)(config),
-    open: (host: NodeHost) => open(host, description, sources),
+    configOfRow(config: JsonObject, row: Row) {
+      secrets.note(String(row.id), config)
+      return configsOf(row)(config)
+    },
+    open: (host: NodeHost) => open(host, description, sources, secrets),
   })
 }
 
-function open(host: NodeHost, description: PluginDescription, sources: PluginSources): ShippedPhases {
+function open(
+  host: NodeHost,
+  description: PluginDescription,
+  sources: PluginSources,
+  secrets: ConfigSecrets,
+): ShippedPhases {
   const { name, phases } = description
-  const owner = { name, logger: host.logger, modules: (module: string) => sources.find(module, name) }
+  const owner = {
+    name,
+    logger: host.logger,
+    modules: (module: string) => sources.find(module, name),
+    secretsOf: (id?: string) => secrets.of(id),
+  }
+  for (const { message } of findReplacementFaults(name, sources))
+    host.logger.warn('a replaced plugin differs from its code', { reason: message })
   threadOf(host).isolatesSnippets ||= sources.readsSecrets
   const life = new PluginLife(host, owner, description)
   const running = luaPhases<JsonObject>(host, {

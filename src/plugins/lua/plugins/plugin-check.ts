@@ -5,6 +5,7 @@ import { describeError, TroopError } from '../../../base/errors.ts'
 import { findLacks } from '../check/lacks.ts'
 import { describePlugin } from './plugin-description.ts'
 import { PluginSources, usesOf } from './plugin-sources.ts'
+import { findReplacementFaults } from './replacement-faults.ts'
 
 export interface PluginReport {
   /** Null if the plugin does not load. */
@@ -29,6 +30,9 @@ const unreadFiles: Readonly<Record<string, string>> = {
   'api.lua': 'Lua plugins cannot add Admin API routes',
 }
 
+/** A copy of one of these plugins keeps the bundled entities and their Admin API routes. */
+const withOwnEntities = ['acl', 'basic-auth', 'hmac-auth', 'jwt', 'key-auth', 'oauth2']
+
 /** lua-resty-session works with cookies. Its other stores would give findings to all its users. */
 const sessionLibrary = /^resty\/session[./]/
 
@@ -40,14 +44,21 @@ export async function checkPlugin(folder: string): Promise<PluginReport> {
     })
   }
   const sources = await PluginSources.read(folder)
-  const findings = [...checkFiles(sources), ...checkUnreadFiles(folder)]
+  const findings = checkFiles(sources)
   try {
     const { name, priority, phases } = describePlugin(sources)
+    const faults = findReplacementFaults(name, sources)
+    findings.push(...checkUnreadFiles(folder, name))
+    findings.push(...faults.map(({ file, message }) => ({ file: file.path, line: null, message })))
     return { plugin: { name, priority, phases }, findings }
   } catch (error) {
     return {
       plugin: null,
-      findings: [...findings, { file: folder, line: null, message: describeError(error) }],
+      findings: [
+        ...findings,
+        ...checkUnreadFiles(folder, basename(folder)),
+        { file: folder, line: null, message: describeError(error) },
+      ],
     }
   }
 }
@@ -67,9 +78,8 @@ function checkFiles(sources: PluginSources): Finding[] {
   )
 }
 
-function checkUnreadFiles(folder: string): Finding[] {
-  const ofJwt = basename(folder) === 'jwt' ? { 'jwt_parser.lua': 'it has its own module with this name' } : {}
-  return Object.entries({ ...unreadFiles, ...ofJwt })
+function checkUnreadFiles(folder: string, plugin: string): Finding[] {
+  return Object.entries(withOwnEntities.includes(plugin) ? {} : unreadFiles)
     .map(([name, reason]) => ({
       file: join(folder, name),
       line: null,

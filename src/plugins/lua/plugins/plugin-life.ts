@@ -155,6 +155,7 @@ export class PluginLife {
     const { logger } = this.#host
     if (how === 'failure')
       logger.error('a startup timer failed, so the plugin may check requests without its data')
+    else if (how === 'loop') logger.info('a startup timer keeps running, so requests no longer wait for it')
     else logger.info('a startup timer began a long sleep, so requests no longer wait for it')
   }
 

@@ -43,6 +43,7 @@ export class LuaRuntime<Context> {
   readonly #clock: Clock
   #collected = { liveBytes: 0, atMs: 0 }
   #isFull = false
+  #isRetired = false
 
   constructor(options: LuaRuntimeOptions<Context>) {
     this.#bounds = { ...defaultBounds, ...options.bounds }
@@ -61,9 +62,17 @@ export class LuaRuntime<Context> {
     this.plugins = once(() => new Realm(this.#machine, newRealm, options, this.snippets))
   }
 
-  /** True if the memory is full of values that are still in use. The owner should then make a new runtime. */
+  /**
+   * True if the memory is full of values that are still in use, or after `retire`. The owner should then make
+   * a new runtime.
+   */
   get exhausted(): boolean {
-    return this.#isFull || this.broken
+    return this.#isFull || this.#isRetired || this.broken
+  }
+
+  /** Lets the runtime end the work that it has begun, and take no more. */
+  retire(): void {
+    this.#isRetired = true
   }
 
   /**

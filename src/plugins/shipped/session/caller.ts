@@ -8,7 +8,7 @@ import { lookupBy } from '../../../model/tables/define.ts'
 import { dependsOnConsumer, isOldHash } from '../../../model/tables/password-hash.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
-import { credentialTableOf, hasExpired } from '../../kit/auth/authenticator.ts'
+import { hasExpired, originOfCredential } from '../../kit/auth/authenticator.ts'
 import type { Caller } from './ticket.ts'
 
 const { consumers } = gatewayTables
@@ -21,12 +21,15 @@ const consumerById = lookupBy(consumers, 'id')
 export function callerOf(request: TypedRequest, secret: string): Caller | undefined {
   const { consumer, credential, authenticatedGroups } = request
   if (!consumer || !credential) return undefined
-  const table = credentialTableOf(request)?.name
+  const origin = originOfCredential(request)
+  const owner = origin?.credential.consumer
+  const table = origin?.table?.name
   return {
     consumer: String(consumer.id),
     credential: String(credential.id ?? consumer.id),
     table,
-    fingerprint: table && fingerprintOf(credential, secret),
+    fingerprint: origin?.table && fingerprintOf(origin.credential, secret),
+    ...(table && owner !== consumer.id && { owner: String(owner) }),
     groups: authenticatedGroups,
   }
 }
@@ -62,7 +65,7 @@ function hasCredential(
   return andThen(
     catalog.one(table, byId, caller.credential),
     (credential) =>
-      credential?.consumer === caller.consumer &&
+      credential?.consumer === (caller.owner ?? caller.consumer) &&
       !hasExpired(credential, host.clock.now()) &&
       isUnchanged(caller, credential, secret),
   )

@@ -27,6 +27,8 @@ export interface Caller {
   readonly table?: string | undefined
   /** Stands for the password or key of the credential at the login. Nodes before 0.4.0 set none. */
   readonly fingerprint?: string | undefined
+  /** The consumer that has the credential, if Lua has given the caller another one. */
+  readonly owner?: string
   readonly groups: readonly string[] | null
 }
 

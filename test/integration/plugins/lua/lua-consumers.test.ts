@@ -96,13 +96,12 @@ describe('consumers in Lua', () => {
       expect(await answer()).to.include(message)
     })
 
-  it('warns of a handler of events, unless they are those of consumers', async () => {
+  it("warns that a snippet's handler of events is never called", async () => {
     await answerWith(`kong.worker_events.register(find, "crud", "consumers")
-      kong.worker_events.register(find, "crud", "routes")
       require("ngx.errlog").raw_log(ngx.ERR, "done")`)
     await answer()
     expect(lua.gateway.lines.flatMap(({ fields }) => fields.message ?? [])).to.deep.equal([
-      'Troop never calls the handler of the worker event crud routes',
+      'Troop sends worker events only to installed plugins',
       'done',
     ])
   })

@@ -106,6 +106,28 @@ describe('the life of a Lua plugin', () => {
       expect(await statusOf('eve')).to.equal(403)
     })
 
+    it('takes a timer that has completed a call and still runs after the wait for a loop', async () => {
+      await start({ ban: banList(server.url).replace(/banned = assert.*body/, 'while true do $& end') })
+      lua.use('ban')
+      const [eve, ann] = [await waiting('eve'), await waiting('ann')]
+      await serveList()
+      await untilLoading()
+      await pass(5000)
+      expect([await eve.status, await ann.status]).to.deep.equal([403, 200])
+      expect(sentences()).to.include('a startup timer keeps running').and.not.include('not ready')
+    })
+
+    it('answers 503 until the first call of a loop has ended, however late', async () => {
+      await start({ ban: banList(server.url).replace(/banned = assert.*body/, 'while true do $& end') })
+      lua.use('ban')
+      await untilLoading()
+      await pass(6000)
+      expect(await statusOf('eve')).to.equal(503)
+      await serveList()
+      await until(async () => (await statusOf('ann')) === 200)
+      expect(await statusOf('eve')).to.equal(403)
+    })
+
     it("logs a failed timer, after which the manual's guard fails closed until it has its list", async () => {
       const page = await readFile(
         new URL('../../../../docs/reference/lua-plugins.md', import.meta.url),

@@ -13,6 +13,7 @@ import { checkLuaPlugin } from '../../../../src/plugins/lua/lua.ts'
 import { maskedConfig } from '../../../../src/proxy/forecast/masked-config.ts'
 import { shownLine } from '../../../../src/testing/captured-lines.ts'
 import { type Bench, startBench } from '../../../../src/testing/testing.ts'
+import { LuaGateway } from '../../../support/plugins/lua-gateway.ts'
 
 type Files = Readonly<Record<string, string>>
 
@@ -369,6 +370,29 @@ describe('a plugin in Lua', () => {
       expect(describeError(error)).to.match(new RegExp(message))
     })
 
+  it("keeps its vault values out of the node's log", async () => {
+    const folder = await write({
+      'schema.lua': schemaOf('{ url = { type = "string", referenceable = true } }'),
+      'handler.lua': `return { PRIORITY = 1, access = function(_, conf)
+        local _, err = require("resty.http").new():request_uri(conf.url)
+        kong.log.err(err)
+        error(err)
+      end }`,
+    })
+    await using resources = new AsyncDisposableStack()
+    process.env.TROOP_TEST_URL = 'hush is no URL'
+    resources.defer(() => void delete process.env.TROOP_TEST_URL)
+    const lua = resources.adopt(await LuaGateway.start({ plugins: [await load(folder)] }), (made) =>
+      made.stop(),
+    )
+    lua.gateway.add('plugins', { name: 'mine', config: { url: '{vault://env/troop-test-url}' } })
+    expect((await lua.send()).status).to.equal(500)
+    const logged = [...lua.errors, ...lua.gateway.lines.map(({ fields }) => fields.message)].join()
+    expect(logged)
+      .to.match(/bad uri: REDACTED.*bad uri: REDACTED/s)
+      .and.not.include('hush')
+  })
+
   it('keeps the masks of the shipped plugin that it replaces, but not its role @slow', async () => {
     const schema = schemaOf('{ realm = { type = "string" } }, { client_secret = { type = "string" } }')
     const folder = await write({ ...plain, 'schema.lua': schema.replace('mine', 'oidc') })
@@ -422,6 +446,38 @@ describe('a plugin in Lua', () => {
         return string.trim(ngx.var.http_a), ngx.ctx.a.b, kong.ctx.shared.a, pcall(require, "ffi"), require("kong.plugins.mine.own").a`
       expect(await findingsOf({ 'later.lua': source, 'own.lua': 'return {}' })).to.deep.equal([])
     })
+
+    it('has no findings for the members of a library that it tests first', async () => {
+      const source = `local str = require "resty.string"
+        if str.to_base64 and str.to_hex then return str.to_base64("a") end
+        return str.to_base32("a")`
+      expect(await findingsOf({ 'later.lua': source })).to.deep.equal([
+        'later.lua:3: Troop does not support resty.string.to_base32',
+      ])
+    })
+
+    it('has the events listed that Troop does not send', async () => {
+      const source = `kong.worker_events.register(print, "crud", "consumers:delete", "acls")
+        kong.worker_events.register(print, "crud", "consumers", "routes")
+        kong.worker_events.register(print, "dao:crud")`
+      expect((await findingsOf({ 'later.lua': source })).map((text) => text.split(': it ')[0])).to.deep.equal(
+        [
+          'later.lua:2: Troop does not support the worker event crud routes',
+          'later.lua:3: Troop does not support the worker event dao:crud',
+        ],
+      )
+    })
+
+    for (const [name, files, expected] of [
+      ['key-auth', {}, []],
+      ['jwt', { 'jwt_parser.lua': 'return {}' }, ['jwt_parser.lua']],
+      ['basic-auth', { 'crypto.lua': 'return require "resty.sha1"' }, ['crypto.lua']],
+    ] as const)
+      it(`has only the files listed that fail in a copy of ${name}`, async () => {
+        const schema = plain['schema.lua']?.replace('mine', name) as string
+        const findings = await findingsOf({ ...files, 'schema.lua': schema, 'daos.lua': '', 'api.lua': '' })
+        expect(findings.map((text) => text.split(':')[0])).to.deep.equal(expected)
+      })
 
     it('has the reason reported for which it does not load', async () => {
       expect(await findingsOf({ 'handler.lua': 'return {}' })).to.deep.equal([

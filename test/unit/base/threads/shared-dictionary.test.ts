@@ -1,6 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
+import { planEviction } from '../../../../src/base/threads/eviction-plan.ts'
 import { SharedDictionary, sharedDictionaryBuffer } from '../../../../src/base/threads/shared-dictionary.ts'
 import { nextEvent } from '../../../support/wait.ts'
 
@@ -31,6 +32,71 @@ describe('a shared dictionary', () => {
     for (let n = 0; n < 2000; n++) dictionary.update(`other ${n}`, staying(String(n)))
     expect(dictionary.get('first')).to.equal(undefined)
     expect(dictionary.get('other 1950')?.value).to.equal('1950')
+  })
+
+  describe('that is full', () => {
+    const value = staying('x'.repeat(50))
+    const countOf = (dictionary: SharedDictionary, group: string) =>
+      dictionary.keys().filter((key) => key.startsWith(`${group}\0`)).length
+
+    function open(sizes: Record<string, number> = {}) {
+      const evicted: Record<string, number> = {}
+      const onEvicted = (group: string, entries: number) => {
+        evicted[group] = (evicted[group] ?? 0) + entries
+      }
+      const bytes = Object.values(sizes).reduce((sum, size) => sum + size, 8192)
+      const options = { sizes: new Map(Object.entries(sizes)), onEvicted }
+      const dictionary = new SharedDictionary(sharedDictionaryBuffer(bytes), systemClock, options)
+      const fill = (group: string, count: number) => {
+        for (let n = 0; n < count; n++) dictionary.update(`${group}\0${n}`, value)
+      }
+      return { dictionary, evicted, fill }
+    }
+
+    it('evicts from the largest group, and counts the entries', () => {
+      const { dictionary, evicted, fill } = open()
+      fill('bans', 20)
+      fill('seen', 2000)
+      expect(countOf(dictionary, 'bans')).to.equal(20)
+      expect(evicted).to.deep.equal({ seen: 2000 - countOf(dictionary, 'seen') })
+    })
+
+    it('evicts nothing from a larger group that is within its size', () => {
+      const { dictionary, fill } = open({ bans: 80_000, seen: 1000 })
+      fill('bans', 1000)
+      fill('seen', 5000)
+      expect(countOf(dictionary, 'bans')).to.equal(1000)
+    })
+
+    it('levels the groups that are furthest above their sizes', () => {
+      const excess = new Map(Object.entries({ a: 100, b: 80, c: 10, d: -50 }))
+      const due = [...planEviction(excess, 40)].filter(([, bytes]) => bytes > 0)
+      expect(due).to.deep.equal([
+        ['a', 30],
+        ['b', 10],
+      ])
+    })
+
+    it('refuses a safe write, keeps the old value, and has room again after a deletion', () => {
+      const { dictionary, evicted } = open()
+      let count = 0
+      while (dictionary.updateSafely(`bans\0${count}`, value)) count++
+      expect(dictionary.updateSafely('bans\x000', staying('y'.repeat(200)))).to.equal(false)
+      expect([countOf(dictionary, 'bans'), dictionary.get('bans\x000'), evicted]).to.deep.equal([
+        count,
+        value(),
+        {},
+      ])
+      for (let n = 0; n < count / 2; n++) dictionary.update(`bans\0${n}`, () => undefined)
+      expect(dictionary.updateSafely('bans\0new', value)).to.equal(true)
+    })
+
+    it('takes the size of a group back from others for a safe write', () => {
+      const { dictionary, fill } = open({ bans: 80_000 })
+      fill('seen', 5000)
+      for (let n = 0; n < 1000; n++) expect(dictionary.updateSafely(`bans\0${n}`, value)).to.equal(true)
+      expect(countOf(dictionary, 'bans')).to.equal(1000)
+    })
   })
 
   it('loses no change of threads that write at once @slow', async () => {

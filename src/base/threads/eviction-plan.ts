@@ -1,0 +1,20 @@
+// Decides which groups of a full store give up entries.
+
+/**
+ * Returns the bytes that each group must free so that the total is `neededBytes`. The groups that are
+ * furthest above their size lose first, until they are level with the next.
+ * @param excessBytes  by group, its usage minus its size
+ */
+export function planEviction(
+  excessBytes: ReadonlyMap<string, number>,
+  neededBytes: number,
+): Map<string, number> {
+  let sum = 0
+  let level = Number.POSITIVE_INFINITY
+  for (const [index, excess] of [...excessBytes.values()].sort((a, b) => b - a).entries()) {
+    if (index > 0 && excess <= level) break
+    sum += excess
+    level = (sum - neededBytes) / (index + 1)
+  }
+  return new Map([...excessBytes].map(([group, excess]) => [group, excess - Math.max(0, level)]))
+}

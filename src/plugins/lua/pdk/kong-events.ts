@@ -1,0 +1,71 @@
+// `kong.worker_events`, which has the events of the entities that Lua can read. See row-events.ts.
+import type { Row } from '../../../base/json.ts'
+import type { RowChange } from '../../../catalog/catalog.ts'
+import type { LuaLibrary } from '../runtime/library.ts'
+import type { HostValue, LuaRef, LuaValue } from '../runtime/values.ts'
+import { PdkContext } from './context.ts'
+import { readableEntities, tableOfEntity } from './kong-db.ts'
+import { writeLog } from './kong-log.ts'
+
+/**
+ * Returns why Troop does not send all the events that a handler asks for.
+ * @param event  such as `consumers` or `consumers:delete`; undefined for all events of the source
+ */
+export function findEventLack(source: string, event: string | undefined): string | undefined {
+  if (source === 'crud' && readableEntities.includes(entityOf(event))) return undefined
+  const name = [source, event].filter(Boolean).join(' ')
+  return `Troop does not support the worker event ${name}: it sends only the crud events of consumers and credentials`
+}
+
+export const kongWorkerEvents: LuaLibrary<PdkContext> = {
+  name: 'kong.worker_events',
+  kind: 'global',
+  names: ['register'],
+  internals: { register },
+  source: `local M, host = ...
+function M.register(callback, source, ...)
+  if type(callback) ~= 'function' then error('expected function, got: ' .. type(callback), 2) end
+  for i = 1, math.max(1, select('#', ...)) do host.register(callback, source, (select(i, ...))) end
+end`,
+}
+
+function register(context: PdkContext, fn: LuaValue, givenSource: LuaValue, given: LuaValue): undefined {
+  const [source, event] = [String(givenSource ?? ''), given === undefined ? undefined : String(given)]
+  const lack = context.modules
+    ? findEventLack(source, event)
+    : 'Troop sends worker events only to installed plugins'
+  if (lack) writeLog(context, 'warn', [lack])
+  const isOfRows = context.modules && ['crud', 'dao:crud'].includes(source)
+  const entities = readableEntities.filter((name) => isOfRows && (!event || entityOf(event) === name))
+  if (entities.length === 0) return void (fn as LuaRef).release()
+  const { thread, owner, runtime } = context
+  const operation = event?.split(':')[1]
+  for (const entity of entities)
+    thread.eventsOf(runtime).add({
+      entity,
+      call(change) {
+        if (operation !== undefined && operation !== change.operation) return
+        const own = new PdkContext(thread, owner, 'timer', undefined, runtime)
+        // The handler cannot wait, since the next request must see its effect.
+        own.timer = { tables: new Map(), isOver: () => true, leaveWarmup() {} }
+        own.call(fn as LuaRef, [dataOf(own, entity, change), event ?? entity, source])
+        for (const table of own.timer.tables.values()) table.release()
+      },
+    })
+  return undefined
+}
+
+function entityOf(event = ''): string {
+  return event.replace(/:.*/, '')
+}
+
+/** As in Kong (kong/db/dao/init.lua), `entity` is the old row after a deletion. */
+function dataOf(context: PdkContext, entity: string, { operation, old, new: next }: RowChange): HostValue {
+  const tableOf = (row: Row | null) => tableOfEntity(context, entity, row)
+  return new Map<string, HostValue>([
+    ['operation', operation],
+    ['schema', new Map([['name', entity]])],
+    ['entity', tableOf(next ?? old)],
+    ['old_entity', next ? tableOf(old) : undefined],
+  ])
+}

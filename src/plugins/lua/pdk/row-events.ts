@@ -1,0 +1,83 @@
+// Invalidates in Lua what a write invalidates in Kong (kong/runloop/events.lua): it calls the handlers of
+// `crud` events, and outdates the cache keys of the table.
+//
+// Invariant: before Lua runs for a request, every handler has seen all changes that the worker has applied.
+// If some changes are unknown, or a handler fails, the runtime is replaced instead.
+import { nextTurn } from '../../../base/event-loop.ts'
+import type { RowChange } from '../../../catalog/catalog.ts'
+import { gatewayTables } from '../../../model/stored.ts'
+import type { NodeHost } from '../../api/shipped.ts'
+
+export interface RowHandler {
+  readonly entity: string
+  readonly call: (change: RowChange) => void
+}
+
+export interface RowEventsDeps {
+  readonly host: Pick<NodeHost, 'tables' | 'watchRows' | 'logger'>
+  /** Replaces the runtime, which ends this object. */
+  readonly restart: (reason: string) => void
+}
+
+/** Belongs to one runtime. It watches a table from the first time that Lua depends on it. */
+export class RowEvents {
+  readonly #deps: RowEventsDeps
+  readonly #versions = new Map<string, number>()
+  readonly #unwatch: (() => void)[] = []
+  readonly #handlers: RowHandler[] = []
+  /** Undefined stands for unknown changes. */
+  #due: [RowHandler, RowChange | undefined][] = []
+  #isStopped = false
+
+  constructor(deps: RowEventsDeps) {
+    this.#deps = deps
+  }
+
+  /** Returns a number that grows with each later change of the entity's rows. */
+  versionOf(entity: string): number {
+    if (!this.#versions.has(entity)) this.#watch(entity)
+    return this.#versions.get(entity) as number
+  }
+
+  add(handler: RowHandler): void {
+    this.versionOf(handler.entity)
+    this.#handlers.push(handler)
+  }
+
+  /** Calls the handlers that are due. No Lua may be running. */
+  deliver(): void {
+    if (this.#due.length === 0) return
+    const { host, restart } = this.#deps
+    const due = this.#due
+    this.#due = []
+    if (due.some(([, change]) => !change)) return void restart('its event handlers have missed changes')
+    try {
+      for (const [{ call }, change] of due) call(change as RowChange)
+    } catch (error) {
+      host.logger.error('a Lua event handler failed', { error })
+      restart('an event handler failed')
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#due = []
+    for (const unwatch of this.#unwatch.splice(0)) unwatch()
+  }
+
+  #watch(entity: string): void {
+    const { tables = [], watchRows } = this.#deps.host
+    const table = [gatewayTables.consumers, ...tables].find(({ name }) => name === `gateway_${entity}`)
+    this.#versions.set(entity, 0)
+    if (table && watchRows && !this.#isStopped)
+      this.#unwatch.push(watchRows(table, (changes) => this.#onChanges(entity, changes)))
+  }
+
+  #onChanges(entity: string, changes: readonly (RowChange | undefined)[] = [undefined]): void {
+    this.#versions.set(entity, this.versionOf(entity) + 1)
+    const handlers = this.#handlers.filter((handler) => handler.entity === entity)
+    // An idle worker must not collect events.
+    if (handlers.length > 0 && this.#due.length === 0) void nextTurn().then(() => this.deliver())
+    for (const change of changes) for (const handler of handlers) this.#due.push([handler, change])
+  }
+}
