@@ -1,6 +1,7 @@
 // Lets a data plane start or catch up from this node's local copy while the datastore is away.
 // copy-transfer.ts and sponsored-start.ts are the other side, and cluster/membership/sponsorships.ts keeps
 // the promise that follows from a start.
+import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -46,7 +47,8 @@ export class Sponsor implements Sponsoring {
   /** A data plane starts sooner from a datastore that has returned, so its transfer ends then. */
   async page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]> | string> {
     const { copy, isInOutage } = this.#deps
-    return isInOutage() ? copy.readPage(entity, page) : 'it can reach Postgres again'
+    if (!isInOutage()) return 'it can reach Postgres again'
+    return copy.readPage(entity, page).catch((error) => `its local copy has failed: ${describeError(error)}`)
   }
 
   /** The offer and the record are made in one step, so the offer has every change that was acknowledged. */

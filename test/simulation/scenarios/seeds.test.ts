@@ -63,6 +63,11 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
+  it('refuses a page as a sponsor whose copy was deleted during the transfer (3216) @slow', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 3216, hybrid: true }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
   for (const { what, plan } of failed)
     it(`keeps all claims: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')
