@@ -308,6 +308,8 @@ class ConsistencyCheck {
 
   async #listCached(thread: InspectedThread, table: TableName, tracker: ComparisonTracker): Promise<void> {
     for (let isFirst = true; ; isFirst = false) {
+      // A thread has one cursor, which a newer check may be using.
+      this.#abandoned?.throwIfAborted()
       const keys = (await thread.page(table, isFirst)) ?? []
       if (keys.length === 0) return
       for (const key of keys) tracker.pending.add(key)

@@ -41,15 +41,19 @@ export async function compareCopies(
     } while (from)
   } catch (error) {
     const isOld = codeOf(error) === 'control-unknown'
-    return () =>
-      isOld ? notCompared('the command was run on a node older than 0.9.0') : { error: describeError(error) }
+    if (isOld) return () => notCompared('the command was run on a node older than 0.9.0')
+    return (node) => add(totals.get(node) ?? absent, { error: describeError(error) })
   }
   return (node) => totals.get(node) ?? absent
 }
 
 function add(total: Verdict, step: Verdict): Verdict {
   if ('error' in total) return total
-  if ('error' in step) return step
+  if ('error' in step) {
+    // These tables are repaired by now, so the next run would not report them.
+    const tables = Object.keys(total.wrong).join(', ')
+    return tables ? { error: `${step.error}; before that, it had wrong entities in ${tables}` } : step
+  }
   const wrong = { ...total.wrong }
   for (const [table, rows] of Object.entries(step.wrong)) wrong[table] = (wrong[table] ?? 0) + rows
   return { ...step, ...total, rows: total.rows + step.rows, wrong }

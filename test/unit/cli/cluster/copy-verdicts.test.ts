@@ -31,6 +31,15 @@ describe('the verdicts about local copies', () => {
     expect([verdictOf('a'), progress]).to.deep.equal([{ rows: 30, wrong: { keys: 4 } }, [10, 20, 30]])
   })
 
+  it('name the tables with differences beside a later error', async () => {
+    for (const failure of [{ a: { error: 'silent' } }, new Error('silent')]) {
+      const { verdictOf } = await run({ a: wrong }, failure)
+      expect(verdictOf('a'))
+        .to.have.property('error')
+        .that.matches(/silent; .* wrong entities in keys/)
+    }
+  })
+
   it('count no copy as compared that has missed a step, and keep its differences', async () => {
     const { verdictOf, skipped } = await run(
       { rebuilt: wrong, silent: right, away: right },
