@@ -120,8 +120,12 @@ export class InvalidationStream {
         resolve(wait.isComplete)
       }
       const wait = { end: this.#end, pending, isComplete: true, finish }
-      const timer = this.#clock.after(limitMs, () => {
+      const giveUp = () => {
         for (const receiver of pending) this.#giveUp(receiver)
+      }
+      // A pause of this process uses up only the first half. Otherwise it would give up on healthy receivers.
+      let timer = this.#clock.after(limitMs / 2, () => {
+        timer = this.#clock.after(limitMs / 2, giveUp)
       })
       this.#waits.add(wait)
     })

@@ -67,12 +67,11 @@ export function createAgentClient(port: ThreadPort, methods: object = {}): Agent
     onCountLate: (id, failures) => lateListeners.get(id)?.(failures),
     writer: byEntity(agent.forward(['read', 'update', 'insert', 'exchange', 'remove'])),
     orderPermits: (orders) => agent.notify('orderPermits', orders),
-    invalidate: (hash) =>
-      waitAtMost(
-        systemClock,
-        invalidationLimitMs,
-        agent.call('invalidate', hash).catch(() => undefined),
-      ),
+    async invalidate(hash) {
+      const done = agent.call('invalidate', hash).catch(() => undefined)
+      // As in invalidation-stream.ts, a pause of the process uses up only the first half.
+      for (let half = 0; half < 2; half++) await waitAtMost(systemClock, invalidationLimitMs / 2, done)
+    },
     reportFault: (key, fault) => agent.notify('reportFault', key, fault),
     postLines: (target, bytes) => agent.notify('writeLines', target, bytes),
     sendLines: (target, bytes) => agent.call('writeLines', target, bytes),

@@ -123,6 +123,20 @@ describe('invalidations across the cluster', () => {
 
   const purged = () => all.filter(({ purges }) => purges > 0)
 
+  it('still wait for healthy nodes after the writer itself was paused', async () => {
+    c.roundTripMs = 200
+    const first = a.invalidator.publish(1)
+    await pass(0)
+    c.inbox = []
+    clock.hold(1200)
+    await pass(0)
+    const second = write(a, 2)
+    await nextTurn()
+    c.resume()
+    const [{ ms }] = await Promise.all([second, first])
+    expect([ms >= 200, a.invalidator.counts.incomplete]).to.deep.equal([true, 0])
+  })
+
   it('send nothing before the first write', async () => {
     await pass(3000)
     expect(all.map(({ calls }) => calls)).to.deep.equal([0, 0, 0, 0, 0])

@@ -2,6 +2,7 @@
 // client sent it and as it goes upstream, because routes and plugins move parts of it to other places, where
 // the service still reads them.
 import { cookiePairs } from '../../../base/http/cookie.ts'
+import { normalizePath } from '../../../base/http/request-path.ts'
 import type { Row } from '../../../base/json.ts'
 import { type CacheKey, SharedCache } from '../../../base/threads/shared-cache.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -71,8 +72,11 @@ export function resourcesOfUrl(text: string): string[] {
   return [...new Set([target, url.origin + url.pathname].map((one) => resourceAt(splitTarget(one, ''))))]
 }
 
+/** Equivalent spellings are one resource. Merging different ones only costs a cache miss. */
 function resourceAt({ host, path }: Url): string {
-  return `${host}${path.toLowerCase()}`
+  const normal = normalizePath(path || '/') ?? path
+  const plain = normal.includes('%') ? normal.replace(/%[2-7][\da-f]/gi, decodeURIComponent) : normal
+  return `${host.endsWith('.') ? host.slice(0, -1) : host}${plain.toLowerCase()}`
 }
 
 /** Returns the text by which requests are compared in a header that `Vary` or `vary_headers` names. */

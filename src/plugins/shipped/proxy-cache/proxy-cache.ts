@@ -14,7 +14,7 @@ import {
 } from '../../../model/fields.ts'
 import { smallBodyBytes, uncountedHold } from '../../api/body-hold.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
-import type { PluginRequest, ResponseObserver } from '../../api/request.ts'
+import type { PluginRequest } from '../../api/request.ts'
 import {
   defineShippedPlugin,
   holdBodyOf,
@@ -173,7 +173,7 @@ function consultCache(
   const directives = config.cache_control ? directivesOf(request.incoming.headers) : noDirectives
   const isClustered = config.invalidation === 'cluster'
   if (isWrite(request, config.request_method))
-    request.observeResponse(outdating(request, cache, isClustered ? invalidate : undefined))
+    watchWrite(request, cache, isClustered ? invalidate : undefined)
   if (!isCacheable(request, config.request_method, directives)) return undefined
   const { purges } = cache
   const id = tools.plugin.id
@@ -273,22 +273,24 @@ function isWrite({ method }: PluginRequest, cached: readonly string[]): boolean 
   return !safeMethods.includes(method) && !cached.includes(method)
 }
 
-/** A write that succeeds outdates the stored responses of its resource (RFC 9111, 4.4). */
-function outdating(
-  request: TypedRequest,
-  cache: SharedCache,
-  onOtherNodes: NodeHost['invalidate'],
-): ResponseObserver {
-  return {
+/**
+ * A write that succeeds outdates the stored responses of its resource (RFC 9111, 4.4). So does one without a
+ * response, since the service may have applied it.
+ */
+function watchWrite(request: TypedRequest, cache: SharedCache, onOtherNodes: NodeHost['invalidate']): void {
+  const outdate = () => {
+    const hash = SharedCache.hashOf(resourceOf(request))
+    cache.outdateHash(hash)
+    return onOtherNodes?.(hash)
+  }
+  request.onUnanswered = outdate
+  request.observeResponse({
     onHead(status) {
-      if (status >= 400) return
-      const hash = SharedCache.hashOf(resourceOf(request))
-      cache.outdateHash(hash)
-      if (onOtherNodes) request.headDelay = onOtherNodes(hash)
+      if (status < 400) request.headDelay = outdate()
     },
     onData() {},
     onEnd() {},
-  }
+  })
 }
 
 function keyOf(request: TypedRequest, config: KeyConfig, { plugin, catalog, groups }: AccessTools) {

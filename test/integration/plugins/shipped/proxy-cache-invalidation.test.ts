@@ -92,6 +92,26 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
     await until(() => openRequests() === 0)
   })
 
+  it('invalidates for a write whose client leaves before the service responds', async () => {
+    await cacheStatusOf('/cluster')
+    answerWith(() => {})
+    const { answer, abandon } = way.begin(gateway, '/cluster', { method: 'DELETE' })
+    answer.catch(() => undefined)
+    await until(() => upstream.requests === 2)
+    abandon()
+    await until(() => acknowledgements.length === 1)
+    answerWith((response) => response.writeHead(200, json).end('{}'))
+    expect(await cacheStatusOf('/cluster')).to.equal('Miss')
+  })
+
+  it('invalidates the other spellings of a path', async () => {
+    for (const written of ['/node/%7Eann%40shop', '/node//./~Ann@shop']) {
+      await cacheStatusOf('/node/~ann@shop')
+      await put(written)
+      expect(await cacheStatusOf('/node/~ann@shop'), written).to.equal('Miss')
+    }
+  })
+
   it('drops only the responses of such plugins after a gap', async () => {
     const statuses = async () => [await cacheStatusOf('/cluster'), await cacheStatusOf('/node')]
     await statuses()
