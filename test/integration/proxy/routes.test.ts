@@ -6,6 +6,7 @@ import type { Row } from '../../../src/base/json.ts'
 import { record, text } from '../../../src/model/fields.ts'
 import { workspace } from '../../../src/model/logged-row.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
+import { defineShippedPlugin } from '../../../src/plugins/api/shipped.ts'
 import { recorderName } from '../../../src/testing/in-process-proxy.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import {
@@ -54,8 +55,9 @@ const mark = definePlugin({
 })
 
 /** Sends secrets to the service. */
-const secretive = definePlugin({
+const secretive = defineShippedPlugin({
   name: 'secretive',
+  needsReference: () => false,
   schema: {
     fields: {
       config: record({

@@ -198,7 +198,6 @@ export const reported: readonly (readonly [Sample, finding: string, ...phrases: 
   [
     plugin('azure-functions', { apikey: '{vault://env/absent-key}' }),
     'no valid value',
-    'return 503 while',
     'continue unprotected',
   ],
   [

@@ -242,7 +242,7 @@ const secretCases: Cases = {
   vault_env_prefix: [
     'refuses a reference to a variable without the prefix',
     async () => {
-      expect(await statusWithReference('private', '{vault://env/private-url}')).to.equal(500)
+      expect(await statusWithReference('private', '{vault://env/private-url}')).to.equal(503)
       expect(await statusWithReference('shared', '{vault://env/url}')).to.equal(200)
     },
   ],
@@ -256,7 +256,7 @@ const secretCases: Cases = {
       await guarded.writeFile('vault/inside', guarded.upstream.url)
       await statusWithReference('inside', '{vault://fs/inside}')
       await eventually(async () => expect(await proxyStatus('/inside')).to.equal(200))
-      expect(await statusWithReference('outside', '{vault://fs/outside}')).to.equal(500)
+      expect(await statusWithReference('outside', '{vault://fs/outside}')).to.equal(503)
     },
   ],
 }

@@ -117,12 +117,16 @@ describeWithKeyring('history of the configuration', (keys) => {
   })
 
   it('tells that a secret changed, and shows no secret to any token', async () => {
-    expect((await history(`change=${at('secrets')}`)).data[0]?.changes[0]?.fields).to.deep.equal({
+    expect(
+      (await history(`change=${at('secrets')}&show_secrets=true`)).data[0]?.changes[0]?.fields,
+    ).to.deep.equal({
       'config.greeting': { old: 'hello', new: 'hi' },
       'config.token': { old: '******', new: '******' },
       'config.password': { old: '******', new: '******' },
     })
-    const paths = ['/history?all=true', `/config/diff?from=0&to=${at('secrets')}`]
+    const paths = ['/history?all=true', `/config/diff?from=0&to=${at('secrets')}`].map(
+      (path) => `${path}&show_secrets=true`,
+    )
     for (const [path, by] of [
       ...paths.flatMap((path) => [
         [path, 'mira'],
