@@ -15,7 +15,7 @@ import type { CopySource, ReadableCopy, Repairs } from '../catalog-copy.ts'
 import { cacheKey, copiedKeys, type Query } from '../keys.ts'
 import { CommitQueue } from './commit-queue.ts'
 import { findMissingColumn, findMissingEntity, loggedOf, shapeOf } from './copied-rows.ts'
-import type { CopiedEntity, CopyReads, CopyRows, StoredCopy } from './copy-storage.ts'
+import type { CopiedEntity, CopyReads, CopyRows, LastChange, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { hasRange, type RowRange } from './row-range.ts'
 import { type PagePair, type Pass, type RereadReason, TableCopy } from './table-copy.ts'
@@ -83,6 +83,7 @@ export class CopyContent {
   /** True if the last commit has stored all tables as complete. */
   #isStoredComplete: boolean
   readonly #openPages = new Set<OpenPage>()
+  #lastChange: LastChange | undefined
   #isFilling = false
   #retries = 0
   #retry: Timer | undefined
@@ -102,6 +103,7 @@ export class CopyContent {
     this.id = state.id
     this.#keyId = state.keyId
     this.#stamp = state.stamp
+    this.#lastChange = state.lastChange
     this.#rows = state.rows
     this.#isStoredComplete = isStored
     for (const entity of loggedOf(source.entities())) {
@@ -155,6 +157,10 @@ export class CopyContent {
     return this.#tables.values().some(({ entity, isLarge }) => isLarge && !entity.whole)
   }
 
+  get lastChange(): LastChange | undefined {
+    return this.#lastChange
+  }
+
   /** The tables with an unfinished purge. */
   get purged(): readonly string[] {
     return [...this.#tables].filter(([, table]) => table.hasPurge).map(([name]) => name)
@@ -203,6 +209,7 @@ export class CopyContent {
     for (const { entity, old, new: row } of changes) {
       if (this.#tables.has(entity)) this.#rows += Number(row !== null) - Number(old !== null)
     }
+    this.#lastChange = { after: this.#stamp, at: changes.at(-1)?.at ?? 0 }
     this.#stamp = stamp
     for (const page of this.#openPages) {
       page.digests.add(stamp.digest)
@@ -320,6 +327,7 @@ export class CopyContent {
       entities: this.#entities,
       ...(purged.length > 0 && { purged }),
       ...(unannounced.length > 0 && { unannounced }),
+      ...(this.#lastChange && { lastChange: this.#lastChange }),
     }
   }
 

@@ -33,6 +33,16 @@ export interface StoredCopy {
   readonly purged?: readonly string[]
   /** See `RepairAnnouncer.pending`. */
   readonly unannounced?: readonly string[]
+  /** Absent until the copy has applied an event, and in copies of versions before 0.9.0. */
+  readonly lastChange?: LastChange | undefined
+}
+
+/** Describes the last transaction of a copy, which can be ahead of its receipt. See `HistoryTime`. */
+export interface LastChange {
+  /** The stamp before the transaction. */
+  readonly after: Stamp
+  /** See `RowChange.at`. */
+  readonly at: number
 }
 
 /** Identifies one commit of one copy. */

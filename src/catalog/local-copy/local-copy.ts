@@ -26,7 +26,7 @@ import type { ReaderPort } from '../reader-protocol.ts'
 import { findMissingEntity } from './copied-rows.ts'
 import type { Comparison } from './copy-comparer.ts'
 import { type ContentDeps, CopyContent, type CopyContentOptions } from './copy-content.ts'
-import type { CopyReads, CopyStorage, CopyVersion, StoredCopy } from './copy-storage.ts'
+import type { CopyReads, CopyStorage, CopyVersion, LastChange, StoredCopy } from './copy-storage.ts'
 import { CopyReplaced, CopyUnusable } from './errors.ts'
 import { FormerCopy } from './former-copy.ts'
 import type { RowRange } from './row-range.ts'
@@ -150,6 +150,10 @@ export class LocalCopy implements CatalogCopy {
   /** The tables that this node has yet to compare with Postgres before it trusts them. */
   get purged(): readonly string[] {
     return this.#content?.purged ?? []
+  }
+
+  get lastChange(): LastChange | undefined {
+    return this.#content?.lastChange
   }
 
   /** Also true if the size is unknown. */

@@ -181,6 +181,7 @@ export class Resumption {
     try {
       this.#loaded ??= await this.#deps.catalog().loadFromCopy()
       this.#deps.time.advance(seenAt)
+      this.#deps.time.advance(this.#deps.copy.lastChange?.at)
       if (this.#loaded.position < stamp.position) this.#owed = stamp
       return { life: registration, stamp: this.#loaded }
     } catch (error) {

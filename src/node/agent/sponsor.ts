@@ -18,7 +18,7 @@ import type { Table } from '../../model/tables/define.ts'
 import type { HistoryTime } from './history-time.ts'
 
 export interface SponsorDeps {
-  readonly copy: Pick<LocalCopy, 'completeId' | 'purged' | 'readPage'>
+  readonly copy: Pick<LocalCopy, 'completeId' | 'purged' | 'lastChange' | 'readPage'>
   readonly receipts: Pick<ReceiptKeeper, 'leaseMs'>
   readonly circumstances: () => Receipt['circumstances']
   readonly cluster: Pick<Cluster, 'id' | 'name' | 'excluded' | 'isStopping' | 'sponsorships'>
@@ -77,7 +77,7 @@ export class Sponsor implements Sponsoring {
       cluster: cluster.id ?? '',
       stamp: { position, digest },
       seenAt: time.seenAt,
-      isSameHistory: held !== undefined && follower.contains(held.stamp) === true,
+      isSameHistory: held !== undefined && this.#contains(held.stamp) === true,
       purged: copy.purged,
       keyId: keyring.active?.id,
       leaseMs: receipts.leaseMs,
@@ -105,8 +105,16 @@ export class Sponsor implements Sponsoring {
 
   /** A restart or a full reload leaves this node without the digests of earlier positions. */
   #lacks({ stamp, seenAt = 0 }: HeldPosition): boolean {
-    const { follower, time } = this.#deps
-    const isContained = follower.contains(stamp)
-    return typeof isContained === 'boolean' ? !isContained : seenAt > time.seenAt
+    const isContained = this.#contains(stamp)
+    return typeof isContained === 'boolean' ? !isContained : seenAt > this.#deps.time.seenAt
+  }
+
+  /**
+   * An event has its time before it is committed, so a data plane that lacks only the last transaction can
+   * have seen the log at a later time. The copy keeps that one digest across a restart.
+   */
+  #contains(stamp: Stamp): boolean | Promise<boolean> {
+    const { copy, follower } = this.#deps
+    return copy.lastChange?.after.digest === stamp.digest || follower.contains(stamp)
   }
 }

@@ -67,6 +67,32 @@ describe('a simulated data plane that is behind during an outage @slow', () => {
       expect(world.marks.counts.get('request: 503')).to.equal(undefined)
     }))
 
+  it('knows that its history is that of a restarted control plane which is one transaction ahead', () =>
+    withDataPlane((play, ends) => {
+      const { world, node, run, changePast } = play
+      cutFromNodes(world, node(3).host, ends)
+      const { applied } = node(3)
+      changePast(2)
+      run(1500)
+      cutOff(world, node(1), ends)
+      start(play, node(1))
+      const { agent } = node(1)
+      expect(agent.copy?.lastChange?.after).to.deep.equal(applied)
+      // A slow commit lets the data plane see the old end of the log after the time of the event.
+      const held = {
+        cluster: agent.cluster.id ?? '',
+        stamp: applied,
+        isEmpty: false,
+        seenAt: Number.MAX_VALUE,
+      }
+      let offer: unknown
+      void agent.sponsor?.offer({ circumstances: {}, mode: 'always', held }).then((answer) => {
+        offer = answer
+      })
+      run(10)
+      expect(offer).to.include({ isSameHistory: true })
+    }))
+
   it('catches up before it serves, and gets a sponsor, if it has left', () =>
     withDataPlane((play, ends) => {
       const { world, node, run } = play

@@ -68,6 +68,11 @@ describe('simulated cluster with a seed that failed before', () => {
     expect(violation, lines.join('\n')).to.equal(undefined)
   })
 
+  it('catches up from a restarted control plane whose copy is ahead of its receipt (4221) @slow', async () => {
+    const { violation, lines } = await runPlan(planOf({ seed: 4221, hybrid: true }), 'lines')
+    expect(violation, lines.join('\n')).to.equal(undefined)
+  })
+
   for (const { what, plan } of failed)
     it(`keeps all claims: ${what} (${plan.seed})`, async () => {
       const { violation, lines } = await runPlan(plan, 'lines')
