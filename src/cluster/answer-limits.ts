@@ -1,5 +1,8 @@
-// The times that a node waits for answers of other nodes and of its workers. All follow
+// The times that a node waits for answers of other nodes and of its workers. All but one follow
 // `cluster.ack_timeout`.
+
+/** Scripts use `troop status` as a probe, so a node that hangs must not hold it up for long. */
+export const statusLimitMs = 1000
 
 export interface AnswerLimits {
   /** For a purge, a target mark or the question of a plugin. */

@@ -2,7 +2,7 @@
 // `troop status`.
 
 import { z } from 'zod'
-import { answerLimits } from '../../cluster/answer-limits.ts'
+import { answerLimits, statusLimitMs } from '../../cluster/answer-limits.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import { Question } from '../../cluster/question.ts'
@@ -38,6 +38,7 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
 
 async function findOthersUnable(cluster: Cluster): Promise<UnableNode[]> {
   const reports = await loadQuestion.ask(cluster, undefined, {
+    limitMs: statusLimitMs,
     isReport: true,
     only: ({ name }) => name !== cluster.name,
   })

@@ -3,6 +3,7 @@
 import { createHmac } from 'node:crypto'
 import { z } from 'zod'
 import type { Random } from '../../base/random.ts'
+import { statusLimitMs } from '../../cluster/answer-limits.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answers } from '../../cluster/cluster-query.ts'
 import { isInMesh } from '../../cluster/membership/member.ts'
@@ -16,9 +17,6 @@ import type { SignInConf } from '../../settings/sign-in-conf.ts'
 /** An answer has a digest for each setting that the node compares. */
 const question = new Question('access', z.object({ salt: z.string() }), z.record(z.string(), z.string()))
 
-/** Scripts use `troop status` as a probe, so a node that hangs must not hold it up for long. */
-const limitMs = 1000
-
 /**
  * Compares the admin tokens and access settings of all nodes. The comparison skips a node that does not
  * answer, or whose version lacks the method or a setting.
@@ -28,7 +26,11 @@ export async function compareAccess(
   random: Random,
 ): Promise<AccessDifference[]> {
   const salt = random.hex(16)
-  const answers = await question.ask(cluster, { salt }, { limitMs, isReport: true, only: isInMesh })
+  const answers = await question.ask(
+    cluster,
+    { salt },
+    { limitMs: statusLimitMs, isReport: true, only: isInMesh },
+  )
   const digests = [...answers].flatMap(([node, bySetting = {}]) =>
     Object.entries(bySetting).map(([setting, digest]) => ({ node, setting, digest })),
   )

@@ -68,7 +68,7 @@ describe('the access settings in troop status', () => {
   it('leaves out a node that hangs', async () => {
     two.signal('SIGSTOP')
     const { code, stdout } = await status(one)
-    expect(code).to.equal(0)
+    expect(code, stdout).to.equal(0)
     expect(stdout).to.include('Troop is running').and.not.include('differs')
   })
 })
