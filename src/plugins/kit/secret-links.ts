@@ -1,22 +1,24 @@
 // Removes query parameters with a vault's value from the URLs in a service's response. Redirects and
 // pagination links usually repeat the query that the service has received.
 import { decodeParameter } from '../../base/http/query.ts'
-import { withoutSecrets } from '../../base/secret-text.ts'
+import { secretCharsMin, spellingsOf, withoutSecrets } from '../../base/secret-text.ts'
 import type { PluginHeaders } from '../api/request.ts'
 import type { NotedRequest } from '../api/shipped.ts'
 
 type Parameter = readonly [name: string, value: string]
 
+/** A parameter such as `next` can hold another URL, which can hold a third. */
+const nestingMax = 2
+
 export function removeSecretParameters(headers: PluginHeaders, request: NotedRequest): void {
   const names = ['Location', 'Content-Location', 'Link'].filter((name) => headers.has(name))
-  const secrets = names.length > 0 ? secretParametersOf(request) : []
-  for (const name of secrets.length > 0 ? names : []) {
+  const parameters = names.length > 0 ? secretParametersOf(request) : []
+  if (parameters.length === 0) return
+  // A service can garble a parameter, or a client can make it do so. A long value is then masked instead.
+  const secrets = spellingsOf(parameters.flatMap(([, value]) => (value.length < secretCharsMin ? [] : value)))
+  for (const name of names) {
     const values = headers.all(name)
-    const cleaned = values.map((value) =>
-      name === 'Link'
-        ? value.replace(/(?<=<)[^>]*/g, (url) => without(url, secrets))
-        : without(value, secrets),
-    )
+    const cleaned = values.map((value) => withoutSecrets(without(value, parameters, nestingMax), { secrets }))
     if (cleaned.every((value, i) => value === values[i])) continue
     headers.remove(name)
     for (const value of cleaned) headers.append(name, value)
@@ -25,28 +27,30 @@ export function removeSecretParameters(headers: PluginHeaders, request: NotedReq
 
 /** The client's own parameters are no secret, even if they have the same text. */
 function secretParametersOf(request: NotedRequest): Parameter[] {
-  const sent = new Set(partsOf(request.incoming.target).map((part) => String(parse(part))))
+  const [, ownQuery = ''] = request.incoming.target.split(/\?(.*)/s)
+  const own = new Set(ownQuery.split('&').map((part) => String(parse(part))))
   return (request.query?.split('&') ?? [])
     .filter((part) => withoutSecrets(part, request) !== part)
     .map(parse)
-    .filter((parameter) => !sent.has(String(parameter)))
+    .filter((parameter) => !own.has(String(parameter)))
 }
 
-/** A parameter such as `next` can hold another URL, in which the secret is encoded twice. */
-function without(url: string, secrets: readonly Parameter[]): string {
-  const parts = partsOf(url)
-  const kept = parts.flatMap((part) => {
-    const [name, value] = parse(part)
-    if (secrets.some((secret) => secret[0] === name && lettersOf(secret[1]) === lettersOf(value))) return []
-    const inner = without(value, secrets)
-    return inner === value ? part : `${part.split('=')[0]}=${encodeURIComponent(inner.toWellFormed())}`
-  })
-  if (String(kept) === String(parts)) return url
-  return url.replace(/\?[^#]*/, () => (kept.length > 0 ? `?${kept.join('&')}` : ''))
-}
-
-function partsOf(url: string): string[] {
-  return /^[^?#]*\?([^#]*)/.exec(url)?.[1]?.split('&') ?? []
+/** Ignores the structure of the text, since a client can put `#`, `?` or `>` into the repeated URL. */
+function without(text: string, parameters: readonly Parameter[], nesting: number): string {
+  let kept = ''
+  let lacksMark = false
+  for (const piece of text.split(/(?=[?&#>])/)) {
+    const [name, value] = /^[?&]/.test(piece) ? parse(piece.slice(1)) : []
+    if (parameters.some((one) => one[0] === name && lettersOf(one[1]) === lettersOf(value ?? ''))) {
+      lacksMark ||= piece.startsWith('?')
+      continue
+    }
+    const inner = value && nesting > 0 ? without(value, parameters, nesting - 1) : value
+    const own = inner === value ? piece : `${piece.split('=')[0]}=${encodeURIComponent(String(inner))}`
+    kept += lacksMark ? own.replace(/^&/, '?') : own
+    lacksMark = false
+  }
+  return kept
 }
 
 function parse(part: string): Parameter {

@@ -36,6 +36,10 @@ describe("a vault's value in a URL of the service's response", () => {
       '/sso?next=%2Fdocs%3Fa%3D1&b=2',
     ],
     ['location', 'http://cdn/a?key=public&', 'http://cdn/a?key=public&'],
+    ['location', `/d#/?${inUrl}&a=1`, '/d#/?a=1'],
+    ['location', `/d?/?${inUrl}`, '/d?/'],
+    ['location', `/d?k%25ey=${encodeURIComponent(secret)}`, '/d?k%25ey=REDACTED'],
+    ['link', `</d?a=>&${inUrl}>`, '</d?a=>>'],
     ['content-location', `/docs?${inUrl}`, '/docs'],
     [
       'link',
@@ -48,6 +52,12 @@ describe("a vault's value in a URL of the service's response", () => {
       respondWith(name, given)
       expect((await lua.send()).headers[name]).to.equal(expected)
     })
+
+  it('passes a deeply nested URL on', async () => {
+    const location = `/d${'?='.repeat(2400)}`
+    respondWith('Location', location)
+    expect((await lua.send()).headers.location).to.equal(location)
+  })
 
   it('is not stored by proxy-cache', async () => {
     await lua.add('proxy-cache', { strategy: 'memory' })
