@@ -3,8 +3,8 @@ import { memoryLimit } from '../base/os/container-memory.ts'
 
 export const sharedDictForm = /^([^\s,]+)\s+(\d+)([km]?)$/i
 
-/** A full store is compacted under its lock, which takes about a second for this size. */
-const declaredBytesMax = 512 * 2 ** 20
+/** A full store is compacted under its lock, which takes longer the larger it is. */
+const declaredBytesMax = 128 * 2 ** 20
 
 /** Returns the bytes that each dictionary has asked for. */
 function declaredSizes(entries: readonly string[]): Map<string, number> {

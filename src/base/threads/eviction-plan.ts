@@ -5,10 +5,10 @@
  * furthest above their size lose first, until they are level with the next.
  * @param excessBytes  by group, its usage minus its size
  */
-export function planEviction(
-  excessBytes: ReadonlyMap<string, number>,
+export function planEviction<Group>(
+  excessBytes: ReadonlyMap<Group, number>,
   neededBytes: number,
-): Map<string, number> {
+): Map<Group, number> {
   let sum = 0
   let level = Number.POSITIVE_INFINITY
   for (const [index, excess] of [...excessBytes.values()].sort((a, b) => b - a).entries()) {

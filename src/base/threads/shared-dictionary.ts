@@ -25,11 +25,20 @@ type Change = (entry?: DictionaryEntry) => DictionaryEntry | undefined
 const bytesPerBucket = 512
 /** Words of 32 bits. A bucket has the offset of its newest record, or 0. */
 const word = { lock: 0, turns: 1, losses: 2, end: 3, firstBucket: 4 } as const
-/** Offsets in a record. The key and the value follow. */
-const field = { next: 0, keyBytes: 4, valueBytes: 8, expiresAt: 12, key: 20 } as const
+/** Offsets in a record. The key and the value follow. With the two hashes, a compaction decodes no key. */
+const field = {
+  next: 0,
+  keyBytes: 4,
+  valueBytes: 8,
+  keyHash: 12,
+  groupHash: 16,
+  expiresAt: 20,
+  key: 28,
+} as const
 
 /**
- * A thread that was stopped while it held the lock never releases it. A change takes milliseconds at most.
+ * A thread that was stopped while it held the lock never releases it. A compaction shows that its thread is
+ * alive after each pass, which takes a fraction of a second.
  */
 const abandonedAfterMs = 5000
 
@@ -58,8 +67,8 @@ export class SharedDictionary {
   readonly #recordsAt: number
   /** The living records take at most this after a compaction, so that the next one is far. */
   readonly #keptBytesMax: number
-  /** The last group whose safe write this thread has refused. */
-  #refusal: { readonly group: string; readonly untilMs: number } | undefined
+  /** By group, the time until which this thread refuses safe writes without a search for room. */
+  readonly #refusedUntilMs = new Map<number, number>()
   /** A single record may take an eighth of the spare memory. */
   readonly entryBytesMax: number
 
@@ -104,10 +113,10 @@ export class SharedDictionary {
   #update(key: string, change: Change, isSafe: boolean): DictionaryEntry | undefined | 'full' {
     return this.#locked(() => {
       const at = this.#find(key)
-      const before = at !== 0 && this.#isAlive(at) ? this.#entryAt(at) : undefined
+      const before = at !== 0 && this.#isAlive(at, this.#clock.monotonic()) ? this.#entryAt(at) : undefined
       const after = change(before)
       if (after === before) return after
-      if (!after) this.#refusal = undefined
+      if (!after) this.#refusedUntilMs.clear()
       else if (!this.#makeRoom(key, field.key + key.length + after.value.length, isSafe)) return 'full'
       this.#unlink(key)
       if (after) this.#append(key, after)
@@ -142,8 +151,10 @@ export class SharedDictionary {
   }
 
   #find(key: string): number {
-    let at = this.#bytes.readInt32LE(this.#bucketAt(key))
-    while (at !== 0 && this.#keyAt(at) !== key) at = this.#read(at, 'next')
+    const hash = hashOf(key)
+    let at = this.#bytes.readInt32LE(this.#bucketAt(hash))
+    while (at !== 0 && (this.#read(at, field.keyHash) !== hash || this.#keyAt(at) !== key))
+      at = this.#read(at, field.next)
     return at
   }
 
@@ -151,9 +162,9 @@ export class SharedDictionary {
     const at = this.#find(key)
     if (at === 0) return
     // The link is the first field of a record, so a bucket and a record are followed alike.
-    let link = this.#bucketAt(key)
-    while (this.#read(link, 'next') !== at) link = this.#read(link, 'next')
-    this.#bytes.writeInt32LE(this.#read(at, 'next'), link)
+    let link = this.#bucketAt(this.#read(at, field.keyHash))
+    while (this.#read(link, field.next) !== at) link = this.#read(link, field.next)
+    this.#bytes.writeInt32LE(this.#read(at, field.next), link)
     this.#bytes.writeDoubleLE(Number.NEGATIVE_INFINITY, at + field.expiresAt)
   }
 
@@ -162,6 +173,8 @@ export class SharedDictionary {
     const at = this.#end
     bytes.writeInt32LE(key.length, at + field.keyBytes)
     bytes.writeInt32LE(value.length, at + field.valueBytes)
+    bytes.writeInt32LE(hashOf(key), at + field.keyHash)
+    bytes.writeInt32LE(hashOf(groupOf(key)), at + field.groupHash)
     bytes.writeDoubleLE(expiresAt, at + field.expiresAt)
     bytes.write(key + value, at + field.key, 'latin1')
     this.#link(at)
@@ -169,7 +182,7 @@ export class SharedDictionary {
 
   /** Makes the record at the end a part of the dictionary. */
   #link(at: number): void {
-    const bucket = this.#bucketAt(this.#keyAt(at))
+    const bucket = this.#bucketAt(this.#read(at, field.keyHash))
     this.#bytes.writeInt32LE(this.#bytes.readInt32LE(bucket), at + field.next)
     this.#bytes.writeInt32LE(at, bucket)
     this.#words[word.end] = at + this.#sizeAt(at)
@@ -178,57 +191,62 @@ export class SharedDictionary {
   /** Returns false if a safe write must fail. */
   #makeRoom(key: string, bytes: number, isSafe: boolean): boolean {
     if (this.#end + bytes <= this.#bytes.length) return true
-    const group = groupOf(key)
+    const group = hashOf(groupOf(key))
     const nowMs = this.#clock.monotonic()
-    if (isSafe && this.#refusal?.group === group && nowMs < this.#refusal.untilMs) return false
+    if (isSafe && nowMs < (this.#refusedUntilMs.get(group) ?? nowMs)) return false
     const living = this.#living()
     const neededBytes = living.reduce((sum, at) => sum + this.#sizeAt(at), -this.#keptBytesMax)
-    const excessBytes = neededBytes > 0 ? this.#excessOf(living) : new Map<string, number>()
+    const excessBytes = neededBytes > 0 ? this.#excessOf(living) : new Map<number, number>()
     if (isSafe && neededBytes > 0 && (excessBytes.get(group) ?? 0) + bytes > 0) {
-      this.#refusal = { group, untilMs: nowMs + refusalMs }
+      this.#refusedUntilMs.set(group, nowMs + refusalMs)
       return false
     }
     this.#compact(neededBytes > 0 ? this.#evict(living, planEviction(excessBytes, neededBytes)) : living)
     return true
   }
 
-  #excessOf(living: readonly number[]): Map<string, number> {
-    const excessBytes = new Map([...(this.#options.sizes ?? [])].map(([group, size]) => [group, -size]))
+  #excessOf(living: readonly number[]): Map<number, number> {
+    const excessBytes = new Map([...(this.#options.sizes ?? [])].map(([name, size]) => [hashOf(name), -size]))
     for (const at of living) {
-      const group = this.#groupAt(at)
+      const group = this.#read(at, field.groupHash)
       excessBytes.set(group, (excessBytes.get(group) ?? 0) + this.#sizeAt(at))
     }
     return excessBytes
   }
 
   /** Returns the records that stay. */
-  #evict(living: readonly number[], dueBytes: Map<string, number>): number[] {
+  #evict(living: readonly number[], dueBytes: Map<number, number>): number[] {
     const evicted = new Map<string, number>()
     const kept = living.filter((at) => {
-      const group = this.#groupAt(at)
+      const group = this.#read(at, field.groupHash)
       const due = dueBytes.get(group) ?? 0
       if (due <= 0) return true
+      const name = groupOf(this.#keyAt(at))
       dueBytes.set(group, due - this.#sizeAt(at))
-      evicted.set(group, (evicted.get(group) ?? 0) + 1)
+      evicted.set(name, (evicted.get(name) ?? 0) + 1)
       return false
     })
     Atomics.add(this.#words, word.losses, 1)
-    for (const [group, entries] of evicted) this.#options.onEvicted?.(group, entries)
+    for (const [name, entries] of evicted) this.#options.onEvicted?.(name, entries)
     return kept
   }
 
   #compact(kept: readonly number[]): void {
+    Atomics.add(this.#words, word.turns, 1)
     this.#words.fill(0, word.end)
     for (const at of kept) {
-      this.#bytes.copyWithin(this.#end, at, at + this.#sizeAt(at))
-      this.#link(this.#end)
+      const end = this.#end
+      if (end !== at) this.#bytes.copyWithin(end, at, at + this.#sizeAt(at))
+      this.#link(end)
     }
   }
 
   #living(): number[] {
     const living: number[] = []
-    for (let at = this.#recordsAt; at < this.#end; at += this.#sizeAt(at))
-      if (this.#isAlive(at)) living.push(at)
+    const [end, nowMs] = [this.#end, this.#clock.monotonic()]
+    for (let at = this.#recordsAt; at < end; at += this.#sizeAt(at))
+      if (this.#isAlive(at, nowMs)) living.push(at)
+    Atomics.add(this.#words, word.turns, 1)
     return living
   }
 
@@ -236,12 +254,12 @@ export class SharedDictionary {
     return this.#words[word.end] || this.#recordsAt
   }
 
-  #isAlive(at: number): boolean {
-    return this.#bytes.readDoubleLE(at + field.expiresAt) > this.#clock.monotonic()
+  #isAlive(at: number, nowMs: number): boolean {
+    return this.#bytes.readDoubleLE(at + field.expiresAt) > nowMs
   }
 
   #entryAt(at: number): DictionaryEntry {
-    const valueAt = at + field.key + this.#read(at, 'keyBytes')
+    const valueAt = at + field.key + this.#read(at, field.keyBytes)
     return {
       value: this.#bytes.toString('latin1', valueAt, at + this.#sizeAt(at)),
       expiresAt: this.#bytes.readDoubleLE(at + field.expiresAt),
@@ -249,24 +267,24 @@ export class SharedDictionary {
   }
 
   #keyAt(at: number): string {
-    return this.#bytes.toString('latin1', at + field.key, at + field.key + this.#read(at, 'keyBytes'))
+    return this.#bytes.toString('latin1', at + field.key, at + field.key + this.#read(at, field.keyBytes))
   }
 
   #sizeAt(at: number): number {
-    return field.key + this.#read(at, 'keyBytes') + this.#read(at, 'valueBytes')
+    return field.key + this.#read(at, field.keyBytes) + this.#read(at, field.valueBytes)
   }
 
-  #groupAt(at: number): string {
-    return groupOf(this.#keyAt(at))
+  #bucketAt(hash: number): number {
+    return (word.firstBucket + (hash % this.#bucketCount)) * 4
   }
 
-  #bucketAt(key: string): number {
-    return (word.firstBucket + (crc32(key) % this.#bucketCount)) * 4
+  #read(at: number, offset: number): number {
+    return this.#bytes.readInt32LE(at + offset)
   }
+}
 
-  #read(at: number, name: keyof typeof field): number {
-    return this.#bytes.readInt32LE(at + field[name])
-  }
+function hashOf(text: string): number {
+  return crc32(text) >>> 1
 }
 
 function groupOf(key: string): string {

@@ -203,7 +203,7 @@ export const nodeSettings = {
     help:
       'The sizes of `ngx.shared` dictionaries, such as `bans 50m`. No entry is evicted from a dictionary ' +
       'that stays within its size. All dictionaries also share 8 MB. The sizes are reduced ' +
-      'proportionally if they add up to more than 512 MB or a quarter of the memory limit.',
+      'proportionally if they add up to more than 128 MB or a quarter of the memory limit.',
   },
   memory_cache_size: {
     type: 'number',

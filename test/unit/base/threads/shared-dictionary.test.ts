@@ -62,7 +62,7 @@ describe('a shared dictionary', () => {
     })
 
     it('evicts nothing from a larger group that is within its size', () => {
-      const { dictionary, fill } = open({ bans: 80_000, seen: 1000 })
+      const { dictionary, fill } = open({ bans: 90_000, seen: 1000 })
       fill('bans', 1000)
       fill('seen', 5000)
       expect(countOf(dictionary, 'bans')).to.equal(1000)
@@ -92,7 +92,7 @@ describe('a shared dictionary', () => {
     })
 
     it('takes the size of a group back from others for a safe write', () => {
-      const { dictionary, fill } = open({ bans: 80_000 })
+      const { dictionary, fill } = open({ bans: 90_000 })
       fill('seen', 5000)
       for (let n = 0; n < 1000; n++) expect(dictionary.updateSafely(`bans\0${n}`, value)).to.equal(true)
       expect(countOf(dictionary, 'bans')).to.equal(1000)
