@@ -43,6 +43,18 @@ export const upstreamFailures = {
 
 export type UpstreamFailureReason = keyof typeof upstreamFailures
 
+/** After these failures, the upstream has not received the request. */
+export const unsentReasons: ReadonlySet<UpstreamFailureReason> = new Set([
+  'refused',
+  'unresolved',
+  'tls',
+  'connect-timeout',
+  'no-target',
+  'busy',
+  'exhausted',
+  'client-certificate',
+] as const)
+
 export const upstreamFailureReasons = Object.keys(upstreamFailures) as UpstreamFailureReason[]
 
 /** `code` is `upstream-<kind>`. */

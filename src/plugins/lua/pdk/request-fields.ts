@@ -69,9 +69,9 @@ export class RequestFields implements Fields {
   putAll(fields: readonly Field[]): void {
     const repeated = fields.filter(([name, values]) => name === name.toLowerCase() && this.#has(name, values))
     const claims = repeated.filter(([name]) => this.#isWithheldClaim(name))
-    const isCopy = repeated.length > claims.length
-    const skipped = isCopy ? [...claims, ...repeated.filter(([name]) => name.includes('_'))] : []
-    for (const field of fields) if (!skipped.includes(field)) this.put(...field)
+    const clients = new Set([...claims, ...repeated.filter(([name]) => name.includes('_'))])
+    const isCopy = repeated.length > clients.size
+    for (const field of fields) if (!isCopy || !clients.has(field)) this.put(...field)
   }
 
   #has(name: string, values: readonly string[]): boolean {

@@ -50,6 +50,8 @@ export function cacheKeyOf(
     config.vary_headers?.flatMap(spellingsOf).map((name) => headerText(request, name)),
   ]
   if (request.variantKey) parts.push([request.variantKey])
+  // With `preserve_host`, nothing else shows that a plugin has chosen another server.
+  if (request.serviceChanges) parts.push([JSON.stringify(request.serviceChanges)])
   return SharedCache.keyOf(JSON.stringify(parts))
 }
 

@@ -74,6 +74,18 @@ describe('stand-ins for the service', () => {
       expect(seen).deep.equal(['Miss undefined', 'Miss acme', 'Miss globex', 'Hit acme'])
     })
 
+    it('is that of the server that a plugin has chosen', async () => {
+      await route.configure(cached)
+      const choose = `kong.service.set_target("127.0.0.1", tonumber(kong.request.get_header("X-Port")))`
+      await route.setup.add('post-function', { access: [`${choose} ngx.req.set_header("Host", "shop")`] })
+      route.upstream.answer = (_, response) =>
+        response.setHeader('Content-Type', 'application/json').end('{}')
+      const bodies = []
+      for (const port of [new URL(cloud.url).port, route.upstream.port])
+        bodies.push((await route.send('/', ['X-Port', String(port)])).body)
+      expect(bodies).deep.equal(['{"card":"4111"}', '{}'])
+    })
+
     it('is that of the caller whom a later plugin has authenticated', async () => {
       late.access = (request) => {
         request.credential = { id: request.headers.get('x-name') ?? null }
@@ -86,6 +98,16 @@ describe('stand-ins for the service', () => {
       for (const name of ['bob', 'ann', 'bob'])
         statuses.push((await route.send('/', ['X-Name', name])).headers['x-cache-status'])
       expect(statuses).deep.equal(['Miss', 'Miss', 'Hit'])
+    })
+
+    it('outlasts a write that could not reach the service', async () => {
+      await route.configure(cached)
+      route.upstream.answer = (_, response) =>
+        response.writeHead(200, { 'Content-Type': 'application/json', Connection: 'close' }).end('{}')
+      await route.send('/')
+      await route.upstream.stop()
+      expect((await route.send('/', [], { method: 'DELETE' })).status).equal(502)
+      expect((await route.send('/')).headers['x-cache-status']).equal('Hit')
     })
 
     it("has the service's address for Lua", async () => {
