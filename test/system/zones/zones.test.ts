@@ -166,6 +166,9 @@ describe('two zones', () => {
       expect(systemClock.monotonic() - startMs).to.be.at.least(roundTripMs)
       expect(await readAll()).to.deep.equal(['Miss', 'Miss', 'Miss'])
     }
+    // Older nodes cannot join while this configuration exists.
+    const [{ id }] = (await ams.askGateway('GET', '/services/cached/plugins')).body.data
+    await writeToAll(ams, `DELETE /plugins/${id}`)
   })
 
   it("lets a target's tag win over the ranges, also after deck dump and deck sync", async function () {
