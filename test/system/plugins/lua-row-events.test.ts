@@ -28,7 +28,7 @@ const guards = {
     end, "crud", "consumers:update", "consumers:delete")`),
   'by-cache-key': `function Plugin:access()
     local key = kong.request.get_header("key")
-    local cache_key = kong.db.keyauth_credentials:cache_key(key)
+    local cache_key = kong.db.keyauth_credentials:cache_key("key", key)
     local row = kong.cache:get(cache_key) or kong.db.keyauth_credentials:select_by_key(key)
     if not row then return kong.response.exit(401) end
     kong.cache:get(cache_key, nil, function() return row end)
@@ -45,7 +45,8 @@ const guards = {
   failing: keyGuard(`kong.worker_events.register(function(data)
       if data.entity.key == "poison" then kong.db.consumers:select(data.entity.consumer) end
       rows[data.entity.key] = nil
-    end, "crud", "keyauth_credentials:delete")`),
+    end, "crud", "keyauth_credentials:delete")
+    kong.worker_events.register(function(data) return "id " .. data.entity.custom_id end, "crud", "consumers")`),
 }
 
 describe('a Lua plugin that keeps credentials @slow', () => {
@@ -94,6 +95,7 @@ describe('a Lua plugin that keeps credentials @slow', () => {
     it(`rejects a key at the first request after its change or deletion (${route})`, async () => {
       const from = node.output.length
       await addUsedKey(route, `${route}-old`)
+      expect(await statusesOf(route, 'another')).to.deep.equal([401])
       await node.askGateway('PATCH', `/consumers/ann/key-auth/${route}-old`, { key: route })
       expect([await statusesOf(route, `${route}-old`), await statusesOf(route, route)]).to.deep.equal([
         [401],
@@ -135,18 +137,27 @@ describe('a Lua plugin that keeps credentials @slow', () => {
     expect((await node.askGateway('GET', '/metrics')).text).to.match(/plugin_shared_evictions_total\S* [1-9]/)
   })
 
-  it('restarts if a handler fails', async () => {
+  it('only logs an error in the code of a handler', async () => {
+    const from = node.output.length
+    await node.askGateway('POST', '/consumers', { username: 'without a custom id' })
+    await statusesOf('failing', 'unknown')
+    await node.logged(/an event handler failed: .*concatenate/, from)
+    expect(restartsSince(from)).to.equal(false)
+  })
+
+  it('restarts if a handler needs more than Troop allows it', async () => {
     const from = node.output.length
     await addUsedKey('failing', 'poison')
     await node.askGateway('DELETE', '/consumers/ann/key-auth/poison')
     expect(await statusesOf('failing', 'poison')).to.deep.equal([401])
-    await node.logged(/Lua restarts because an event handler failed/, from)
+    await node.logged(/Lua restarts because an event handler could not finish/, from)
   })
 
   it('restarts after a very large change', async () => {
     const from = node.output.length
     await group.database.query(`insert into gateway_keyauth_credentials (id, key, consumer)
-      select gen_random_uuid(), 'bulk' || n, id from gateway_consumers, generate_series(1, 2500) n`)
+      select gen_random_uuid(), 'bulk' || n, id from gateway_consumers, generate_series(1, 2500) n
+      where username = 'ann'`)
     await addUsedKey('listener', 'last')
     expect(await statusesOf('listener', 'bulk7')).to.deep.equal([200])
     await node.askGateway('DELETE', '/consumers/ann')

@@ -124,7 +124,7 @@ export class Background {
       isOver,
       tables: new Map(),
       leaveWarmup: (how) => warmup?.remove(callback, how),
-      onCallEnded: () => warmup?.onCallEnded(callback),
+      onCall: (target, result) => warmup?.onCall(callback, target, result),
     }
     if (isOfRequest) this.#backlog.add(context)
     try {

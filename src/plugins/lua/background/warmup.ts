@@ -1,10 +1,15 @@
 // The timers without a delay that a plugin has started from `init_worker` or its first `configure`. They
 // usually load what the plugin checks requests against, so its requests wait for them.
 import { type Clock, waitAtMost } from '../../../base/clock.ts'
-import { nextTurn } from '../../../base/event-loop.ts'
 
-/** Requests and reloads wait this long. Then requests get 503 until each timer ends or completes a call. */
+/** Requests and reloads wait this long. Then requests get 503 until each timer ends or counts as a loop. */
 export const warmupMs = 5000
+
+/**
+ * A timer that makes different calls may still be loading, as with a token and then a list. After the default
+ * timeout of a call, it counts as a loop all the same, so that its plugin never stays closed.
+ */
+const loadMsMax = 60_000
 
 /** The timer has failed, has begun a long sleep, or counts as a loop. Its data may then be missing. */
 export type EarlyEnd = 'failure' | 'sleep' | 'loop'
@@ -13,9 +18,7 @@ export class Warmup {
   readonly #clock: Clock
   readonly #lateAtMs: number
   readonly #onEarlyEnd: (how: EarlyEnd) => void
-  readonly #timers = new Set<object>()
-  /** The timers that have completed a call. A long poll never ends, sleeps or asks whether it should exit. */
-  readonly #loops = new Set<object>()
+  readonly #timers = new Map<object, { readonly completed: Set<string>; isRepeating: boolean }>()
   readonly #over = Promise.withResolvers<void>()
 
   constructor(clock: Clock, onEarlyEnd: (how: EarlyEnd) => void) {
@@ -39,16 +42,22 @@ export class Warmup {
   }
 
   add(timer: object): void {
-    this.#timers.add(timer)
+    this.#timers.set(timer, { completed: new Set(), isRepeating: false })
   }
 
-  onCallEnded(timer: object): void {
-    if (!this.#timers.has(timer)) return
-    // Lua handles the call's result first.
-    void nextTurn().then(() => {
-      this.#loops.add(timer)
-      this.#removeLoops()
-    })
+  /**
+   * A long poll never ends, sleeps or asks whether it should exit, but it repeats its call.
+   * @param target  see `CallIdentity`
+   */
+  onCall(timer: object, target: string, result: Promise<unknown>): void {
+    const calls = this.#timers.get(timer)
+    if (!calls) return
+    calls.isRepeating ||= calls.completed.has(target)
+    result.then(
+      () => calls.completed.add(target),
+      () => undefined,
+    )
+    this.#removeLoops()
   }
 
   remove(timer: object, how?: EarlyEnd): void {
@@ -65,8 +74,9 @@ export class Warmup {
   }
 
   #removeLoops(): void {
-    if (this.#loops.size === 0 || this.remainingMs > 0) return
-    for (const timer of this.#loops) this.remove(timer, 'loop')
-    this.#loops.clear()
+    if (this.isOver || this.remainingMs > 0) return
+    const isOverdue = warmupMs - this.remainingMs >= loadMsMax
+    for (const [timer, { completed, isRepeating }] of this.#timers)
+      if (isRepeating || (isOverdue && completed.size > 0)) this.remove(timer, 'loop')
   }
 }

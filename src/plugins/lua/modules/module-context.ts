@@ -12,6 +12,8 @@ export interface CallIdentity {
   readonly content: string
   /** The address and the kind of the call, without its data. Undefined if the call only reads. */
   readonly effect: string | undefined
+  /** Stays the same while a loop polls one resource. Default: `effect`. */
+  readonly target?: string
 }
 
 /** The part of a call's context that the modules use. */

@@ -233,8 +233,9 @@ end
 async function send(call: HttpCall, context: ModuleContext): Promise<HostResult> {
   const content = `resty.http ${JSON.stringify(call)}`
   const effect = repeatableMethods.has(call.method) ? undefined : `${call.method} ${call.host}:${call.port}`
+  const target = `${call.method} ${call.host}:${call.port} ${call.target.split('?')[0]}`
   const { host } = context
-  return context.once({ content, effect }, () =>
+  return context.once({ content, effect, target }, () =>
     withinBound(host, `${call.host}:${call.port}`, () => exchange(call, host)),
   )
 }

@@ -64,6 +64,8 @@ export class PdkContext implements ModuleContext {
   readonly runtime: LuaRuntime<PdkContext>
   sleptMs = 0
   hasWaited = false
+  /** True if the code has called a function that its phase does not allow. */
+  wasRefused = false
   /** Set if requests wait for this call, or for the timers without a delay that it starts. */
   warmup: Warmup | undefined
   /** `kong.cache` stores no result of a callback during which this count has grown. */
@@ -76,7 +78,7 @@ export class PdkContext implements ModuleContext {
         readonly tables: Map<string, LuaRef>
         isOver(): boolean
         leaveWarmup(how?: EarlyEnd): void
-        readonly onCallEnded?: () => void
+        onCall?(target: string, result: Promise<unknown>): void
       }
     | undefined
 
@@ -128,11 +130,12 @@ export class PdkContext implements ModuleContext {
   once<T>(call: CallIdentity, start: () => Promise<T>): Promise<T> {
     this.requireWaiting()
     const result = this.state?.calls?.once(call, start) ?? start()
-    if (this.warmup && this.timer?.onCallEnded) result.then(this.timer.onCallEnded, () => undefined)
+    this.timer?.onCall?.(call.target ?? call.effect ?? call.content, result)
     return result
   }
 
   requireWaiting(): void {
+    this.wasRefused ||= !this.mayWait
     if (!this.mayWait) throw new LuaFault(`API disabled in the context of ${this.phase}_by_lua*`)
     this.hasWaited = true
   }
@@ -140,6 +143,7 @@ export class PdkContext implements ModuleContext {
   /** @throws {LuaFault} in other phases, as in Kong (kong/pdk/private/phases.lua) */
   stateIn(phases: readonly LuaPhase[]): RequestState {
     if (this.state && phases.includes(this.phase)) return this.state
+    this.wasRefused = true
     throw new LuaFault(`function cannot be called in ${this.phase} phase (only in: ${phases.join(', ')})`)
   }
 }

@@ -26,7 +26,7 @@ const markOf = (key: unknown) => `key ${String(key).slice(0, 1000)}`
 const markKeyOf = (mark: string) => mark.replaceAll('\0', ' ')
 
 /** Matches the results of `cache_key` in kong-db.lua. */
-const rowKey = /^\w+ (\w+):.*:::::$/s
+const rowKey = /^\w+ (\w+):.*:$/s
 
 function setMark({ thread, host }: PdkContext, name: string): void {
   thread.dictionary.update(markKeyOf(name), () => ({

@@ -23,7 +23,11 @@ for _, field in ipairs(keys) do
   end
 end
 
-function M:cache_key(key) return entity .. ":" .. (type(key) == "table" and key.id or key) .. ":::::" end
+-- As in Kong (kong/db/dao/init.lua), a key has five parts and then the workspace, which is empty here.
+function M:cache_key(key, second, third, fourth, fifth)
+  local first = type(key) == "table" and key.id or key
+  return ("%s:%s:%s:%s:%s:%s:"):format(entity, first, second or "", third or "", fourth or "", fifth or "")
+end
 
 setmetatable(M, {
   __index = function(_, name) error("kong.db." .. entity .. "." .. name .. " does not exist in Troop") end,

@@ -1,8 +1,11 @@
 // `kong.worker_events`, which has the events of the entities that Lua can read. See row-events.ts.
+import { describeError } from '../../../base/errors.ts'
 import type { Row } from '../../../base/json.ts'
 import type { RowChange } from '../../../catalog/catalog.ts'
+import { LuaError } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { HostValue, LuaRef, LuaValue } from '../runtime/values.ts'
+import { toBytes } from '../strings.ts'
 import { PdkContext } from './context.ts'
 import { readableEntities, tableOfEntity } from './kong-db.ts'
 import { writeLog } from './kong-log.ts'
@@ -44,15 +47,27 @@ function register(context: PdkContext, fn: LuaValue, givenSource: LuaValue, give
     thread.eventsOf(runtime).add({
       entity,
       call(change) {
-        if (operation !== undefined && operation !== change.operation) return
+        if (operation !== undefined && operation !== change.operation) return true
         const own = new PdkContext(thread, owner, 'timer', undefined, runtime)
         // The handler cannot wait, since the next request must see its effect.
         own.timer = { tables: new Map(), isOver: () => true, leaveWarmup() {} }
-        own.call(fn as LuaRef, [dataOf(own, entity, change), event ?? entity, source])
-        for (const table of own.timer.tables.values()) table.release()
+        return callHandler(own, fn as LuaRef, [dataOf(own, entity, change), event ?? entity, source])
       },
     })
   return undefined
+}
+
+/** Returns false if Troop has ended the handler early. An error of its own code would occur in Kong too. */
+function callHandler(context: PdkContext, fn: LuaRef, args: readonly HostValue[]): boolean {
+  try {
+    context.call(fn, args)
+  } catch (error) {
+    writeLog(context, 'error', ['an event handler failed: ', toBytes(describeError(error))])
+    if (!(error instanceof LuaError) || error.bound) return false
+  } finally {
+    for (const table of context.timer?.tables.values() ?? []) table.release()
+  }
+  return !context.wasRefused
 }
 
 function entityOf(event = ''): string {

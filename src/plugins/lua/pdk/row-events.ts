@@ -2,7 +2,7 @@
 // `crud` events, and outdates the cache keys of the table.
 //
 // Invariant: before Lua runs for a request, every handler has seen all changes that the worker has applied.
-// If some changes are unknown, or a handler fails, the runtime is replaced instead.
+// If some changes are unknown, or Troop ends a handler early, the runtime is replaced instead.
 import { nextTurn } from '../../../base/event-loop.ts'
 import type { RowChange } from '../../../catalog/catalog.ts'
 import { gatewayTables } from '../../../model/stored.ts'
@@ -10,11 +10,12 @@ import type { NodeHost } from '../../api/shipped.ts'
 
 export interface RowHandler {
   readonly entity: string
-  readonly call: (change: RowChange) => void
+  /** Returns false if the handler could not finish. */
+  readonly call: (change: RowChange) => boolean
 }
 
 export interface RowEventsDeps {
-  readonly host: Pick<NodeHost, 'tables' | 'watchRows' | 'logger'>
+  readonly host: Pick<NodeHost, 'tables' | 'watchRows'>
   /** Replaces the runtime, which ends this object. */
   readonly restart: (reason: string) => void
 }
@@ -47,16 +48,12 @@ export class RowEvents {
   /** Calls the handlers that are due. No Lua may be running. */
   deliver(): void {
     if (this.#due.length === 0) return
-    const { host, restart } = this.#deps
+    const { restart } = this.#deps
     const due = this.#due
     this.#due = []
-    if (due.some(([, change]) => !change)) return void restart('its event handlers have missed changes')
-    try {
-      for (const [{ call }, change] of due) call(change as RowChange)
-    } catch (error) {
-      host.logger.error('a Lua event handler failed', { error })
-      restart('an event handler failed')
-    }
+    if (due.some(([, change]) => !change)) restart('its event handlers have missed changes')
+    else if (!due.every(([{ call }, change]) => call(change as RowChange)))
+      restart('an event handler could not finish')
   }
 
   stop(): void {

@@ -106,7 +106,7 @@ describe('the life of a Lua plugin', () => {
       expect(await statusOf('eve')).to.equal(403)
     })
 
-    it('takes a timer that has completed a call and still runs after the wait for a loop', async () => {
+    it('takes a timer that repeats its call and still runs after the wait for a loop', async () => {
       await start({ ban: banList(server.url).replace(/banned = assert.*body/, 'while true do $& end') })
       lua.use('ban')
       const [eve, ann] = [await waiting('eve'), await waiting('ann')]
@@ -115,6 +115,19 @@ describe('the life of a Lua plugin', () => {
       await pass(5000)
       expect([await eve.status, await ann.status]).to.deep.equal([403, 200])
       expect(sentences()).to.include('a startup timer keeps running').and.not.include('not ready')
+    })
+
+    it('answers 503 for a minute while a timer waits for another call than its first', async () => {
+      const token = `local client = require("resty.http").new() client:request_uri("${server.url}/token")`
+      const watch = `client:set_timeout(600000) banned = client:request_uri("${server.url}/list").body`
+      await start({ ban: banList(server.url).replace(/banned = assert.*body/, `${token} ${watch}`) })
+      lua.use('ban')
+      await serveList()
+      await untilLoading()
+      await pass(59_000)
+      expect(await statusOf('ann')).to.equal(503)
+      await pass(1000)
+      expect(await statusOf('ann')).to.equal(200)
     })
 
     it('answers 503 until the first call of a loop has ended, however late', async () => {
