@@ -39,6 +39,7 @@ const tablesOfKong = {
   'kong.tracing': `active_span create_span get_root_span get_sampling_decision get_spans init_spans link_span
     new process_span set_active_span set_global_tracer set_should_sample start_span`,
   'kong.vault': 'flush get init_worker is_reference parse_reference try update warmup',
+  'kong.worker_events': 'post post_local register',
 }
 
 describe("the members of Kong's PDK @slow", () => {
@@ -59,7 +60,9 @@ describe("the members of Kong's PDK @slow", () => {
           const probe = runtime.compile(`return pcall(function() assert(${name}) end)`, 'probe')
           const [exists] = runtime.callSync(probe, [], context)
           const finding = warnOfLua(`return ${name}`, modules && { hasModule: () => false })
-          expect(finding ?? '', name).to.match(exists ? /^$/ : /^Troop does not support [\w. ]+: \w/)
+          // A snippet can register a handler, but gets no events.
+          const works = exists && (modules || !name.startsWith('kong.worker_events'))
+          expect(finding ?? '', name).to.match(works ? /^$/ : /^Troop does not support [\w. ]+: \w/)
         }
     })
 
