@@ -56,8 +56,9 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
         expect(await readConfiguration(node)).to.deep.equal(original)
       }
       if (versions[0] !== versions[1]) await expectVerified(nodes[0])
-      if (versions[index] === version) await expectNewFields(nodes[index], versions[1 - index] === version)
       expect([...(await traffic.stop()).values()].map(Object.keys)).to.deep.equal([['200'], ['401']])
+      // Its global plugins would refuse the traffic.
+      if (versions[index] === version) await expectNewFields(nodes[index], versions[1 - index] === version)
     })
 
   /** The last release does not know this operation. */
