@@ -84,6 +84,8 @@ interface Record {
   loads: number
   /** Why it began its last full reload. */
   loadReason?: unknown
+  /** True if it has fetched the copy of a control plane, which it then loads like its own. */
+  hasTransferred?: boolean
   lastJump?: { readonly from: State | undefined; readonly atMs: number }
   /** Whether it has found that a history was lost, and has not registered since: then its life is over. */
   isOutlived: boolean
@@ -240,6 +242,11 @@ export class Oracle {
     if (!wasHere) this.fail('lease', `${node.label} resumes the life ${life}, which began on another machine`)
     this.restores.checkResumed(node)
     this.registered(node, name, life)
+  }
+
+  onTransfer(node: SimulatedNode): void {
+    this.#recordOf(node).hasTransferred = true
+    this.restores.onTransfer(node)
   }
 
   /** It deletes all that it knows, to load it anew. */
@@ -695,7 +702,7 @@ export class Oracle {
     record.loads++
     // All was deleted, and is read anew in any case.
     record.joined = undefined
-    if (isSnapshot || hasLoadedFromDatastore(record)) this.restarts.onLoaded(node, state)
+    if (record.hasTransferred || hasLoadedFromDatastore(record)) this.restarts.onLoaded(node, state)
     if (node.servesSinceMs !== undefined) this.restarts.checkAcknowledged(node, state)
     this.#world.trace.say(node.label, `has loaded everything at ${position}`)
   }

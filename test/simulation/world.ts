@@ -495,7 +495,7 @@ export class World {
       if (sentence === 'registered') this.oracle.started(node(), Number(rest.life))
       if (sentence === 'this node sponsors a data plane')
         this.oracle.sponsors.onSponsored(node(), String(rest.member))
-      if (sentence === "transferring the control plane's local copy") this.oracle.restores.onTransfer(node())
+      if (sentence === "transferring the control plane's local copy") this.oracle.onTransfer(node())
       if (sentence === 'the datastore has lost changes') this.#finders.add(node())
       if (sentence === 'catalog loads') this.oracle.forgets(node(), rest.reason)
       if (sentence === 'full reload finished') this.#fillCaches(node())
