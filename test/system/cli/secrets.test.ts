@@ -39,6 +39,9 @@ const notRun: readonly Name[] = [
   ] as const),
 ]
 
+/** With `--show-secrets`, these show the strings of custom plugins, and still no declared secret. */
+const showsOnlyCustomStrings: readonly Name[] = ['history', 'undo']
+
 /** Arguments, and a text that shows that the command has described something. */
 type Use = readonly [args: string, expected: string]
 
@@ -129,10 +132,20 @@ describe('the secrets of the configuration in the output of commands @slow', () 
         expect(outputs.join(), command).to.include(expected)
       }
     })
-    if ('show-secrets' in flags)
+    if (!('show-secrets' in flags)) continue
+    const [args, expected = ''] = uses[name]?.[0] ?? []
+    const runWithFlag = () => troop(`${name.replace(':', ' ')} ${args} --show-secrets --json`)
+    if (showsOnlyCustomStrings.includes(name))
+      it(`do not appear in ${name} with --show-secrets`, async () => {
+        const output = await runWithFlag()
+        expect(secretLines(output)).to.deep.equal([])
+        expect(output).to.include(expected)
+      })
+    else
       it(`appear in ${name} with --show-secrets`, async () => {
-        const output = await troop(`${name.replace(':', ' ')} ${uses[name]?.[0]?.[0]} --show-secrets --json`)
-        expect(output).to.include(marker).and.not.include('PRIVATE KEY')
+        expect(await runWithFlag())
+          .to.include(marker)
+          .and.not.include('PRIVATE KEY')
       })
   }
 
