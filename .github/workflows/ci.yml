@@ -31,7 +31,7 @@ jobs:
           - release outages memory autoscaling zones
           - release load
           - release jobs consumers
-          - release models benchmarks
+          - release models mutation benchmarks
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:

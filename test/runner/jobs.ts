@@ -30,6 +30,8 @@ const slowFiles = [
   'test/integration/cli/package.test.ts',
   'test/simulation/mutants.test.ts',
   'test/simulation/crew.test.ts',
+  'test/mutation/mutation.test.ts',
+  'test/mutation/example/role-check.test.ts',
   'test/runner/suite.test.ts',
 ]
 

@@ -110,6 +110,7 @@ const parts: Readonly<Record<string, Part>> = {
     needs: ['gcc', 'spin'],
     files: ['model/model', 'simulation/{mutants,crew}', 'unit/cluster/membership/{agreement,detection}'],
   },
+  mutation: { needs: [], files: ['mutation/{mutation,example/role-check}'] },
   benchmarks: {
     needs: ['deck', 'go-guard', 'haproxy', 'nftables', 'nginx', 'python', 'strace', 'wrk'],
     files: ['bench/bench'],

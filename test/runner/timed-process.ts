@@ -1,7 +1,7 @@
 // Runs a program, and measures its processor time together with that of the servers and commands that it
 // starts.
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { addAbortListener, once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
@@ -16,6 +16,13 @@ export interface Outcome {
   readonly seconds: number
   /** Lacks the processes that outlive their parent, such as a node that `troop start` has left running. */
   readonly cpuSeconds: number
+}
+
+export interface RunOptions {
+  /** Default: the root of the checkout. */
+  readonly cwd?: string
+  /** Kills the program together with the processes that it has started. */
+  readonly signal?: AbortSignal
 }
 
 /** Node does not tell the processor time of a child, but the shell's `times` does. */
@@ -33,10 +40,11 @@ export async function runTimed(
   words: readonly string[],
   env: NodeJS.ProcessEnv,
   onResult: (result: TestResult) => void = () => {},
+  { cwd = root, signal }: RunOptions = {},
 ): Promise<Outcome> {
   const startedAtMs = performance.now()
   const child = spawn('sh', ['-c', script, 'sh', ...words], {
-    cwd: root,
+    cwd,
     env,
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     // Linux can share the cores by session (autogroup), and a browser and each process of Postgres have their
@@ -44,6 +52,7 @@ export async function runTimed(
     detached: true,
   })
   groups.add(child.pid as number)
+  using _killer = signal && addAbortListener(signal, () => sendSignal(-(child.pid as number), 'SIGKILL'))
   const results = createInterface(child.stdio[resultsDescriptor] as Readable)
   results.on('line', (line) => onResult(JSON.parse(line)))
   const [output, times, [code]] = await Promise.all([

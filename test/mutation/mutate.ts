@@ -1,0 +1,85 @@
+// npm run mutate: breaks the code that decides access in random places, and lists those where no test fails.
+// docs/internals/testing.md says what to do with a survivor.
+import { availableParallelism, constants } from 'node:os'
+import { join } from 'node:path'
+import { signalAll } from '../runner/timed-process.ts'
+import { root } from '../support/sources.ts'
+import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
+import { equivalentMutants } from './equivalent-mutants.ts'
+import { describeMutant, type Mutant, sampleOf } from './mutant.ts'
+import { MutationRun, type Verdict } from './mutation-run.ts'
+import { accessScope } from './scope.ts'
+
+const usage = 'npm run mutate -- [--seed N] [--count M] [--jobs N] [--list] [ID | PATH | PATH:LINE] …'
+const { values, positionals: filters } = toolArgs(usage, {
+  options: {
+    seed: { type: 'string', default: '1' },
+    /** Default: 50, or all that the arguments select. */
+    count: { type: 'string' },
+    /** Most tests wait for other processes part of the time. */
+    jobs: { type: 'string', default: String(availableParallelism() + 1) },
+    /** Prints the sample without testing it. */
+    list: { type: 'boolean', default: false },
+  },
+  allowPositionals: true,
+})
+const seed = numberOf(usage, 'seed', values.seed)
+const jobs = positiveInteger('jobs', values.jobs)
+const defaultCount = filters.length > 0 ? Infinity : 50
+const count = values.count === undefined ? defaultCount : positiveInteger('count', values.count)
+
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+  process.once(signal, () => process.exit(128 + constants.signals[signal]))
+process.once('exit', () => signalAll('SIGKILL'))
+
+const run = await MutationRun.of(accessScope)
+const pool = selectedMutants(run.mutants.filter(({ id }) => !Object.hasOwn(equivalentMutants, id)))
+const sample = sampleOf(pool, seed, count)
+if (values.list) {
+  console.log(sample.map(describeMutant).join('\n'))
+} else {
+  console.log(`Testing ${sample.length} of ${pool.length} mutants, with seed ${seed}.`)
+  const verdicts = await run.test(sample, {
+    jobs,
+    cacheDir: join(root, 'node_modules', '.cache', 'mutation'),
+    onCoverage: ({ test, mutantIds }) => progress(`${test} reaches ${mutantIds.size} mutants`),
+    onVerdict: ({ mutant, detectedBy }) =>
+      progress(detectedBy ? `detected  ${mutant.id}  ${detectedBy}` : `SURVIVED  ${describeMutant(mutant)}`),
+  })
+  const survivors = verdicts.filter(({ detectedBy }) => !detectedBy)
+  if (survivors.length > 0)
+    console.log(`\nSurvivors:\n${survivors.sort(bySource).map(describeSurvivor).join('\n')}`)
+  console.log(`\n${verdicts.length - survivors.length} of ${verdicts.length} mutants detected`)
+}
+
+function positiveInteger(option: string, text: string): number {
+  if (/^[1-9]\d*$/.test(text)) return Number(text)
+  return misused(usage, `--${option}: expected an integer, 1 or greater, got ${JSON.stringify(text)}`)
+}
+
+function selectedMutants(mutants: Mutant[]): Mutant[] {
+  if (filters.length === 0) return mutants
+  const selected = filters.flatMap((filter) => {
+    const matches = mutants.filter(
+      ({ id, path, line }) => filter === id || filter === `${path}:${line}` || path.startsWith(filter),
+    )
+    if (matches.length > 0) return matches
+    return misused(
+      usage,
+      `${filter}: no such mutant in test/mutation/scope.ts, or it is recorded as equivalent`,
+    )
+  })
+  return [...new Set(selected)]
+}
+
+function bySource({ mutant: a }: Verdict, { mutant: b }: Verdict): number {
+  return a.path.localeCompare(b.path) || a.line - b.line
+}
+
+function describeSurvivor({ mutant, tests }: Verdict): string {
+  return `${describeMutant(mutant)}${tests.length === 0 ? '  (no test reaches it)' : ''}`
+}
+
+function progress(line: string): void {
+  console.log(`${String(Math.round(process.uptime())).padStart(5)} s  ${line}`)
+}

@@ -1,0 +1,81 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { equivalentMutants } from './equivalent-mutants.ts'
+import { instrument, sampleOf } from './mutant.ts'
+import { MutationRun } from './mutation-run.ts'
+import { accessScope, sourcesOf } from './scope.ts'
+
+describe('the mutants of a file', () => {
+  const mutantsOf = async (text: string) => (await instrument([{ path: 'a.ts', text }])).mutants
+  const check = "export const mayWrite = (role: string) => role === 'admin'\n"
+
+  it('give their line and the code that they replace', async () => {
+    const mutants = await mutantsOf(`// A comment.\n${check}`)
+    expect(mutants.map(({ line, original, replacement }) => [line, original, replacement])).to.deep.include([
+      2,
+      "role === 'admin'",
+      "role !== 'admin'",
+    ])
+  })
+
+  it('include names, but not message texts', async () => {
+    const mutants = await mutantsOf("const texts = ['admin', `admin`, 'Access denied', `Access denied`]")
+    const strings = mutants.map(({ original }) => original).filter((code) => !code.startsWith('['))
+    expect(strings).to.have.members(["'admin'", '`admin`'])
+  })
+
+  it('keep their ids when other lines change, and have their own on equal lines', async () => {
+    const ids = async (text: string) => (await mutantsOf(text)).map(({ id }) => id)
+    expect(await ids(`use(a && b)\n${check}`)).to.include.members(await ids(check))
+    const repeated = await ids('use(a && b)\nuse(a && b)')
+    expect(new Set(repeated).size).to.equal(repeated.length)
+  })
+
+  it('are sampled by the seed alone', async () => {
+    const mutants = await mutantsOf('use(a && b)\n'.repeat(20))
+    const sample = sampleOf(mutants, 1, 10)
+    expect(sample).to.have.length(10)
+    expect(sampleOf(mutants.toReversed(), 1, 20).slice(0, 10)).to.deep.equal(sample)
+    expect(sampleOf(mutants, 2, 10)).to.not.have.members(sample)
+  })
+})
+
+describe('the scope of mutation testing', () => {
+  it('has a file for each of its patterns, and each file in one area', () => {
+    const areas = Object.values(accessScope)
+    for (const pattern of areas.flatMap(({ sources }) => sources))
+      expect(sourcesOf({ sources: [pattern], tests: [] }), pattern).to.not.be.empty
+    const files = areas.flatMap(sourcesOf)
+    expect(new Set(files).size).to.equal(files.length)
+  })
+
+  it('still has every mutant that is recorded as equivalent', async () => {
+    const ids = new Set((await MutationRun.of(accessScope)).mutants.map(({ id }) => id))
+    expect(Object.entries(equivalentMutants).filter(([id]) => !ids.has(id))).to.deep.equal([])
+  })
+})
+
+describe('a mutation run', () => {
+  const example = { sources: ['../test/mutation/example/role-check'], tests: ['mutation/example/role-check'] }
+  let cacheDir: string
+  before(async () => {
+    cacheDir = await mkdtemp(join(tmpdir(), 'troop-coverage-'))
+  })
+  after(() => rm(cacheDir, { recursive: true }))
+
+  it('tells detected mutants from survivors, and runs no test for code that none reaches', async () => {
+    const run = await MutationRun.of({ example })
+    const verdicts = await run.test(run.mutants, { jobs: 2, cacheDir })
+    const outcomes = verdicts.map(({ mutant: { original, replacement }, detectedBy, tests }) => [
+      `${original} → ${replacement}`,
+      detectedBy ?? (tests.length > 0 ? 'survived' : 'not reached'),
+    ])
+    expect(outcomes).to.deep.include.members([
+      ["role === 'admin' → false", 'the example of a role check lets an administrator write'],
+      ["role === 'admin' → true", 'survived'],
+      [`'denied' → ""`, 'not reached'],
+    ])
+  })
+})

@@ -1,0 +1,165 @@
+// The code that decides access, and the tests that may detect its mutants.
+import { globSync } from 'node:fs'
+import { root } from '../support/sources.ts'
+
+export interface Area {
+  /** Patterns below `src`, without `.ts`. */
+  readonly sources: readonly string[]
+  /**
+   * Patterns below `test`, without `.test.ts`. Almost every test runs some of this code, so without such a
+   * list each survivor would cost a run of the whole suite.
+   */
+  readonly tests: readonly string[]
+}
+
+export type Scope = Readonly<Record<string, Area>>
+
+const credentialPlugins = 'acl,basic-auth,hmac-auth,ip-restriction,jwt,key-auth,oauth2'
+const otherPlugins = 'forward-auth,ldap-auth,mtls-auth,openid-connect,session,standard-webhooks'
+
+export const accessScope: Scope = {
+  plugins: {
+    sources: [
+      `plugins/shipped/{${credentialPlugins},${otherPlugins}}/*`,
+      'plugins/kit/{auth,openid}/*',
+      'plugins/kit/client-certificates',
+    ],
+    tests: [
+      'unit/plugins/kit/{auth,openid}/*',
+      'unit/plugins/shipped/{address-rule,distinguished-name,http-date,ldap-*,password-*,token-*}',
+      `{unit,integration}/plugins/shipped/{${credentialPlugins},${otherPlugins}}{,-*}`,
+      'integration/plugins/shipped/{callers-input,ldap-*,openid-*}',
+      'integration/kong08/{admin-credentials,admin-oauth2,hmac-auth,ip-restriction,jwt,oauth2}',
+      'integration/proxy/consumer-groups',
+      'integration/features/sign-in',
+      'unit/model/{added-fields,edition-defaults}',
+      'unit/model/secrets/plain-fields',
+      'unit/plugins/api/fingerprint',
+      'system/plugins/{acl,oauth2,session}',
+    ],
+  },
+  'plugin chain': {
+    sources: ['proxy/pipeline/{access-phase,once,plugin-chains,request-resolver,stored-config}'],
+    tests: [
+      'unit/proxy/pipeline/{plugin-chains,request-resolver,stored-config}',
+      'unit/proxy/routing/plans/plugin-scopes',
+      'integration/plugins/api/{custom-plugins,plugin-interface,plugin-protocols,plugin-waits,plugins}',
+      'integration/plugins/shipped/{acl,key-auth,stand-ins}',
+      'integration/proxy/{access-runs,consumer-groups,explain,vault-references}',
+    ],
+  },
+  'Admin API roles': {
+    sources: [
+      'admin/server/{guard,known-tokens,rights,token-connections,user-request}',
+      'base/admin-token',
+      'features/users/{person,sign-in-issuer,sign-in-routes,user-api,user-routes,user-source}',
+      'node/control/{local-user,token}',
+      'reports/users',
+      'settings/admin-tokens',
+    ],
+    tests: [
+      'unit/features/person',
+      'unit/node/control/*',
+      'unit/settings/{admin-tokens,config,sign-in-conf}',
+      'integration/admin/admin-{listeners,requests,rights}',
+      'integration/features/{sign-in,users}',
+      'system/admin/{rights,sign-in}',
+      'system/admin/users/{anonymous-callers,roles}',
+    ],
+  },
+  masking: {
+    sources: [
+      'admin/declarative/planning/{masked-files,secrets}',
+      'admin/declarative/reading/file-secrets',
+      'admin/kong3/masking-reader',
+      'admin/server/{logged-path,redaction}',
+      'base/secret-text',
+      'model/secrets/masked-*',
+      'model/tables/masks',
+      'plugins/kit/{request-secrets,secret-links}',
+      'plugins/shipped/ai-proxy/gateway-credentials',
+      'proxy/access-log/secret-parameters',
+      'proxy/forecast/masked-config',
+    ],
+    tests: [
+      'unit/admin/declarative/{declarative,planning/plan,reading/file-secrets}',
+      'unit/admin/server/redaction',
+      'unit/base/secret-text',
+      'unit/model/secrets/*',
+      'integration/admin/{admin-events,admin-rights,placeholder-secrets}',
+      'integration/admin/declarative/configuration',
+      'integration/admin/history/change-history',
+      'integration/plugins/shipped/{ai-credentials,request-transformer}',
+      'integration/proxy/{access-log,explain,secret-links,vault-references}',
+      'system/admin/rights',
+    ],
+  },
+  encryption: {
+    sources: [
+      'base/{keyring,sealed-row,unopened-rows}',
+      'base/os/spool',
+      'catalog/opened-rows',
+      'catalog/local-copy/copy-sealing',
+      'datastore/keyring/*',
+      'datastore/postgres/sealing{,-source}',
+      'model/tables/secret-hash',
+      'node/host/sealed-columns',
+    ],
+    tests: [
+      'unit/base/{keyring,sealed-row}',
+      'unit/base/os/spool',
+      'unit/catalog/local-copy/copy-sealing',
+      'unit/catalog/opened-rows',
+      'unit/model/tables/secret-hash',
+      'integration/datastore/keyring',
+      'system/keyring/{activation,damage,missing-key}',
+    ],
+  },
+  'cluster and link': {
+    sources: [
+      'cluster/key-rotation',
+      'cluster/transport/{keys,tls,tls-transport}',
+      'hybrid/offered-tables',
+      'hybrid/tls/{greeting,link-dialer,link-server,trust}',
+    ],
+    tests: [
+      'unit/cluster/{key-rotation,transport}',
+      'unit/hybrid/*',
+      'integration/cluster/transport',
+      'integration/hybrid/*',
+      'system/hybrid/{certificates,rights}',
+    ],
+  },
+  'stamps and sponsors': {
+    sources: [
+      'catalog/{applied-history,checked-reads,direct-reads}',
+      'catalog/cache/{floor,single-flight}',
+      'cluster/membership/sponsorships',
+      'node/agent/sponsor{,ed-start}',
+      'proxy/pipeline/read-consistency',
+    ],
+    tests: [
+      'unit/catalog/{agent-catalog,applied-history,checked-reads,direct-reads,model,revalidation,worker-catalog}',
+      'unit/catalog/cache/*',
+      'unit/cluster/membership/sponsorships',
+      'unit/node/agent/{sponsor,startup}',
+      'unit/proxy/pipeline/read-consistency',
+      'integration/proxy/min-position',
+      'simulation/scenarios/{catch-up,data-plane-restarts,histories,restores,sponsors,staleness}',
+    ],
+  },
+}
+
+/** Returns paths from the root. */
+export function sourcesOf({ sources }: Area): string[] {
+  return filesOf(sources.map((pattern) => `src/${pattern}.ts`))
+}
+
+/** Returns paths from the root. */
+export function testsOf({ tests }: Area): string[] {
+  return filesOf(tests.map((pattern) => `test/${pattern}.test.ts`))
+}
+
+function filesOf(patterns: string[]): string[] {
+  return [...new Set(globSync(patterns, { cwd: root }))].sort()
+}
