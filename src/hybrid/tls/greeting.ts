@@ -24,7 +24,7 @@ export function readGreeting(socket: TLSSocket, onLine: (refusal: string | undef
       return
     }
     socket.off('data', take).pause()
-    if (end + 1 < received.length) socket.unshift(received.subarray(end + 1))
+    socket.unshift(received.subarray(end + 1))
     onLine(received.toString('utf8', 0, end) || undefined)
   })
 }
