@@ -1,4 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { expect } from 'chai'
 import { AppliedHistory } from '../../../src/catalog/applied-history.ts'
 
@@ -25,5 +27,18 @@ describe('the applied history', () => {
     const error = new Error('connection lost')
     history.load.reject(error)
     expect(await history.whenLoaded().catch((caught) => caught)).to.equal(error)
+  })
+
+  it('keeps nothing of a wait that has ended @slow', async () => {
+    setFlagsFromString('--expose-gc')
+    const result = new WeakRef({})
+    const history = new AppliedHistory({
+      ...follower,
+      waitForPosition: async () => result.deref() as undefined,
+    })
+    await history.waitForPosition(1, 0)
+    await setImmediate()
+    runInNewContext('gc')()
+    expect([result.deref(), history.resets]).to.deep.equal([undefined, 0])
   })
 })
