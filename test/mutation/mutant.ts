@@ -42,8 +42,8 @@ const silentLogger: ConstructorParameters<typeof Instrumenter>[0] = {
   isFatalEnabled: never,
 }
 
-/** Two words in a row make a string a message. */
-const prose = /[a-z]{2}[,:;.]? [a-z]/i
+/** A word next to another word, or next to a template's `$`, makes a string a message. */
+const prose = /[a-z]{2}[,:;.]? [a-z$]|\$ [a-z]{2}/i
 
 /** Reads a node of Babel's syntax tree. */
 interface SyntaxNode {
@@ -55,7 +55,7 @@ interface SyntaxNode {
 const messageTexts: InstrumenterOptions['ignorers'][number] = {
   shouldIgnore(path) {
     const { type, value, quasis = [] } = (path as unknown as { node: SyntaxNode }).node
-    const text = type === 'StringLiteral' ? String(value) : quasis.map((part) => part.value.raw).join('value')
+    const text = type === 'StringLiteral' ? String(value) : quasis.map((part) => part.value.raw).join('$')
     return prose.test(text) ? 'a message text' : undefined
   },
 }
@@ -96,7 +96,7 @@ export function describeMutant({ id, path, line, original, replacement }: Mutant
   return `${id}  ${path}:${line}  ${abridged(original)}  →  ${abridged(replacement)}`
 }
 
-export function hashOf(text: string): string {
+function hashOf(text: string): string {
   return createHash('sha256').update(text).digest('hex')
 }
 

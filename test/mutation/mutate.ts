@@ -1,13 +1,14 @@
 // npm run mutate: breaks the code that decides access in random places, and lists those where no test fails.
 // docs/internals/testing.md says what to do with a survivor.
 import { availableParallelism, constants } from 'node:os'
-import { join } from 'node:path'
+import { relative, resolve } from 'node:path'
 import { signalAll } from '../runner/timed-process.ts'
 import { root } from '../support/sources.ts'
 import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
 import { equivalentMutants } from './equivalent-mutants.ts'
 import { describeMutant, type Mutant, sampleOf } from './mutant.ts'
 import { MutationRun, type Verdict } from './mutation-run.ts'
+import type { Baseline } from './sandbox.ts'
 import { accessScope } from './scope.ts'
 
 const usage = 'npm run mutate -- [--seed N] [--count M] [--jobs N] [--list] [ID | PATH | PATH:LINE] …'
@@ -41,8 +42,7 @@ if (values.list) {
   console.log(`Testing ${sample.length} of ${pool.length} mutants, with seed ${seed}.`)
   const verdicts = await run.test(sample, {
     jobs,
-    cacheDir: join(root, 'node_modules', '.cache', 'mutation'),
-    onCoverage: ({ test, mutantIds }) => progress(`${test} reaches ${mutantIds.size} mutants`),
+    onBaseline: (baseline) => progress(describeBaseline(baseline)),
     onVerdict: ({ mutant, detectedBy }) =>
       progress(detectedBy ? `detected  ${mutant.id}  ${detectedBy}` : `SURVIVED  ${describeMutant(mutant)}`),
   })
@@ -60,8 +60,10 @@ function positiveInteger(option: string, text: string): number {
 function selectedMutants(mutants: Mutant[]): Mutant[] {
   if (filters.length === 0) return mutants
   const selected = filters.flatMap((filter) => {
+    const place = relative(root, resolve(root, filter))
     const matches = mutants.filter(
-      ({ id, path, line }) => filter === id || filter === `${path}:${line}` || path.startsWith(filter),
+      ({ id, path, line }) =>
+        filter === id || [path, `${path}:${line}`].includes(place) || path.startsWith(`${place}/`),
     )
     if (matches.length > 0) return matches
     return misused(
@@ -76,8 +78,12 @@ function bySource({ mutant: a }: Verdict, { mutant: b }: Verdict): number {
   return a.path.localeCompare(b.path) || a.line - b.line
 }
 
-function describeSurvivor({ mutant, tests }: Verdict): string {
-  return `${describeMutant(mutant)}${tests.length === 0 ? '  (no test reaches it)' : ''}`
+function describeSurvivor({ mutant, isReached }: Verdict): string {
+  return `${describeMutant(mutant)}${isReached ? '' : '  (no test reaches it)'}`
+}
+
+function describeBaseline({ test, switchNames, skippedTests }: Baseline): string {
+  return `${test} reaches ${switchNames.size} mutants${skippedTests > 0 ? `, and skips ${skippedTests} tests` : ''}`
 }
 
 function progress(line: string): void {

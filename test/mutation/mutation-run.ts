@@ -1,35 +1,39 @@
 // Tests chosen mutants, each with the test files of its area that reach it.
+//
+// Invariant: a mutant counts as detected only if a test file passes without it, and fails twice with it. The
+// file runs alone each time. So neither a broken test nor a rare failure raises the result.
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { ConcurrencyLimiter } from '../../src/base/concurrency-limiter.ts'
 import { root } from '../support/sources.ts'
-import { Coverage, limitsOf, type TestCoverage, testsReaching } from './coverage.ts'
 import { type Instrumented, instrument, type Mutant } from './mutant.ts'
-import { Sandbox } from './sandbox.ts'
+import { type Baseline, Sandbox } from './sandbox.ts'
 import { type Scope, sourcesOf, testsOf } from './scope.ts'
 
 export interface Verdict {
   readonly mutant: Mutant
   /** The test that has detected the mutant. Undefined for a survivor. */
   readonly detectedBy: string | undefined
-  readonly tests: readonly string[]
+  /** False if no test runs the mutant's code. */
+  readonly isReached: boolean
 }
 
 export interface RunOptions {
-  /** The number of mocha processes at once. */
+  /** The number of mutants under test at once. */
   readonly jobs: number
-  /** Keeps the coverage between runs. */
-  readonly cacheDir: string
-  onCoverage?(coverage: TestCoverage): void
+  onBaseline?(baseline: Baseline): void
   onVerdict?(verdict: Verdict): void
 }
 
+/** The folders of `test`, from the quickest tests to the slowest. */
+const testKinds = ['unit', 'integration', 'simulation', 'system']
+
 export class MutationRun {
-  readonly #scope: Scope
+  readonly #areas: readonly { readonly sources: readonly string[]; readonly tests: readonly string[] }[]
   readonly #instrumented: Instrumented
 
   private constructor(scope: Scope, instrumented: Instrumented) {
-    this.#scope = scope
+    this.#areas = Object.values(scope).map((area) => ({ sources: sourcesOf(area), tests: testsOf(area) }))
     this.#instrumented = instrumented
   }
 
@@ -43,35 +47,37 @@ export class MutationRun {
     return this.#instrumented.mutants
   }
 
-  async test(chosen: readonly Mutant[], options: RunOptions): Promise<Verdict[]> {
-    const areas = Object.values(this.#scope).map((area) => ({
-      sources: sourcesOf(area),
-      tests: testsOf(area),
-    }))
-    const candidatesFor = ({ path }: Mutant) =>
-      areas.find(({ sources }) => sources.includes(path))?.tests ?? []
-    const paths = areas.flatMap(({ sources, tests }) => [...sources, ...tests])
-    const coverage = new Coverage(options.cacheDir, this.mutants, paths)
-    const sandbox = await Sandbox.create(this.#instrumented.files)
-    const limiter = new ConcurrencyLimiter(options.jobs)
-
-    const measure = async (test: string) => {
-      const measured = await coverage.of(test, sandbox)
-      options.onCoverage?.(measured)
-      return measured
-    }
-    const needed = [...new Set(chosen.flatMap(candidatesFor))]
-    const coverages = await Promise.all(needed.map((test) => limiter.run(() => measure(test))))
-
+  /** @throws if a test file fails without a mutant */
+  async test(chosen: readonly Mutant[], { jobs, onBaseline, onVerdict }: RunOptions): Promise<Verdict[]> {
+    const sandbox = await Sandbox.create(this.#instrumented.files, onBaseline)
+    const limiter = new ConcurrencyLimiter(jobs)
     const judge = async (mutant: Mutant) => {
-      const candidates = coverages.filter(({ test }) => candidatesFor(mutant).includes(test))
-      const reaching = testsReaching(mutant, candidates)
-      const tests = reaching.map(({ test }) => test)
-      const run = tests.length > 0 ? await sandbox.test(mutant, tests, limitsOf(reaching)) : undefined
-      const verdict = { mutant, detectedBy: run?.failure, tests }
-      options.onVerdict?.(verdict)
+      const verdict = await this.#judge(mutant, sandbox)
+      onVerdict?.(verdict)
       return verdict
     }
     return Promise.all(chosen.map((mutant) => limiter.run(() => judge(mutant))))
+  }
+
+  async #judge(mutant: Mutant, sandbox: Sandbox): Promise<Verdict> {
+    let isReached = false
+    for (const test of this.#testsFor(mutant)) {
+      const baseline = await sandbox.baselineOf(test)
+      if (!baseline.switchNames.has(mutant.switchName)) continue
+      isReached = true
+      const detectedBy =
+        (await sandbox.failureWith(mutant, baseline)) && (await sandbox.failureWith(mutant, baseline))
+      if (detectedBy) return { mutant, detectedBy, isReached }
+    }
+    return { mutant, detectedBy: undefined, isReached }
+  }
+
+  /** Test files that are named after the mutant's file or folder come first, and then the quicker kinds. */
+  #testsFor({ path }: Mutant): string[] {
+    const names = [basename(path, '.ts'), basename(dirname(path)).replace(/-.*/, '')]
+    const isNamesake = (test: string) => names.some((name) => test.includes(`/${name}`))
+    const kindOf = (test: string) => testKinds.indexOf(String(test.split('/')[1]))
+    const tests = this.#areas.find(({ sources }) => sources.includes(path))?.tests ?? []
+    return tests.toSorted((a, b) => Number(isNamesake(b)) - Number(isNamesake(a)) || kindOf(a) - kindOf(b))
   }
 }

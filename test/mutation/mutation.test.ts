@@ -1,11 +1,8 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect } from 'chai'
 import { equivalentMutants } from './equivalent-mutants.ts'
 import { instrument, sampleOf } from './mutant.ts'
 import { MutationRun } from './mutation-run.ts'
-import { accessScope, sourcesOf } from './scope.ts'
+import { accessScope, sourcesOf, testsOf } from './scope.ts'
 
 describe('the mutants of a file', () => {
   const mutantsOf = async (text: string) => (await instrument([{ path: 'a.ts', text }])).mutants
@@ -47,6 +44,8 @@ describe('the scope of mutation testing', () => {
     const areas = Object.values(accessScope)
     for (const pattern of areas.flatMap(({ sources }) => sources))
       expect(sourcesOf({ sources: [pattern], tests: [] }), pattern).to.not.be.empty
+    for (const pattern of areas.flatMap(({ tests }) => tests))
+      expect(testsOf({ sources: [], tests: [pattern] }), pattern).to.not.be.empty
     const files = areas.flatMap(sourcesOf)
     expect(new Set(files).size).to.equal(files.length)
   })
@@ -59,23 +58,26 @@ describe('the scope of mutation testing', () => {
 
 describe('a mutation run', () => {
   const example = { sources: ['../test/mutation/example/role-check'], tests: ['mutation/example/role-check'] }
-  let cacheDir: string
-  before(async () => {
-    cacheDir = await mkdtemp(join(tmpdir(), 'troop-coverage-'))
-  })
-  after(() => rm(cacheDir, { recursive: true }))
 
   it('tells detected mutants from survivors, and runs no test for code that none reaches', async () => {
     const run = await MutationRun.of({ example })
-    const verdicts = await run.test(run.mutants, { jobs: 2, cacheDir })
-    const outcomes = verdicts.map(({ mutant: { original, replacement }, detectedBy, tests }) => [
+    const verdicts = await run.test(run.mutants, { jobs: 2 })
+    const outcomes = verdicts.map(({ mutant: { original, replacement }, detectedBy, isReached }) => [
       `${original} → ${replacement}`,
-      detectedBy ?? (tests.length > 0 ? 'survived' : 'not reached'),
+      detectedBy ?? (isReached ? 'survived' : 'not reached'),
     ])
     expect(outcomes).to.deep.include.members([
       ["role === 'admin' → false", 'the example of a role check lets an administrator write'],
       ["role === 'admin' → true", 'survived'],
       [`'denied' → ""`, 'not reached'],
     ])
+  })
+
+  it('stops at a test file that fails without a mutant', async () => {
+    process.env.EXAMPLE_ROLE = 'auditor'
+    const run = await MutationRun.of({ example })
+    const error = await run.test(run.mutants.slice(0, 1), { jobs: 1 }).catch(String)
+    delete process.env.EXAMPLE_ROLE
+    expect(error).to.include('role-check.test.ts fails without a mutant').and.include("expected 'denied")
   })
 })

@@ -6,53 +6,96 @@ import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import type { TestResult } from '../runner/job-reporter.ts'
 import { quickenImports } from '../runner/quick-imports.ts'
-import { runTimed } from '../runner/timed-process.ts'
+import { type Outcome, runTimed } from '../runner/timed-process.ts'
 import { prepareServer } from '../support/datastore/postgres.ts'
 import { bundleProgram } from '../support/node/bundle.ts'
 import { root } from '../support/sources.ts'
 import type { Mutant, SourceFile } from './mutant.ts'
 
-export interface TestRun {
-  /** The first test that failed, or how mocha ended. Undefined if all tests passed. */
-  readonly failure: string | undefined
-  readonly output: string
-  readonly seconds: number
-  readonly slowestTestMs: number
+/** A run of a test file without a mutant. */
+export interface Baseline {
+  readonly test: string
+  /** The mutants whose code has run. */
+  readonly switchNames: ReadonlySet<string>
+  readonly skippedTests: number
+  /** Beyond these, the file counts as hanging. */
+  readonly limits: Limits
 }
 
-export interface Limits {
+interface Limits {
   readonly testMs: number
   readonly totalMs: number
 }
 
+interface TestRun extends Outcome {
+  /** The first test that failed, or how mocha ended. Undefined if all tests passed. */
+  readonly failure: string | undefined
+  readonly results: readonly TestResult[]
+}
+
 /** Without a mutant, only a test that is broken comes near these. */
-const generousLimits: Limits = { testMs: 300_000, totalMs: 1_800_000 }
+const baselineLimits: Limits = { testMs: 300_000, totalMs: 1_800_000 }
+
+/** The limits with a mutant are wide, because a slow test would count as a detection. */
+const slowdownMax = 6
+const testMsMin = 30_000
 
 export class Sandbox {
   readonly #dir = mkdtempSync(join(tmpdir(), 'troop-mutate-'))
   readonly #checkout = join(this.#dir, 'checkout')
+  readonly #baselines = new Map<string, Promise<Baseline>>()
+  readonly #onBaseline: ((baseline: Baseline) => void) | undefined
   #env: NodeJS.ProcessEnv = {}
 
+  private constructor(onBaseline: ((baseline: Baseline) => void) | undefined) {
+    this.#onBaseline = onBaseline
+  }
+
   /** The sandbox is removed when this process exits. */
-  static async create(instrumented: readonly SourceFile[]): Promise<Sandbox> {
-    const sandbox = new Sandbox()
+  static async create(
+    instrumented: readonly SourceFile[],
+    onBaseline?: (baseline: Baseline) => void,
+  ): Promise<Sandbox> {
+    const sandbox = new Sandbox(onBaseline)
     process.once('exit', () => rmSync(sandbox.#dir, { recursive: true, force: true, maxRetries: 3 }))
     await sandbox.#copyCheckout(instrumented)
     await sandbox.#build()
     return sandbox
   }
 
-  /** Runs a test file without a mutant. */
-  async measure(test: string): Promise<TestRun & { readonly switchNames: ReadonlySet<string> }> {
-    const file = join(await mkdtemp(join(this.#dir, 'coverage-')), 'switches')
-    await writeFile(file, '')
-    const run = await this.#run([test], { MUTANT_COVERAGE: file }, generousLimits)
-    return { ...run, switchNames: new Set((await readFile(file, 'utf8')).split('\n')) }
+  /**
+   * Runs the file at the first call only.
+   * @throws if it fails, since it would seem to detect every mutant
+   */
+  baselineOf(test: string): Promise<Baseline> {
+    const baseline = this.#baselines.get(test) ?? this.#measure(test)
+    this.#baselines.set(test, baseline)
+    return baseline
   }
 
-  /** Runs test files in their order, until a test fails. */
-  test({ switchName }: Mutant, tests: readonly string[], limits: Limits): Promise<TestRun> {
-    return this.#run(tests, { MUTANT_SWITCH: switchName }, limits)
+  /** Returns the first test that fails with the mutant, or undefined if all pass. */
+  async failureWith({ switchName }: Mutant, { test, limits }: Baseline): Promise<string | undefined> {
+    return (await this.#run(test, { MUTANT_SWITCH: switchName }, limits)).failure
+  }
+
+  async #measure(test: string): Promise<Baseline> {
+    const file = join(await mkdtemp(join(this.#dir, 'coverage-')), 'switches')
+    await writeFile(file, '')
+    const { failure, output, seconds, results } = await this.#run(
+      test,
+      { MUTANT_COVERAGE: file },
+      baselineLimits,
+    )
+    if (failure) throw new Error(`${test} fails without a mutant: ${failure}\n${output}`)
+    const testMs = Math.max(testMsMin, ...results.map(({ wallMs }) => slowdownMax * wallMs))
+    const baseline = {
+      test,
+      switchNames: new Set((await readFile(file, 'utf8')).match(/.+/g)),
+      skippedTests: results.filter(({ state }) => state === 'skipped').length,
+      limits: { testMs, totalMs: Math.ceil(testMs + slowdownMax * seconds * 1000) },
+    }
+    this.#onBaseline?.(baseline)
+    return baseline
   }
 
   async #copyCheckout(instrumented: readonly SourceFile[]): Promise<void> {
@@ -79,15 +122,15 @@ export class Sandbox {
     this.#env = { ...process.env, ...server, ...bundle, NODE_COMPILE_CACHE: join(this.#dir, 'compiled') }
   }
 
-  async #run(tests: readonly string[], variables: NodeJS.ProcessEnv, limits: Limits): Promise<TestRun> {
+  async #run(test: string, variables: NodeJS.ProcessEnv, limits: Limits): Promise<TestRun> {
     // A test that is killed cannot remove its files.
     const scratch = await mkdtemp(join(this.#dir, 't'))
     await chmod(scratch, 0o1777)
     const results: TestResult[] = []
     const failed = new AbortController()
     const timeLimit = AbortSignal.timeout(limits.totalMs)
-    const { code, output, seconds } = await runTimed(
-      mochaWords(tests, limits),
+    const outcome = await runTimed(
+      mochaWords(test, limits),
       { ...this.#env, ...variables, TMPDIR: scratch },
       (result) => {
         results.push(result)
@@ -97,14 +140,14 @@ export class Sandbox {
       { cwd: this.#checkout, signal: AbortSignal.any([failed.signal, timeLimit]) },
     )
     await rm(scratch, { recursive: true, force: true, maxRetries: 3 })
-    const ending = timeLimit.aborted ? 'the tests did not finish' : `mocha exited with ${code}`
+    const ending = timeLimit.aborted ? 'the tests did not finish' : `mocha exited with ${outcome.code}`
     const failure =
-      results.find(({ state }) => state === 'failed')?.title ?? (code === 0 ? undefined : ending)
-    return { failure, output, seconds, slowestTestMs: Math.max(0, ...results.map(({ wallMs }) => wallMs)) }
+      results.find(({ state }) => state === 'failed')?.title ?? (outcome.code === 0 ? undefined : ending)
+    return { ...outcome, failure, results }
   }
 }
 
-function mochaWords(tests: readonly string[], { testMs }: Limits): string[] {
+function mochaWords(test: string, { testMs }: Limits): string[] {
   const options = [
     '--bail',
     '--exit',
@@ -113,11 +156,5 @@ function mochaWords(tests: readonly string[], { testMs }: Limits): string[] {
     '--reporter',
     './test/runner/job-reporter.ts',
   ]
-  return [
-    process.execPath,
-    '--min-semi-space-size=64',
-    'node_modules/mocha/bin/mocha.js',
-    ...options,
-    ...tests,
-  ]
+  return [process.execPath, '--min-semi-space-size=64', 'node_modules/mocha/bin/mocha.js', ...options, test]
 }

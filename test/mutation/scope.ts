@@ -123,7 +123,7 @@ export const accessScope: Scope = {
       'hybrid/tls/{greeting,link-dialer,link-server,trust}',
     ],
     tests: [
-      'unit/cluster/{key-rotation,transport}',
+      'unit/cluster/{key-rotation,keys,tls,transport}',
       'unit/hybrid/*',
       'integration/cluster/transport',
       'integration/hybrid/*',
@@ -142,7 +142,7 @@ export const accessScope: Scope = {
       'unit/catalog/{agent-catalog,applied-history,checked-reads,direct-reads,model,revalidation,worker-catalog}',
       'unit/catalog/cache/*',
       'unit/cluster/membership/sponsorships',
-      'unit/node/agent/{sponsor,startup}',
+      'unit/node/agent/{sponsor,sponsored-start,startup}',
       'unit/proxy/pipeline/read-consistency',
       'integration/proxy/min-position',
       'simulation/scenarios/{catch-up,data-plane-restarts,histories,restores,sponsors,staleness}',

@@ -7,6 +7,7 @@ import { expect } from 'chai'
 describe('the example of a role check', () => {
   it('lets an administrator write', () => {
     const program = join(import.meta.dirname, 'role-check.ts')
-    expect(execFileSync(process.execPath, [program, 'admin'], { encoding: 'utf8' })).to.equal('allowed\n')
+    const role = process.env.EXAMPLE_ROLE ?? 'admin'
+    expect(execFileSync(process.execPath, [program, role], { encoding: 'utf8' })).to.equal('allowed\n')
   })
 })
