@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
+import { text } from '../../../model/fields.ts'
 import type { Alias } from '../../../model/schema.ts'
 
 const unset = `
@@ -88,7 +89,7 @@ const switchedBy = {
 
 const lacked = new Fault('plugin', 'Troop does not support this Kong field and accepts only its default')
 
-const namesIn = (text: string) => text.trim().split(/\s+/)
+const namesIn = (names: string) => names.trim().split(/\s+/)
 
 /** Versions of Kong differ in the order of their lists. */
 const sorted = (value: Json) => (Array.isArray(value) ? value.toSorted() : value)
@@ -109,7 +110,8 @@ function droppedIf(
   isUsual: (value: Json) => boolean,
 ): readonly [string, Alias] {
   const replace = (value: Json) => (isUnset(value) || isUsual(value) ? {} : { [name]: value })
-  return [name, { type, fault: lacked, replace }]
+  // Without `elements`, a form's single value would not become a list.
+  return [name, { type, ...(type === 'array' && { elements: text() }), fault: lacked, replace }]
 }
 
 /** The later form of `consumer_claim`, with several paths. */
