@@ -36,6 +36,10 @@ export class ScriptedIssuer {
   answers: Record<string, Answer> = {}
   /** The last part of each path that was asked for. */
   readonly calls: string[] = []
+  /** The form of the last call to each endpoint, by the last part of its path. */
+  readonly forms: Record<string, Record<string, string>> = {}
+  /** Replace members of the discovery document. Null leaves one out. */
+  published: JsonObject = {}
   /** The header `Authorization` of the last call for tokens. */
   authorization: string | undefined
   readonly #server = new Upstream()
@@ -79,8 +83,7 @@ export class ScriptedIssuer {
     header: JsonObject = {},
   ): string {
     const all = { iss: this.url, sub: 'ann', aud: 'gateway', iat: 1000, exp: 4_000_000_000, ...claims }
-    const present = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== null))
-    const signed = `${encodedPart({ alg: 'ES256', kid, ...header })}.${encodedPart(present)}`
+    const signed = `${encodedPart({ alg: 'ES256', kid, ...header })}.${encodedPart(withoutNulls(all))}`
     const signature = sign('sha256', Buffer.from(signed), { key: privateKey, dsaEncoding: 'ieee-p1363' })
     return `${signed}.${signature.toString('base64url')}`
   }
@@ -96,6 +99,7 @@ export class ScriptedIssuer {
   #answer({ url = '', headers }: IncomingMessage, form: URLSearchParams): Answer {
     const call = url.split('/').at(-1) as string
     this.calls.push(call)
+    this.forms[call] = Object.fromEntries(form)
     if (this.isAway) return [503, {}]
     if (this.answers[call]) return this.answers[call]
     if (call === 'keys') return [200, { keys: this.keys.map(publicPart) }]
@@ -106,7 +110,7 @@ export class ScriptedIssuer {
     const names = ['authorization', 'token', 'userinfo', 'introspection', 'revocation', 'end_session']
     const endpoints = Object.fromEntries(names.map((name) => [`${name}_endpoint`, `${this.url}/${name}`]))
     const signing = { jwks_uri: `${this.url}/keys`, id_token_signing_alg_values_supported: ['ES256'] }
-    return [200, { issuer: this.url, ...signing, ...endpoints }]
+    return [200, withoutNulls({ issuer: this.url, ...signing, ...endpoints, ...this.published })]
   }
 
   /** Codes and refresh tokens work once. */
@@ -134,6 +138,10 @@ export class ScriptedIssuer {
   }
 }
 
-function publicPart({ kid, publicKey }: SigningKey): JsonObject {
+function withoutNulls(members: JsonObject): JsonObject {
+  return Object.fromEntries(Object.entries(members).filter(([, value]) => value !== null))
+}
+
+export function publicPart({ kid, publicKey }: SigningKey): JsonObject {
   return { ...(publicKey.export({ format: 'jwk' }) as JsonObject), kid }
 }

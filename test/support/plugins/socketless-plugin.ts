@@ -1,0 +1,161 @@
+// Calls the phases of one shipped plugin without a gateway, for tests that need many requests or exact times.
+import type { JsonObject, Row } from '../../../src/base/json.ts'
+import type { LogFields } from '../../../src/base/logs/logger.ts'
+import { systemRandom } from '../../../src/base/random.ts'
+import type { Table } from '../../../src/model/tables/define.ts'
+import { type AccessTools, type Phases, Refusal } from '../../../src/plugins/api/plugin.ts'
+import type { PluginAnswer } from '../../../src/plugins/api/request.ts'
+import type { PluginResponse } from '../../../src/plugins/api/response.ts'
+import type { NodeHost, ShippedPlugin, TypedRequest } from '../../../src/plugins/api/shipped.ts'
+import { Headers } from '../../../src/proxy/http/headers.ts'
+import { completeConfig } from '../../../src/proxy/pipeline/stored-config.ts'
+import { ScriptedCatalog } from '../../../src/testing/scripted-catalog.ts'
+import { ManualClock } from '../base/manual-clock.ts'
+import { collect } from '../proxy/gateway.ts'
+import { route } from '../proxy/models.ts'
+import { CatalogWriter } from './writer.ts'
+
+export interface Sent {
+  readonly method?: string
+  readonly target?: string
+  /** Names and values in turn. `Host` is `test` unless it is among them. */
+  readonly headers?: readonly string[]
+  /** An error stands for a body that cannot be read. */
+  readonly body?: string | Error
+  readonly encrypted?: boolean
+  /** Aborts when the client leaves. */
+  readonly signal?: AbortSignal
+  /** True for a request of `troop explain`. */
+  readonly isExplained?: boolean
+  /** Stands for the plugins that run before this one. */
+  readonly before?: (request: TypedRequest) => void
+  /** Stands for the plugins that run after this one. */
+  readonly after?: (request: TypedRequest) => void
+}
+
+export interface Outcome {
+  /** `passes` if the request would go to the service. */
+  readonly status: number | 'passes'
+  readonly body: JsonObject | undefined
+  /** Of the response. */
+  readonly headers: Headers
+  /** As the plugin has left it. */
+  readonly request: TypedRequest
+  /** The arguments of each call to `explain`. */
+  readonly reasons: readonly (readonly unknown[])[]
+}
+
+/** A host with a manual clock and rows in memory. */
+export class MemoryHost {
+  readonly clock = new ManualClock()
+  readonly random = systemRandom
+  readonly writer = new CatalogWriter()
+  readonly catalog = new ScriptedCatalog({ patch: () => {} } as never)
+  readonly lines: { sentence: string; fields: LogFields }[] = []
+  readonly logger = collect(this.lines)
+  readonly tables: Table[] = []
+
+  constructor() {
+    this.writer.catalog = this.catalog
+    this.clock.advance(2_000_000)
+  }
+
+  /** It lacks the services that authentication plugins do not use, such as counters. */
+  get forPlugins(): NodeHost {
+    return this as unknown as NodeHost
+  }
+
+  /** Returns the fields of the log lines with this sentence. */
+  logged(sentence: string): LogFields[] {
+    return this.lines.filter((line) => line.sentence === sentence).map(({ fields }) => fields)
+  }
+}
+
+export class SocketlessPlugin extends MemoryHost {
+  readonly #plugin: ShippedPlugin
+  readonly #phases: Phases
+  #config: JsonObject = {}
+
+  constructor(plugin: ShippedPlugin) {
+    super()
+    this.#plugin = plugin
+    this.#phases = plugin.open(this.forPlugins)
+  }
+
+  /** @throws {Error} as the Admin API refuses it */
+  async configure(config: JsonObject): Promise<void> {
+    this.#config = completeConfig(this.#plugin, await route.complete(this.#plugin.name, config))
+  }
+
+  addConsumer(username: string | null, more: Row = {}): Row {
+    const consumer = { id: this.random.uuid(), username, custom_id: null, ...more }
+    this.catalog.put('gateway_consumers', consumer)
+    return consumer
+  }
+
+  async send(sent: Sent = {}): Promise<Outcome> {
+    const request = pluginRequest(sent)
+    const reasons: unknown[][] = []
+    const tools = {
+      catalog: this.catalog.view(),
+      plugin: { id: 'plugin' },
+      once: (_name: string, run: () => unknown) => run(),
+      explain: sent.isExplained ? (...reason: unknown[]) => void reasons.push(reason) : undefined,
+    }
+    const answer = await this.#access(request, sent, tools as unknown as AccessTools).catch((error) => {
+      if (error instanceof Refusal) return error.answer
+      throw error
+    })
+    const headers = Headers.from(Object.entries(answer?.headers ?? {}).flat())
+    if (!sent.isExplained)
+      this.#phases.headers?.({ headers } as unknown as PluginResponse, this.#config, request)
+    const body = answer?.body as JsonObject | undefined
+    return { status: answer?.status ?? 'passes', body, headers, request, reasons }
+  }
+
+  async stop(): Promise<void> {
+    await this.#phases.stop?.()
+  }
+
+  async #access(request: TypedRequest, sent: Sent, tools: AccessTools): Promise<PluginAnswer | undefined> {
+    sent.before?.(request)
+    const answer = await this.#phases.access?.(request, this.#config, tools)
+    if (answer) return answer
+    sent.after?.(request)
+    await request.afterAccess?.()
+    return undefined
+  }
+}
+
+/** Returns a request for a route of the service `service`, with the members that authentication needs. */
+export function pluginRequest(sent: Sent = {}): TypedRequest {
+  const { method = 'GET', target = '/', headers: given = [], encrypted = false } = sent
+  const headers = Headers.from(given.includes('Host') ? given : ['Host', 'test', ...given])
+  let body = sent.body instanceof Error ? sent.body : Buffer.from(sent.body ?? '', 'latin1')
+  return {
+    incoming: { method, target, encrypted, headers: headers.copy() },
+    method,
+    headers,
+    query: /\?(.*)/.exec(target)?.[1],
+    service: { id: 'service' },
+    consumer: null,
+    credential: null,
+    authenticatedGroups: null,
+    abortSignal: sent.signal ?? new AbortController().signal,
+    async readBody(bytesMax = Infinity) {
+      if (body instanceof Error) throw body
+      if (body.length > bytesMax) throw new Refusal(413, 'Payload too large')
+      return body
+    },
+    setBody(bytes: Uint8Array) {
+      body = Buffer.from(bytes)
+    },
+  } as unknown as TypedRequest
+}
+
+/** Returns the header with which a browser sends the cookies of these responses back. */
+export function cookiesFrom(...outcomes: readonly Outcome[]): [name: string, value: string] {
+  const pairs = outcomes.flatMap(({ headers }) => headers.all('Set-Cookie').map((line) => line.split(';')[0]))
+  const latest = new Map(pairs.map((pair = '') => [pair.split('=')[0], pair]))
+  return ['Cookie', [...latest.values()].filter((pair) => !pair.endsWith('=')).join('; ')]
+}

@@ -1,0 +1,73 @@
+import { setImmediate } from 'node:timers/promises'
+import { expect } from 'chai'
+import { Fetched } from '../../../../../src/plugins/kit/openid/fetched.ts'
+import { ManualClock } from '../../../../support/base/manual-clock.ts'
+
+describe('a fetched document of an issuer', () => {
+  let clock: ManualClock
+  let fetched: Fetched<{ version: number }>
+  let fetches: number
+  let isAway: boolean
+
+  beforeEach(() => {
+    clock = new ManualClock()
+    clock.advance(1_000_000)
+    fetched = new Fetched(clock)
+    fetches = 0
+    isAway = false
+  })
+
+  async function fetch(): Promise<{ version: number }> {
+    fetches++
+    if (isAway) throw new Error('away')
+    return { version: fetches }
+  }
+  /** Returns the version that a caller gets who needs at least `wanted`. */
+  const get = (wanted = 0) =>
+    Promise.resolve(fetched.get(fetch, ({ version }) => version >= wanted)).then(
+      ({ version }) => version,
+      (error: Error) => error.message,
+    )
+
+  it('is fetched once for callers that wait together', async () => {
+    expect([await Promise.all([get(), get()]), fetches]).deep.equal([[1, 1], 1])
+  })
+
+  it('is renewed in the background after five minutes, which delays no later fetch', async () => {
+    await get()
+    clock.advance(300_000)
+    expect([await get(), fetches]).deep.equal([1, 1])
+    clock.advance(1)
+    expect([await get(), fetches]).deep.equal([1, 2])
+    await setImmediate()
+    expect([await get(), await get(3)]).deep.equal([2, 3])
+  })
+
+  it('is fetched again if a fetch that was under way lacks what the caller needs', async () => {
+    expect(await Promise.all([get(), get(2)])).deep.equal([1, 2])
+  })
+
+  it('is not fetched for ten seconds after a fetch that lacked what the caller needed', async () => {
+    expect(await get(9)).equal(1)
+    clock.advance(9999)
+    expect(await get(9)).equal(1)
+    clock.advance(1)
+    expect(await get(9)).equal(2)
+  })
+
+  it('gives all callers the error of a failed fetch for two seconds', async () => {
+    isAway = true
+    expect(await Promise.all([get(), get()])).deep.equal(['away', 'away'])
+    isAway = false
+    clock.advance(1999)
+    expect(await get()).equal('away')
+    clock.advance(1)
+    expect(await get()).equal(2)
+  })
+
+  it('serves the callers that it fits while the issuer is away', async () => {
+    await get()
+    isAway = true
+    expect([await get(2), await get(1)]).deep.equal(['away', 1])
+  })
+})
