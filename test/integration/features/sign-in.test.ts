@@ -1,5 +1,7 @@
 // /auth with a scripted issuer. test/clients/keycloak has the proofs with the page, real nodes and Keycloak.
 import { Agent } from 'node:http'
+import { createServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { SignInIssuer } from '../../../src/features/users/sign-in-issuer.ts'
@@ -10,10 +12,13 @@ import type { SignInConf } from '../../../src/settings/sign-in-conf.ts'
 import { MemoryStore } from '../../../src/testing/memory-store.ts'
 import { standaloneAdminOptions } from '../../../src/testing/standalone-admin.ts'
 import { type GatewayAdmin, startGatewayAdmin } from '../../support/admin/gateway-admin.ts'
+import { type Paths, ReportChecker } from '../../support/admin/report-checker.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
+import { certificate, certificateKey } from '../../support/network/certificate.ts'
 import { ScriptedIssuer, signingKey } from '../../support/plugins/scripted-issuer.ts'
+import { collect } from '../../support/proxy/gateway.ts'
 import { ask } from '../../support/proxy/raw-http.ts'
-import { until } from '../../support/wait.ts'
+import { nextEvent, until } from '../../support/wait.ts'
 
 const ann = { email: 'ann@example.com', email_verified: true, groups: ['default:admin'] }
 const emergencyToken = 'a-token-for-emergencies'
@@ -26,12 +31,14 @@ describe('/auth', () => {
   let clock: ManualClock
   let conf: SignInConf
   let authorities: string | undefined
+  let logged: Parameters<typeof collect>[0]
 
   beforeEach(async () => {
     clock = new ManualClock()
     store = new MemoryStore()
     issuer = await new ScriptedIssuer().start()
     authorities = undefined
+    logged = []
     const { logger } = standaloneAdminOptions
     signInIssuer = new SignInIssuer({ clock, logger, network: () => ({ authorities }) })
     conf = {
@@ -56,6 +63,7 @@ describe('/auth', () => {
     startGatewayAdmin({
       store,
       clock,
+      logger: collect(logged),
       plugins: [],
       tokens: [emergencyToken],
       users: {
@@ -181,12 +189,84 @@ describe('/auth', () => {
     expect(await rows()).to.have.length(2)
   })
 
+  it("lets an administrator delete all of a person's sign-ins, but change none", async () => {
+    const { user_token } = (await signIn()).json
+    await signIn()
+    expect((await sendAs(user_token, 'GET /userinfo')).json).to.include({ kind: 'sign-in' })
+    const [path, headers] = ['/rbac/users/oidc:ann@example.com', { 'kong-admin-token': emergencyToken }]
+    expect((await send(`PATCH ${path}`, { roles: ['super-admin'] }, headers)).json.message).to.include(
+      'can only be deleted',
+    )
+    expect((await send(`DELETE ${path}`, {}, headers)).status).to.equal(204)
+    expect(await rows()).to.deep.equal([])
+  })
+
+  it('gives the issuer a nonce that differs from the state, and takes its query with or without the mark', async () => {
+    const own = await approved()
+    expect(own.nonce).not.to.equal(own.state)
+    expect((await send('POST /auth', { ...own, search: own.search.replace('?', '') })).status).to.equal(201)
+  })
+
   it('refuses an ID token of another nonce, client, issuer or key, and a person without a role', async () => {
     for (const wrong of [{ nonce: 'other' }, { aud: 'other' }, { iss: 'https://other.example.com' }])
       expect((await signIn({ ...ann, ...wrong })).status, JSON.stringify(wrong)).to.equal(401)
     expect((await send('POST /auth', await approved(ann, signingKey('first')))).status).to.equal(401)
     expect((await signIn({ ...ann, groups: ['staff'] })).status).to.equal(403)
     expect(await rows()).to.deep.equal([])
+  })
+
+  it('logs why a person was not admitted, with the start of the groups, once for a burst', async () => {
+    const groups = ['staff', 'x'.repeat(1000)]
+    for (let i = 0; i < 2; i++) await signIn({ ...ann, groups })
+    const lines = logged.filter(({ sentence }) => sentence === 'person not admitted')
+    expect(lines).to.have.length(1)
+    expect(lines[0]?.fields).to.include({ client: '127.0.0.1', groups: JSON.stringify(groups).slice(0, 500) })
+    expect(lines[0]?.fields.reason).to.include('has no role')
+  })
+
+  it("quotes only the start of the issuer's refusal, in the response and in the log", async () => {
+    const own = await approved()
+    const { json } = await send('POST /auth', {
+      ...own,
+      search: `?state=${own.state}&error=${'x'.repeat(2000)}`,
+    })
+    const line = logged.find(({ sentence }) => sentence === 'sign-in failed')
+    expect(json.message).to.equal(`Sign-in failed: ${line?.fields.reason}`)
+    expect(json.message.length).to.be.below(600)
+  })
+
+  it('and the routes of users take and return what /openapi.json declares @slow', async () => {
+    const { paths }: { paths: Paths } = (await sendAs(emergencyToken, 'GET /openapi.json')).json
+    const own = Object.entries(paths).filter(([path]) => /^\/(auth|rbac|userinfo)/.test(path))
+    const checker = new ReportChecker(Object.fromEntries(own))
+    const user = '/rbac/users/{rbac_users}'
+    const change = { enabled: true, comment: 'ops', roles: ['admin'], ttl: 60 }
+    for (const [line, body] of [
+      ['GET /auth'],
+      ['POST /auth', await approved()],
+      ['POST /rbac/users', { name: 'job', ...change }],
+      ['GET /rbac/users'],
+      [`GET ${user}`],
+      [`PATCH ${user}`, change],
+      [`POST ${user}/roles`, { roles: 'read-only' }],
+      [`GET ${user}/roles`],
+      ['GET /userinfo'],
+    ] as const) {
+      const { status, json } = await send(line.replace('{rbac_users}', 'job'), body, {
+        'kong-admin-token': emergencyToken,
+      })
+      expect(checker.findFaults(line, status, json), line).to.deep.equal([])
+      if (body) expect(checker.findFaults(line, 'body', body), line).to.deep.equal([])
+    }
+    expect(checker.unasked).to.deep.equal([])
+    for (const [name, value] of Object.entries({ enabled: 1, comment: 1, roles: ['root'], ttl: 'x' }))
+      expect(checker.findFaults(`PATCH ${user}`, 'body', { [name]: value }), name).not.to.deep.equal([])
+    const open = own.flatMap(([path, operations]) =>
+      Object.entries(operations)
+        .filter(([, operation]) => 'security' in operation)
+        .map(([method]) => `${method} ${path}`),
+    )
+    expect(open).to.have.members(['get /auth', 'post /auth'])
   })
 
   it('takes a code once, and only with the secrets of its own attempt', async () => {
@@ -249,6 +329,22 @@ describe('/auth', () => {
     for (const socket of held) socket.destroy()
     await Promise.all(waiting)
     expect(status).to.equal(201)
+  })
+
+  it('sends nothing to an issuer whose certificate it does not trust @slow', async () => {
+    let requests = 0
+    await using server = createServer({ cert: certificate, key: certificateKey }, (_, response) => {
+      requests++
+      response.end()
+    })
+    await nextEvent(server.listen(0, '127.0.0.1'), 'listening')
+    await reload({ ...conf, issuer: `https://127.0.0.1:${(server.address() as AddressInfo).port}` })
+    expect([(await send('GET /auth')).status, requests]).to.deep.equal([503, 0])
+  })
+
+  it('signs a person in through a client without a secret', async () => {
+    await reload({ ...conf, clientSecret: undefined })
+    expect([(await signIn()).status, issuer.authorization]).to.deep.equal([201, undefined])
   })
 
   it('answers 503 while the issuer is away, and recovers', async () => {

@@ -11,6 +11,7 @@ import { type GatewayAdmin, startGatewayAdmin } from '../../support/admin/gatewa
 import { ManualClock } from '../../support/base/manual-clock.ts'
 
 const ownToken = 'a-token-that-a-person-has-chosen'
+const longToken = 'a-long-token-from-the-settings-of-a-node'
 
 describe('users at the Admin API', () => {
   let admin: GatewayAdmin
@@ -26,7 +27,11 @@ describe('users at the Admin API', () => {
       find: async (token_hash) => (await store.read(usersTable, { token_hash })) as UserRow | null,
       watch: () => ({ end() {} }),
     }
-    const tokens = { tokens: ['ops:root'], readTokens: ['look'], verifyUser: (signed: string) => signed }
+    const tokens = {
+      tokens: ['ops:root'],
+      readTokens: ['look', longToken],
+      verifyUser: (signed: string) => signed,
+    }
     admin = await startGatewayAdmin({
       store,
       plugins: [],
@@ -126,6 +131,40 @@ describe('users at the Admin API', () => {
     await clock.advance(1)
     expect((await ask('GET /userinfo', undefined, ownToken)).status).to.equal(401)
     expect((await ask('GET /rbac/users')).body.data).to.deep.equal([])
+  })
+
+  it('replaces a user of the same name that has expired', async () => {
+    await ask('POST /rbac/users', { name: 'job', ttl: 60 })
+    clock.advance(60_000)
+    expect((await ask('GET /rbac/users/job')).status).to.equal(404)
+    const created = await ask('POST /rbac/users', { name: 'job' })
+    expect(created.body).to.include({ ttl: null, created_at: 1060, updated_at: 1060 })
+    expect(await store.count(usersTable)).to.equal(1)
+    expect(created.headers.get('cache-control')).to.equal('no-store')
+  })
+
+  it('refuses a token of the settings for a user, since deleting the user would not revoke it', async () => {
+    const { status, body } = await ask('POST /rbac/users', { name: 'mira', user_token: longToken })
+    expect(status).to.equal(409)
+    expect(body.message).to.include("defined in the node's settings")
+  })
+
+  it('lists users in pages', async () => {
+    for (const name of ['a', 'b', 'c', 'd']) await ask('POST /rbac/users', { name })
+    const { body: first } = await ask('GET /rbac/users?size=2')
+    const { body: second } = await ask(`GET ${first.next}`)
+    expect([...first.data, ...second.data].map(({ name }) => name)).to.have.members(['a', 'b', 'c', 'd'])
+    expect([first.data.length, second.next]).to.deep.equal([2, null])
+    expect(first.next).to.include('size=2')
+  })
+
+  it('shows no role that a later version has stored', async () => {
+    const { id } = (await ask('POST /rbac/users', { name: 'mira', user_token: ownToken })).body
+    await store.write('test', (rows) =>
+      rows.update(usersTable, { id }, async (row) => ({ ...row, roles: ['auditor', 'admin'] })),
+    )
+    expect((await ask('GET /userinfo', undefined, ownToken)).body.roles).to.deep.equal(['admin'])
+    expect((await ask('GET /rbac/users/mira/roles')).body.roles).to.have.length(1)
   })
 
   it('gives the tokens of the settings their roles', async () => {

@@ -72,6 +72,27 @@ describe('the person behind the claims of a sign-in', () => {
     expect(rolesOf({ 'realm_access.roles': ['platform'] }, dotted)).to.deep.equal(['admin'])
   })
 
+  it('is not told about dots or references that would not help', () => {
+    const none = 'did not send any groups'
+    for (const claims of [{ groups: [] }, { _claim_names: { address: 'src1' } }])
+      expect(decide(claims)).to.have.property('refusal').that.includes(none)
+    expect(decide({}, { groupsClaim: ['a.b'] }))
+      .to.have.property('refusal')
+      .that.includes(none)
+    expect(decide({ _claim_names: { a: 'src1' } }, { groupsClaim: ['a', 'b'] }))
+      .to.have.property('refusal')
+      .that.includes('only a reference')
+  })
+
+  it('is told which claim is missing', () => {
+    expect(decide({ email: null }))
+      .to.have.property('refusal')
+      .that.includes('did not send the email claim')
+    expect(decide({ login: null }, byLogin))
+      .to.have.property('refusal')
+      .that.includes('did not send the login claim')
+  })
+
   it('is told which setting helps if the issuer does not say whether an address is verified', () => {
     expect(personOf({ sub: '1', email: ann.email, groups: ['platform'] }, rules))
       .to.have.property('refusal')

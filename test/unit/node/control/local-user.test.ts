@@ -1,9 +1,14 @@
+import { hostname, userInfo } from 'node:os'
 import { expect } from 'chai'
 import { localUser, signUser, verifyUser } from '../../../../src/node/control/local-user.ts'
 
 describe('the user of a local command', () => {
   it('is the one who called sudo', () => {
     expect(localUser({ SUDO_USER: 'ann' })).to.match(/^ann on \S+$/)
+  })
+
+  it('is the owner of the process without sudo', () => {
+    expect(localUser({})).to.equal(`${userInfo().username} on ${hostname()}`)
   })
 
   it('is believed only with the token of the node', () => {
