@@ -3,12 +3,19 @@ import { hash } from 'node:crypto'
 import { expect } from 'chai'
 import pg from 'pg'
 import { systemClock } from '../../../src/base/clock.ts'
+import { keyIdOf } from '../../../src/base/keyring.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { refuseSealed } from '../../../src/base/sealed-row.ts'
 import { opened } from '../../../src/catalog/opened-rows.ts'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
-import { activateKey, prepareKeyring, readKeyring } from '../../../src/datastore/keyring/keyring.ts'
+import {
+  type ActivationProgress,
+  activateKey,
+  countSealedRows,
+  prepareKeyring,
+  readKeyring,
+} from '../../../src/datastore/keyring/keyring.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { migrateUp } from '../../../src/datastore/postgres/migrate.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
@@ -126,6 +133,50 @@ describe('a store with a keyring', () => {
     expect((await revoked).rows.map(({ row }) => row.key)).to.deep.equal(['secret'])
     const stored = await test.query('select key from gateway_keyauth_credentials')
     expect(stored.map(({ key }) => key.split('$')[3])).to.deep.equal([first.id])
+  })
+
+  it('reports the progress of an activation, from no row to all @slow', async () => {
+    await insert('other')
+    const columns = sealedColumnsOf(kong08Plugins)
+    const rows = await countSealedRows(database, columns)
+    const reports: ActivationProgress[] = []
+    const request = { keyId: first.id, columns, actor: 'test' }
+    const { value } = await activateKey(database.options, request, (progress) => reports.push(progress))
+    expect(rows).to.be.at.least(2)
+    expect([reports[0], reports.at(-1), value]).to.deep.equal([{ done: 0, rows }, { done: rows, rows }, rows])
+  })
+
+  it('tells a command the active key, and none before the migrations have made its table @slow', async () => {
+    expect(await database.sealing.requireKey()).to.equal(null)
+    await activate(first.id)
+    expect(await database.sealing.requireKey()).to.equal(first.id)
+    await test.query('alter table datastore_keyring rename to other')
+    expect(await database.sealing.requireKey()).to.equal(null)
+  })
+
+  it('refuses a column whose type has a limit, and ignores one that does not exist @slow', async () => {
+    await test.query('create table badges (pin varchar(8), code varchar)')
+    const seal = (badges: Record<string, 'value'>) =>
+      activateKey(database.options, { keyId: first.id, columns: { badges }, actor: 'test' })
+    expect(await seal({ pin: 'value' }).catch((error) => error)).to.include({ code: 'activation-refused' })
+    expect(await activeKey()).to.equal(null)
+    await seal({ dropped: 'value' })
+    await seal({ code: 'value' })
+    expect((await database.sealing.read()).activation.columns).to.deep.equal({ badges: { code: 'value' } })
+  })
+
+  it('seals more rows than one batch has, and takes an indexed text for a key @slow', async () => {
+    await test.query(`create table badges (code text unique, token text, note text);
+      insert into badges select i, i, i from generate_series(1, 1001) i`)
+    const badges = { code: 'value', token: 'key', note: 'value' } as const
+    await activateKey(database.options, { keyId: first.id, columns: { badges }, actor: 'test' })
+    expect(await test.query(`select from badges where note not like '$troop$%'`)).to.deep.equal([])
+    for (const column of ['code', 'token'])
+      expect(
+        await test.query(`insert into badges (${column}) values ('clear')`).catch((error) => error),
+        column,
+      ).to.be.an('error')
+    await test.query(`insert into badges (note) values ('clear')`)
   })
 
   it('changes nothing if a row is in the way, and names it @slow', async () => {
@@ -305,6 +356,35 @@ describe('a store with a keyring', () => {
     })
     await test.query('drop table badges')
     await activate(second.id)
+  })
+
+  it("seals a new plugin's columns after the migrations, and rewrites nothing a second time @slow", async () => {
+    await test.query(`create table badges (code text, pin text); insert into badges values ('gold', '1234')`)
+    await activateKey(database.options, {
+      keyId: first.id,
+      columns: { badges: { code: 'key' } },
+      actor: 'test',
+    })
+    const columns = { badges: { code: 'value', pin: 'value' }, [keys.name]: { key: 'key' } } as const
+    expect(await prepareKeyring(database, columns)).to.equal(undefined)
+    const stored = await test.query(`select code, pin, key from badges, ${keys.name}`)
+    expect(Object.values(stored[0]).map((text) => keyIdOf(String(text)))).to.deep.equal([
+      first.id,
+      first.id,
+      first.id,
+    ])
+    const { position } = await readKeyring(database)
+    await prepareKeyring(database, columns)
+    expect(await readKeyring(database)).to.include({ position })
+  })
+
+  it('logs the former and the new key of each activation, and lists only former keys as needed @slow', async () => {
+    for (const keyId of [first.id, second.id, first.id])
+      await activateKey(database.options, { keyId, columns: {}, actor: 'test' })
+    const { position, neededUntil } = await readKeyring(database)
+    expect([...neededUntil]).to.deep.equal([[second.id, position - 1]])
+    const [{ body }] = await test.query('select body from events where position = $1', [position])
+    expect(JSON.parse(body)).to.deep.include({ old: { key: second.id }, new: { key: first.id } })
   })
 
   it('keeps older nodes away until the log has no sealed event @slow', async () => {

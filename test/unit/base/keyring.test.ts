@@ -43,6 +43,35 @@ describe('a key of the keyring', () => {
     }
   })
 
+  it('must have 32 bytes', () => {
+    for (const bytes of [31, 33])
+      expect(() => new SealingKey(Buffer.alloc(bytes).toString('base64'))).to.throw('must be 32 bytes')
+  })
+
+  it('opens no text that names another key, and finds no id inside a text', () => {
+    const sealed = key.seal(place, 'secret')
+    expect(key.open(place, sealed.replace(key.id, '0'.repeat(16)))).to.equal(undefined)
+    expect(keyIdOf(`a${sealed}`)).to.equal(undefined)
+  })
+
+  it("counts as active for a local copy only until the datastore's key is known", () => {
+    const own = new Keyring([text])
+    own.assumeActive(key.id)
+    expect(own.active?.id).to.equal(key.id)
+    own.setActive(undefined)
+    own.assumeActive(key.id)
+    expect(own.active).to.equal(undefined)
+  })
+
+  it('is listed for other threads while it is configured or active', () => {
+    const own = new Keyring([text])
+    const listed = () => own.keys.map((one) => one.reveal())
+    expect(listed()).to.deep.equal([text])
+    own.setActive(key)
+    own.replace([])
+    expect([listed(), own.isEmpty]).to.deep.equal([[text], false])
+  })
+
   it('stays in memory while it is active, also without its setting', () => {
     const own = new Keyring([text])
     own.setActive(own.find(key.id))

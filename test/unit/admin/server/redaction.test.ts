@@ -7,13 +7,16 @@ import { PluginShapes } from '../../../../src/kong08/admin/plugin-shapes.ts'
 import { api } from '../../../../src/kong08/entities/api.ts'
 import { coreEntities } from '../../../../src/kong08/entities/entities.ts'
 import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
+import { usersTable } from '../../../../src/model/stored.ts'
 import {
   commonFields,
   defineEntity,
+  type Table,
   type TableField,
   type TableFields,
 } from '../../../../src/model/tables/define.ts'
 import { definePlugin, type Plugin } from '../../../../src/plugins/api/plugin.ts'
+import type { Right } from '../../../../src/reports/users.ts'
 
 const id = '3c1a5c3e-2d5b-4a53-9d0e-1f7c7b6f0a11'
 const apiId = '0f7b1e5a-8a25-4c1f-9b16-4b2f0d3c9e22'
@@ -189,6 +192,40 @@ describe('Redaction', () => {
       secret: '******',
     })
     expect(shown(api.name, { id, name: 'a' }, 2).name).to.equal('******')
+  })
+
+  it('shows the message of an event that has one', () => {
+    expect(redaction.show(event('apis', { new: { id }, message: 'release 7' }))).to.include({
+      message: 'release 7',
+    })
+  })
+
+  it('shows the key of an activation and the table of a check, unless their version is newer', () => {
+    const row = { key: '40ea3131233fbb1d', table: 'apis' }
+    expect(shown('log', row)).to.deep.equal(row)
+    expect(shown('log', row, 2)).to.deep.equal({ key: '******', table: '******' })
+  })
+
+  it("shows a custom plugin's undeclared texts from the right admin on", () => {
+    const change = event('plugins', { new: { id, name: 'vault', config: { url: 'http://a' } } })
+    expect(redaction.show(change, 'admin').new?.config).to.deep.equal({ url: 'http://a' })
+    expect(redaction.show(change, 'consumers').new?.config).to.deep.equal({ url: '******' })
+    expect(
+      redaction.maskRow(entities.find(({ name }) => name === 'plugins') as Table, change.new as Row),
+    ).to.deep.equal(redaction.show(change, 'read').new)
+  })
+
+  it('shows users only to those who manage them', () => {
+    const change = event(usersTable.name, { new: { id, name: 'mira' } })
+    const nameFor = (right: Right) => new Redaction([usersTable]).show(change, right).new?.name
+    expect([nameFor('users'), nameFor('admin')]).to.deep.equal(['mira', '******'])
+  })
+
+  it('finds a column that any table hides from a reader', () => {
+    expect([redaction.findSecret(['name', 'secret']), redaction.findSecret(['name', 'id'])]).to.deep.equal([
+      'secret',
+      undefined,
+    ])
   })
 
   it('shows name, address, status and generation of a node', () => {

@@ -41,6 +41,25 @@ describe('a spool', () => {
     expect(await readdir(dir)).to.deep.equal([])
   })
 
+  it('returns a range of its texts', async () => {
+    await using spool = new Spool(dir)
+    for (const text of 'abcd') await spool.add(text)
+    expect([spool.count, await collect(spool.read(1, 3))]).to.deep.equal([4, ['b', 'c']])
+  })
+
+  it('opens one file for more than 2 MB, and closes it at the end', async function () {
+    if (process.platform !== 'linux') this.skip()
+    const counts = []
+    {
+      await using spool = new Spool(dir)
+      for (const text of ['x'.repeat(2 * 2 ** 20), 'y', 'z']) {
+        await spool.add(text)
+        counts.push((await openFiles()).length)
+      }
+    }
+    expect([counts, await openFiles()]).to.deep.equal([[0, 1, 1], []])
+  })
+
   it('writes no text in clear, and notices a file that is cut short', async function () {
     if (process.platform !== 'linux') this.skip()
     await using spool = await filled()

@@ -33,4 +33,17 @@ describe('hashes of client secrets', () => {
     ])
       expect(await isSecret('s', bad), bad).to.equal(false)
   })
+
+  it('may have SHA-256 and a single iteration', async () => {
+    // RFC 7914, section 11.
+    const hash = Buffer.from('55ac046e56e3089fec1691c22544b605f94185216dde0465e68b9d57c20dacbc', 'hex')
+    const stored = `$pbkdf2-sha256$i=1,l=32$c2FsdA$${hash.toString('base64').replace('=', '')}`
+    expect(await isSecret('passwd', stored)).to.equal(true)
+    for (const other of [`${stored}$`, `$${stored}`, [stored], 'passwd'])
+      expect(isSecretHash(other)).to.equal(false)
+  })
+
+  it('match nothing if their hash has no byte', async () => {
+    expect(await isSecret('s', '$pbkdf2-sha256$i=1,l=0$c2FsdA$A')).to.equal(false)
+  })
 })

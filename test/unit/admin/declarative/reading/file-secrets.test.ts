@@ -5,10 +5,11 @@ import type { Json, JsonObject } from '../../../../../src/base/json.ts'
 import { systemRandom } from '../../../../../src/base/random.ts'
 import { GatewayModel } from '../../../../../src/model/model.ts'
 import { pluginTypes } from '../../../../../src/node/host/plugins.ts'
+import type { ReportedError } from '../../../../../src/reports/configuration-change.ts'
+
+const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
 
 describe('the masked errors of a file', () => {
-  const model = new GatewayModel({ plugins: pluginTypes([]), clock: systemClock, random: systemRandom })
-
   /** Returns the message and the hint of each fault. `$V` in the file stands for `value`. */
   async function textsOf(file: JsonObject | string, value = '') {
     const text = typeof file === 'string' ? file : JSON.stringify({ _format_version: '3.0', ...file })
@@ -62,5 +63,75 @@ describe('the masked errors of a file', () => {
   it('omit a Lua string that lacks its closing quote', async () => {
     const plugins = [{ name: 'pre-function', config: { access: ['local key = "Bearer hush1234'] } }]
     expect((await textsOf({ plugins }))[0]).to.match(/unfinished string near '"\*{6}'$/)
+  })
+})
+
+describe('the secrets of a file', () => {
+  function read(file: JsonObject, environment: Record<string, string> = {}) {
+    const bytes = Buffer.from(JSON.stringify({ _format_version: '3.0', ...file }))
+    return readGateway([{ name: 'kong.json', bytes }], { model, environment, fillsAll: true })
+  }
+
+  it('include each variable, also without its newline, except for short numbers and booleans', async () => {
+    const environment = { A: 'eu', B: 'hush\n', C: '1234567', D: '12345678', E: 'true' }
+    const { secrets } = await read(
+      { consumers: [{ username: 'a', tags: ['$A', '$B', '$C', '$D', '$E'] }] },
+      environment,
+    )
+    expect(secrets.maskText('eu hush 1234567 12345678 true')).to.equal('****** ****** 1234567 ****** true')
+  })
+
+  it('are masked in a label only if they fill a name that is no secret itself', async () => {
+    const file = {
+      services: [
+        { name: 'shop', host: '$HOST' },
+        { name: 'a-$NAME', host: 'a.test' },
+      ],
+      consumers: [{ username: 'ann', keyauth_credentials: [{ key: '$KEY' }] }],
+      upstreams: [{ name: 'pool', targets: [{ target: '$TARGET' }] }],
+    }
+    const { secrets } = await read(file, { HOST: 'shop', NAME: 'hush', KEY: 'ann', TARGET: 'b.test:80' })
+    expect(secrets.maskLabel('shop, a-hush, ann, b.test:80')).to.equal('shop, a-******, ann, ******')
+  })
+
+  it('include each field that a variable has filled, even with a number, nothing, or through the URL', async () => {
+    const services = [
+      { name: 'a', url: 'http://a.test:$PORT', retries: '$RETRIES', tls_sans: { dnsnames: ['a$EMPTY'] } },
+    ]
+    const {
+      secrets,
+      entries: [entry],
+    } = await read({ services }, { PORT: '81', RETRIES: '3', EMPTY: '' })
+    const paths = ['name', 'port', 'retries', 'read_timeout']
+    expect(paths.filter((path) => secrets.isFilled(entry, path, 1))).to.deep.equal(['port', 'retries'])
+    expect(secrets.isFilled(undefined, 'retries', 3)).to.equal(false)
+  })
+
+  it('include the values and names inside lists and maps that have a variable', async () => {
+    const {
+      secrets,
+      entries: [entry],
+    } = await read({ consumers: [{ username: 'a', tags: ['$A', '$B'] }] }, { A: 'hush', B: '0' })
+    for (const value of [0, 'a hush', ['a', 'hush'], { a: { b: 'hush' } }, { hush: 1 }])
+      expect(secrets.isFilled(entry, 'other', value), JSON.stringify(value)).to.equal(true)
+    for (const value of [null, 'a', ['a'], { a: null }])
+      expect(secrets.isFilled(entry, 'other', value), JSON.stringify(value)).to.equal(false)
+  })
+
+  it("include written secrets from 8 characters on in their own entity's errors, but no vault reference", async () => {
+    const headers = ['A: hush-one', 'B:1234567', 'C:{vault://env/c}']
+    const { secrets } = await read({
+      plugins: [{ name: 'request-transformer', config: { add: { headers } } }],
+    })
+    const message = 'hush-one, 1234567, {vault://env/c}, request-transformer'
+    const masked = (entity: string | null) =>
+      secrets.maskFault({ message, hint: null, entity, field: 'config' } as ReportedError)
+    expect(masked('plugin request-transformer')).to.deep.equal({
+      message: message.replace('hush-one', '******'),
+      hint: null,
+      entity: 'plugin request-transformer',
+      field: 'config',
+    })
+    expect(masked(null).message).to.equal(message)
   })
 })

@@ -1,0 +1,24 @@
+import { expect } from 'chai'
+import { loggedPath } from '../../../../src/admin/server/logged-path.ts'
+
+describe('the logged path of an Admin API request', () => {
+  it('has no key that addresses an item', () => {
+    for (const path of [
+      '/key-auths/KEY',
+      '/Key-Auths//KEY?size=1',
+      '/key-auths/KEY/consumer',
+      '/key-auths/KEY/consumer/?a=1',
+      '/consumers/ann/key-auth/KEY',
+      '/oauth2_tokens/KEY',
+      '/sessions/KEY',
+      '/cache/KEY',
+    ])
+      for (const key of ['hush', 'a/consumer/hush'])
+        expect(loggedPath(path.replace('KEY', key))).to.equal(path.replace('KEY', 'REDACTED'))
+  })
+
+  it('stays as it is otherwise', () => {
+    for (const path of ['/key-auths', '/key-auths/?size=1', '/consumers/ann', '/my-cache/a'])
+      expect(loggedPath(path)).to.equal(path)
+  })
+})

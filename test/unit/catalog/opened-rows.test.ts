@@ -1,0 +1,24 @@
+import { expect } from 'chai'
+import { Keyring, SealingKey } from '../../../src/base/keyring.ts'
+import { opened, requireOpened } from '../../../src/catalog/opened-rows.ts'
+import { testKey } from '../../support/node/keyring.ts'
+import { noKeys } from '../../support/unguarded.ts'
+
+describe('the rows for caches and plugins', () => {
+  const keyring = new Keyring([testKey('own').text])
+  const clear = { id: '1', key: 'a' }
+  const sealed = {
+    id: '2',
+    key: new SealingKey(testKey('other').text).seal({ table: 'keys', column: 'key' }, 'a'),
+  }
+
+  it('have no value that is still sealed', () => {
+    expect(() => requireOpened(keyring, 'keys', [null, clear, sealed])).to.throw('not in keyring_keys')
+    expect(() => opened(keyring, 'keys', sealed)).to.throw('not in keyring_keys')
+    expect([opened(keyring, 'keys', clear), opened(keyring, 'keys', null)]).to.deep.equal([clear, null])
+  })
+
+  it('are not searched for one on a node without keys', () => {
+    expect(opened(noKeys(), 'keys', sealed)).to.equal(sealed)
+  })
+})

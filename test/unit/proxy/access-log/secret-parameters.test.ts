@@ -1,0 +1,65 @@
+import { expect } from 'chai'
+import type { Row } from '../../../../src/base/json.ts'
+import type { Projection } from '../../../../src/catalog/catalog.ts'
+import { gatewayTables } from '../../../../src/model/stored.ts'
+import { SecretParameters } from '../../../../src/proxy/access-log/secret-parameters.ts'
+
+/** `X` stands for each value that must be masked. */
+function expectMasked(url: string, parameters = new SecretParameters(), isAll = false): void {
+  expect(parameters.mask(url, isAll)).to.equal(url.replaceAll('X', 'REDACTED'))
+}
+
+describe('the secret parameters of a logged URL', () => {
+  for (const [source, query] of Object.entries({
+    'OAuth 2.0 (RFC 6749, 7636 and 7521)':
+      'code=X&code_verifier=X&client_assertion=X&assertion=X&client_id=app&scope=a',
+    'OpenID Connect': 'id_token=X&id_token_hint=X&nonce=1',
+    'signed URLs':
+      'X-Amz-Signature=X&X-Amz-Security-Token=X&X-Goog-Signature=X&sig=X&Signature=X&Expires=1'.replaceAll(
+        'X-',
+        'x-',
+      ),
+    'login forms': 'user=ann&password=X&passwd=X&pwd=X',
+    'common APIs':
+      'x-api-key=X&auth=X&authorization=X&authToken=X&api_token=X&private_token=X&secret=X&api_secret=X',
+  }))
+    it(`include the credentials of ${source}`, () => expectMasked(`/?${query}`))
+
+  it('are found with a space or a dot in their name', () => expectMasked('/?api+key=X&api.key=X&api%20key=X'))
+
+  it('end at the next &, whatever they contain', () => {
+    expect(new SecretParameters().mask('/?key=a=b;token=c#d&e=1')).to.equal('/?key=REDACTED&e=1')
+  })
+
+  it('are not found in a path, or inside another value', () => {
+    for (const url of ['key=1', '/key=1', '/?a=key=1', '/?=1']) expectMasked(url)
+    expectMasked('/a=1?b=X&c=X', undefined, true)
+    expect(new SecretParameters().mask('/a=1=2', true)).to.equal('/a=1=2')
+  })
+
+  it('include the login of a whole URL, but no other text with an @', () => {
+    for (const url of ['HTTPS://X@a.test/b@c', 'https://a.test/b@c', '/to/https://b@c']) expectMasked(url)
+  })
+
+  it('include the names of each plugin that the catalog has ever had', () => {
+    const calls: unknown[] = []
+    const plugins: Projection = {
+      rebuild: () => ({ add: (row) => ({ ...row, isKept: true }), commit: () => void calls.push('commit') }),
+      patch: (_, next) => void calls.push(next),
+    }
+    const { name } = gatewayTables.plugins
+    const parameters = new SecretParameters()
+    const followed = parameters.follow({ [name]: plugins })[name] as Projection
+    const loaded: Row = { config: { key_names: ['Loaded-Key'] } }
+    const changed: Row = {
+      config: { uri_param_names: ['changed'], key_names: null, header_names: ['other'] },
+    }
+    const builder = followed.rebuild()
+    expect(builder.add(loaded)).to.include({ isKept: true })
+    builder.commit()
+    followed.patch(loaded, changed)
+    followed.patch(changed, null)
+    expectMasked('/?loaded_key=X&changed=X&other=1', parameters)
+    expect(calls).to.deep.equal(['commit', changed, null])
+  })
+})
