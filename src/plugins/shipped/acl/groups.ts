@@ -30,6 +30,7 @@ export function explainGroups(
 ): string {
   const name = consumer.username ?? consumer.id
   const list = (allow?.length ? allow : deny) ?? []
+  if (list.length === 0) return 'it lists no groups'
   const own = groups.find((group) => list.includes(group))
   if (own !== undefined) return `${name} is in the group ${own}`
   const [verb, last] = [allow?.length ? 'allows' : 'refuses', list.at(-1)]
