@@ -99,10 +99,34 @@ describe('forward-auth', () => {
   })
 
   it('answers a gRPC call with 401 in place of a redirect', async () => {
+    const call = () => plugin.send('/', ['Content-Type', 'application/grpc'], { method: 'POST' })
     decide(302, { location: '/sign-in' })
-    expect((await plugin.send('/', ['Content-Type', 'application/grpc'], { method: 'POST' })).status).equal(
-      401,
-    )
+    const { status, body } = await call()
+    expect([status, JSON.parse(body).message]).deep.equal([401, 'Unauthorized'])
+    decide(400)
+    expect((await call()).status).equal(400)
+  })
+
+  it('takes only 2xx as an approval, and passes any status up to 499 to the client', async () => {
+    const statuses = []
+    for (const status of [299, 300, 499]) {
+      decide(status)
+      statuses.push((await plugin.send('/')).status)
+    }
+    expect([statuses, plugin.upstream.seen.length]).deep.equal([[200, 300, 499], 1])
+  })
+
+  it('passes the headers that signing in needs, in both directions', async () => {
+    const headers = {
+      'www-authenticate': 'Basic',
+      'retry-after': '5',
+      'cache-control': 'no-store',
+      'content-encoding': 'identity',
+    }
+    decide(401, headers, 'no')
+    const response = await plugin.send('/', ['Accept', 'text/html', 'X-Requested-With', 'XMLHttpRequest'])
+    expect(response.headers).include(headers)
+    expect(questions[0]?.headers).include({ accept: 'text/html', 'x-requested-with': 'XMLHttpRequest' })
   })
 
   it('describes the request as its route sees it, whatever the client claims', async () => {
@@ -224,6 +248,21 @@ describe('forward-auth', () => {
       response.socket?.destroy()
     }
     expect((await plugin.send('/')).status).equal(200)
+  })
+
+  it('logs the origin of a failing service without its path, which can contain a token', async () => {
+    const own = await RoutePlugin.start('forward-auth')
+    try {
+      await own.configure({ uri: `${judge.url}/token`, timeout: 60_000 })
+      decide(500)
+      await own.send('/')
+      expect(own.gateway.lines.map(({ fields }) => [fields.requests, String(fields.error)])).deep.include([
+        1,
+        `Error: ${judge.url}: status 500`,
+      ])
+    } finally {
+      await own.stop()
+    }
   })
 
   it('refuses the request if the service is away', async () => {

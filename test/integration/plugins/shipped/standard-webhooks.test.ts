@@ -58,6 +58,27 @@ describe('standard-webhooks', () => {
     expect(await post(sign(key, '{"ä":1}'))).equal(200)
   })
 
+  it('decodes no secret that is only partly base64', async () => {
+    for (const secret_v1 of ['!c2VjcmV0', 'c2VjcmV0!']) {
+      await plugin.configure({ secret_v1 })
+      expect([await post(sign('secret', '{}'), '{}'), await post(sign(secret_v1, '{}'), '{}')]).deep.equal([
+        400, 200,
+      ])
+    }
+  })
+
+  it('refuses a request that lacks one of the three headers, or the code of its signature', async () => {
+    const mac = createHmac('sha256', 's3cret').update(`.${now}.`).digest('base64')
+    const timestamp = ['webhook-timestamp', String(now)]
+    for (const headers of [
+      ['webhook-id', '', ...timestamp, 'webhook-signature', `v1,${mac}`],
+      ['webhook-id', 'm1', 'webhook-signature', sign('s3cret', '')],
+      ['webhook-id', 'm1', ...timestamp],
+    ])
+      expect((await plugin.send('/', headers, { method: 'POST' })).status, String(headers)).equal(400)
+    expect(await post('v1')).equal(400)
+  })
+
   it('accepts a signed empty body', async () => {
     expect([await post(sign('s3cret', ''), ''), await post(sign('other', ''), '')]).deep.equal([200, 400])
   })

@@ -8,6 +8,11 @@ describe('addressRule', () => {
     expect(['10.0.0.1', '10.1.0.1', ''].map(denying('10.0.0.0/16'))).deep.equal([false, true, false])
   })
 
+  it('needs no deny list beside an allow list', () => {
+    const mayPass = addressRule(() => ({ allow: ['10.0.0.0/16'], deny: null }))({})
+    expect(['10.0.0.1', '10.1.0.1'].map(mayPass)).deep.equal([true, false])
+  })
+
   it('refuses a denied address that has a zone', () => {
     expect(denying('fe80::/10')('fe80::1%eth0')).equal(false)
   })

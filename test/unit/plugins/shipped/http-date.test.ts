@@ -34,6 +34,20 @@ describe('parseHttpDate', () => {
     expect(parseHttpDate('Di., 06 Dez 1994 08:49:37 GMT', now)).equal(time + 30 * 86_400_000)
   })
 
+  it('parses fractions of a second, a zone in a comment, and any number of spaces after the comma', () => {
+    for (const text of [
+      'Sun,06 Nov 1994 08:49:37.000 UT',
+      'Sun,  06 Nov 1994 08:49:37 +0000 (UTC)',
+      'Sun, 06 Nov 1994 08:49:37 +0000 GMT',
+    ])
+      expect(parseHttpDate(text, now), text).equal(time)
+  })
+
+  it('parses the German, Dutch and Indonesian months that differ from the English ones', () => {
+    for (const [name, month] of Object.entries({ Mär: 2, Mai: 4, Mei: 4, Agu: 7, Okt: 9, Des: 11 }))
+      expect(parseHttpDate(`x, 06 ${name} 1994 00:00:00 GMT`, now), name).equal(Date.UTC(1994, month, 6))
+  })
+
   it('applies an offset, as RFC 5322, 3.3 says', () => {
     for (const local of ['14:19:37 +0530', '03:49:37 GMT-05:00'])
       expect(parseHttpDate(`Sun, 06 Nov 1994 ${local}`, now), local).equal(time)

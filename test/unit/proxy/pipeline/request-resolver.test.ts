@@ -1,23 +1,34 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../../src/base/clock.ts'
+import { TroopError } from '../../../../src/base/errors.ts'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { LogThrottle } from '../../../../src/base/logs/log-throttle.ts'
+import { ParseRejected } from '../../../../src/base/parsing/parse-memory.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
 import { ApiRouting } from '../../../../src/kong08/routing/api-routing.ts'
 import { Router } from '../../../../src/kong08/routing/router.ts'
+import { BodyBudgetSpent } from '../../../../src/plugins/api/body-hold.ts'
 import { definePlugin, type Plugin, Refusal } from '../../../../src/plugins/api/plugin.ts'
-import type { PluginRequest } from '../../../../src/plugins/api/request.ts'
+import type { PluginAnswer, PluginRequest } from '../../../../src/plugins/api/request.ts'
+import type { NodeRequest, ShippedPlugin } from '../../../../src/plugins/api/shipped.ts'
 import { clientAddressRule } from '../../../../src/proxy/http/client-address.ts'
+import {
+  NotFresh,
+  PathAmbiguous,
+  PositionNotReached,
+  RowUnusable,
+} from '../../../../src/proxy/http/errors.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import type { IncomingRequest } from '../../../../src/proxy/http/request.ts'
+import type { Admission } from '../../../../src/proxy/pipeline/fair-share.ts'
 import { PluginChains } from '../../../../src/proxy/pipeline/plugin-chains.ts'
 import { ReadConsistency } from '../../../../src/proxy/pipeline/read-consistency.ts'
 import { RequestResolver, type Resolution } from '../../../../src/proxy/pipeline/request-resolver.ts'
+import { captureLines, type Line } from '../../../../src/testing/captured-lines.ts'
 import { noWriter } from '../../../../src/testing/in-process-proxy.ts'
 import { ScriptedCatalog } from '../../../../src/testing/scripted-catalog.ts'
 import { testCounters } from '../../../support/limits/counters.ts'
-import { collect } from '../../../support/proxy/gateway.ts'
 
 const api: Row = { id: 'api', created_at: 1, request_host: 'a.com', upstream_url: 'http://up' }
 const bob: Row = { id: 'bob', created_at: 1, username: 'bob', custom_id: null }
@@ -56,14 +67,18 @@ function marker(name: string, priority: number, more: Partial<Plugin> = {}): Plu
 
 describe('RequestResolver', () => {
   let catalog: ScriptedCatalog
-  let lines: Parameters<typeof collect>[0]
+  let lines: Line[]
+  let bodyBytesMax: number | undefined
+  afterEach(() => {
+    bodyBytesMax = undefined
+  })
 
-  function resolverOf(...plugins: Plugin[]) {
+  function resolverOf(...plugins: ShippedPlugin[]) {
     const router = new Router()
     catalog = new ScriptedCatalog(router)
     catalog.put('apis', api)
     lines = []
-    const logger = collect(lines)
+    const logger = captureLines((line) => lines.push(line))
     const clock = systemClock
     const chains = new PluginChains([...kong08Plugins, ...plugins], {
       logger,
@@ -84,7 +99,7 @@ describe('RequestResolver', () => {
     const logThrottle = new LogThrottle(clock)
     const resolver = new RequestResolver({
       catalog,
-      bodyBytesMax: undefined,
+      bodyBytesMax,
       routing: new ApiRouting(router, chains, 'troop/1'),
       readConsistency,
       clientAddress,
@@ -92,7 +107,10 @@ describe('RequestResolver', () => {
       logThrottle,
     })
     const client = { abortSignal: new AbortController().signal }
-    return { resolve: (incoming: IncomingRequest) => resolver.resolve(incoming, client) }
+    return {
+      resolve: (incoming: IncomingRequest, admission?: Admission) =>
+        resolver.resolve(incoming, client, admission),
+    }
   }
 
   function putKeyAuth(): void {
@@ -482,5 +500,166 @@ describe('RequestResolver', () => {
         body: { message: 'tea' },
       })
     }
+  })
+
+  /** Configures all of the plugins. */
+  function resolverWith(...plugins: ShippedPlugin[]) {
+    const resolver = resolverOf(...plugins)
+    for (const { name } of plugins) catalog.put('plugins', configured(name))
+    return resolver
+  }
+
+  function acting(name: string, priority: number, act: (request: NodeRequest) => unknown): Plugin {
+    const access = (request: PluginRequest) => act(request as NodeRequest) as PluginAnswer | undefined
+    return definePlugin({ name, priority, phases: { access } })
+  }
+
+  const failures: [error: Error, status: number, level: string, sentence: string, fields: string[]][] = [
+    [new RowUnusable('vault', { id: 'v' }, 'sealed'), 503, 'error', 'cannot run a row', ['api', 'error']],
+    [new NotFresh(), 503, 'warn', 'may be missing changes', []],
+    [new PositionNotReached(9), 503, 'warn', 'minimum position', ['api', 'error']],
+    [new BodyBudgetSpent(), 503, 'warn', 'budget for bodies', ['api', 'error']],
+    [new ParseRejected(1, true), 503, 'warn', 'no memory to parse', ['api', 'error', 'plugin']],
+    [new PathAmbiguous('/a', 'API'), 400, 'warn', 'path is ambiguous', ['api', 'error']],
+    [new TroopError('unknown', 'away'), 503, 'warn', 'datastore is unreachable', ['api', 'error']],
+    [new TroopError('write-failed', 'away'), 503, 'warn', 'cannot write', ['api', 'error', 'plugin']],
+    [new Error('bug'), 500, 'error', 'a plugin failed', ['api', 'error', 'plugin']],
+  ]
+  for (const [error, status, level, sentence, fields] of failures)
+    it(`responds with ${status} and logs "${sentence}" once, as ${level}`, async () => {
+      const resolver = resolverWith(acting('a', 1, () => Promise.reject(error)))
+      await resolver.resolve(incoming())
+      const resolution = await resolver.resolve(incoming())
+      expect(resolution).include({ error, plugin: 'a' }).and.nested.include({ 'response.status': status })
+      expect(lines.map((line) => line.level)).deep.equal([level])
+      expect(lines[0]?.sentence).include(sentence)
+      expect(lines[0]?.fields).keys('keptBack', ...fields)
+    })
+
+  it('logs the failures of different plugins separately', async () => {
+    for (const error of [new Error('bug'), new TroopError('write-failed', 'away')]) {
+      const failing = (name: string) =>
+        acting(name, 1, ({ headers }) => (headers.has(name) && Promise.reject(error)) || undefined)
+      const resolver = resolverWith(failing('a'), failing('b'))
+      for (const name of ['a', 'b']) await resolver.resolve(incoming('/', [name, '1']))
+      expect(lines.map(({ fields }) => fields.plugin)).deep.equal(['a', 'b'])
+    }
+  })
+
+  it('reports the plugin that has responded, and none for a request that passes', async () => {
+    const gate = acting('gate', 2, ({ headers }) => (headers.has('stop') ? { status: 204 } : undefined))
+    const resolver = resolverWith(gate, marker('late', 1))
+    expect((await resolver.resolve(incoming('/', ['stop', '1']))).plugin).equal('gate')
+    expect((await resolver.resolve(incoming())).plugin).equal(undefined)
+  })
+
+  it('refuses a body that is declared larger than the limit before any plugin runs', async () => {
+    bodyBytesMax = 10
+    const resolver = resolverWith(marker('a', 1))
+    const send = (bytes: string) => resolver.resolve(incoming('/', ['Content-Length', bytes]))
+    const passed = await send('10')
+    expect([passed.response, passed.request?.bodyLimit?.bytesMax]).deep.equal([undefined, 10])
+    const refused = await send('11')
+    expect(refused.response).include({ status: 413 }).and.nested.include({ 'headers.Connection': 'close' })
+    expect(ran(refused)).deep.equal([])
+  })
+
+  it("lets a canary choose before a plugin that needs the variant, and sheds by that variant's share", async () => {
+    const noteVariant = (request: NodeRequest) => {
+      request.variantKey = String(request.headers.get('variant'))
+    }
+    const canary = { ...marker('canary', 1), open: () => ({ noteVariant, access: () => undefined }) }
+    const seen: unknown[] = []
+    const reader = acting('reader', 2, ({ variantKey }) => void seen.push(variantKey))
+    const admission = { admit: (_kind, _row, variant) => variant !== 'full' } as Admission
+    for (const more of [{ needsVariant: true }, { followsVariant: () => true }]) {
+      const resolver = resolverWith({ ...reader, ...more }, canary)
+      expect((await resolver.resolve(incoming('/', ['variant', 'free']), admission)).response).equal(
+        undefined,
+      )
+      const shed = await resolver.resolve(incoming('/', ['variant', 'full']), admission)
+      expect([shed.response?.status, shed.plugin]).deep.equal([503, undefined])
+    }
+    await resolverWith({ ...reader, needsVariant: true }).resolve(incoming())
+    expect(seen).deep.equal(['free', 'free', undefined])
+  })
+
+  describe('with work that a plugin leaves for the end of the access phase', () => {
+    const refuse = () => Promise.reject(new Refusal(403, 'no'))
+    const fail = () => Promise.reject(new Error('bug'))
+
+    it('runs afterAccess after the others have passed or refused, but not after a failure', async () => {
+      for (const [act, status, count] of [
+        [() => undefined, undefined, 1],
+        [() => ({ status: 204 }), 204, 1],
+        [refuse, 403, 1],
+        [fail, 500, 0],
+      ] as const) {
+        let calls = 0
+        const session = acting('session', 2, (request) => {
+          request.afterAccess = () => void calls++
+        })
+        const { response, plugin } = await resolverWith(session, acting('late', 1, act)).resolve(incoming())
+        expect([response?.status, plugin, calls]).deep.equal([status, status && 'late', count])
+      }
+    })
+
+    const deferred: Readonly<Record<string, object>> = {
+      afterAccess: { afterAccess: fail },
+      lastAccess: { lastAccess: fail },
+      'the preparation of a stand-in': { standIn: { kind: 'cache', plugin: 'owner', prepare: fail } },
+    }
+    for (const [title, members] of Object.entries(deferred))
+      it(`blames a failure in ${title} on its owner`, async () => {
+        const owner = {
+          ...acting('owner', 2, (request) => void Object.assign(request, members)),
+          needsFinalRequest: true,
+        }
+        const resolution = await resolverWith(marker('early', 3), owner, marker('late', 1)).resolve(
+          incoming(),
+        )
+        expect([resolution.response?.status, resolution.plugin, ran(resolution)]).deep.equal([
+          500,
+          'owner',
+          ['early', 'late'],
+        ])
+      })
+  })
+
+  it("drops a consumer's plugins when a plugin removes the consumer, unless it has shown a credential", async () => {
+    for (const [credential, expected] of [
+      [null, []],
+      [bobsKey, ['guard']],
+    ] as const) {
+      const resolver = resolverOf(
+        acting('identify', 3, (request) => void Object.assign(request, { consumer: bob, credential })),
+        acting('forget', 2, (request) => void Object.assign(request, { consumer: null })),
+        marker('guard', 1),
+      )
+      for (const name of ['identify', 'forget']) catalog.put('plugins', configured(name))
+      catalog.put('plugins', configured('guard', {}, { consumer_id: 'bob' }))
+      expect(ran(await resolver.resolve(incoming()))).deep.equal(expected)
+    }
+  })
+
+  it("runs a consumer's own guard that is identified after a model, and no guard twice", async () => {
+    const resolver = resolverWith(
+      marker('first', 6),
+      { ...marker('model', 5), callsModel: true },
+      acting('identify', 4, (request) => void Object.assign(request, { consumer: bob })),
+      { ...marker('general', 3), precedesModel: () => true },
+      { ...marker('own', 2), precedesModel: () => true },
+      marker('last', 1),
+    )
+    for (const name of ['first', 'model', 'own'])
+      catalog.put('plugins', configured(name, { mark: '+' }, { consumer_id: 'bob' }))
+    expect(ran(await resolver.resolve(incoming()))).deep.equal([
+      'first',
+      'general',
+      'own',
+      'model',
+      'own+',
+      'last',
+    ])
   })
 })

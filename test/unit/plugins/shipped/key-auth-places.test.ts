@@ -1,0 +1,103 @@
+import { expect } from 'chai'
+import { toStored } from '../../../../src/model/stored.ts'
+import { keyAuth } from '../../../../src/plugins/shipped/key-auth/key-auth.ts'
+import { keyauthCredentials } from '../../../../src/plugins/shipped/key-auth/keyauth-credentials.ts'
+import { BarePlugin, bareRequest } from '../../../support/plugins/bare-plugin.ts'
+
+describe('the keys of key-auth', () => {
+  const [unknown, missing] = ['401 Unauthorized', '401 No API key found in request']
+  const reference = '{vault://env/key}'
+  let plugin: BarePlugin
+
+  beforeEach(() => {
+    plugin = new BarePlugin(keyAuth)
+    const consumer = plugin.add('consumers', { username: 'bob' }).id
+    for (const key of ['right', reference]) plugin.add('keyauth_credentials', { consumer, key })
+  })
+
+  it('can follow Bearer at the start of Authorization, and nowhere else', async () => {
+    await plugin.configure({ key_names: ['apikey', 'AUTHORIZATION'] })
+    expect(await plugin.send('Authorization', 'bearer \t right')).equal('bob')
+    expect(await plugin.send('Authorization', 'x Bearer right')).equal(unknown)
+    expect(await plugin.send('apikey', 'Bearer right')).equal(unknown)
+    await plugin.configure()
+    expect(await plugin.send('apikey', 'Bearer right', 'Authorization', 'Bearer right')).equal(unknown)
+  })
+
+  it('are valid for the ttl with which they were written', async () => {
+    await plugin.configure()
+    const { id } = plugin.add('consumers', { username: 'ann' })
+    plugin.add(
+      'keyauth_credentials',
+      toStored(keyauthCredentials, { id, consumer: { id }, key: 'brief', ttl: 1 }, 0),
+    )
+    plugin.clock.advance(999)
+    expect(await plugin.send('apikey', 'brief')).equal('ann')
+    plugin.clock.advance(1)
+    expect(await plugin.send('apikey', 'brief')).equal(unknown)
+  })
+
+  it('are never a vault reference, even if an older version has stored one', async () => {
+    await plugin.configure()
+    expect(await plugin.send('apikey', reference)).equal(unknown)
+  })
+
+  it('are in no header of any spelling without key_in_header', async () => {
+    await plugin.configure({ key_names: ['api_key'], key_in_header: false })
+    expect(await plugin.send('Api-Key', 'right', 'api_key', 'right')).equal(missing)
+  })
+
+  it('need no body if a header has the first name, unless they must be hidden in the body too', async () => {
+    const readBody = () => Promise.reject(new Error('the body was read'))
+    const outcomeWith = (name: string) =>
+      plugin
+        .outcomeOf(
+          bareRequest([name, 'right', 'Content-Type', 'application/json', 'Content-Length', '2'], {
+            readBody,
+          }),
+        )
+        .catch(String)
+    const config = { key_names: ['first', 'second'], key_in_body: true }
+    await plugin.configure(config)
+    expect(await outcomeWith('first')).equal('bob')
+    expect(await outcomeWith('second')).include('the body was read')
+    await plugin.configure({ ...config, hide_credentials: true })
+    expect(await outcomeWith('first')).include('the body was read')
+  })
+
+  it('replace the mark of an anonymous caller, and lose their identifier to it', async () => {
+    plugin.add('consumers', { username: 'guest' })
+    await plugin.configure({ anonymous: 'guest' })
+    for (const [key, marks] of [
+      ['right', [false, true]],
+      ['wrong', [true, false]],
+    ] as const) {
+      const request = bareRequest([
+        'apikey',
+        key,
+        'X-Anonymous-Consumer',
+        'true',
+        'X-Credential-Identifier',
+        'old',
+      ])
+      await plugin.outcomeOf(request)
+      expect(
+        ['x-anonymous-consumer', 'x-credential-identifier'].map((name) => request.headers.has(name)),
+      ).deep.equal(marks)
+    }
+  })
+
+  it('identify nobody once their consumer is gone', async () => {
+    await plugin.configure()
+    plugin.catalog.remove('gateway_consumers', () => true)
+    expect(await plugin.send('apikey', 'right')).equal(unknown)
+  })
+
+  it('cause no log line in troop explain if the anonymous consumer does not exist', async () => {
+    await plugin.configure({ anonymous: 'nobody' })
+    expect([await plugin.explain(bareRequest()), plugin.lines]).deep.equal([
+      ['500 An unexpected error occurred'],
+      [],
+    ])
+  })
+})

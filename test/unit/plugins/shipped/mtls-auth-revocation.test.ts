@@ -1,0 +1,154 @@
+import { expect } from 'chai'
+import { element, integer, oid, sequence } from '../../../../src/base/net/der.ts'
+import { responderUrlsOf, saysRevoked } from '../../../../src/plugins/shipped/mtls-auth/ocsp.ts'
+import {
+  isListed,
+  listUrlsOf,
+  readRevocationList,
+} from '../../../../src/plugins/shipped/mtls-auth/revocation-list.ts'
+import {
+  type Built,
+  buildAuthority,
+  buildCertificate,
+  buildList,
+  buildResponse,
+  builtAtMs,
+  extendedUsage,
+  extension,
+  generalName,
+  nextUpdate,
+  pointName,
+  statement,
+} from '../../../support/network/built-certificates.ts'
+
+describe('revocation of a client certificate', () => {
+  let root: Built
+  let alice: Built
+  let bob: Built
+  before(() => {
+    root = buildAuthority('CN=root')
+    alice = buildCertificate('CN=alice', { by: root })
+    bob = buildCertificate('CN=bob', { by: root })
+  })
+
+  function verdictOf(isRevoked: () => boolean): string {
+    try {
+      return isRevoked() ? 'revoked' : 'good'
+    } catch (error) {
+      return (error as Error).message
+    }
+  }
+
+  describe('by a list (RFC 5280, 5)', () => {
+    const url = 'http://ca.test/list'
+    const search = (bytes: Buffer, nowMs = builtAtMs) =>
+      verdictOf(() => isListed(readRevocationList(bytes, url, root.certificate), alice.certificate, nowMs))
+
+    it('finds the URLs among the names of all distribution points', () => {
+      const points = [
+        sequence(pointName('dir:CN=root', `URI:${url}`)),
+        sequence(element(0xa2, element(0xa4, generalName('URI:http://issuer.test')))),
+        sequence(pointName(`URI:${url}2`)),
+      ]
+      const { certificate } = buildCertificate('CN=alice', {
+        extensions: [extension('2.5.29.31', sequence(...points))],
+      })
+      expect(listUrlsOf(certificate)).deep.equal([url, `${url}2`])
+    })
+
+    it('reads both versions, and trusts a list until its next update but a revocation for ever', () => {
+      const nextMs = builtAtMs + 1000
+      for (const version of [{}, { extensions: [extension('2.5.29.20', integer(1))] }]) {
+        const list = buildList(root, { ...version, nextMs, revoked: [bob] })
+        expect([search(list, nextMs), search(list, nextMs + 1)]).deep.equal(['good', 'the list is outdated'])
+        expect(search(buildList(root, { ...version, nextMs, revoked: [bob, alice] }), nextMs + 1)).equal(
+          'revoked',
+        )
+        expect(search(buildList(root, { ...version, revoked: [alice] }))).equal('revoked')
+        expect(search(buildList(root, version), 2 * builtAtMs)).equal('good')
+      }
+    })
+
+    it('reads PEM after explanatory text, but never PEM that is quoted inside DER', () => {
+      const pem = `Issuer: root\n-----BEGIN X509 CRL-----\n${buildList(root).toString('base64')}\n-----END X509 CRL-----\n`
+      expect(search(Buffer.from(pem))).equal('good')
+      expect(
+        search(buildList(root, { revoked: [alice], extensions: [extension('1.2.3', Buffer.from(pem))] })),
+      ).equal('revoked')
+    })
+
+    const point = (...fields: Buffer[]) => extension('2.5.29.28', sequence(...fields), true)
+    const flag = (tag: number) => element(tag, Buffer.of(0xff))
+    const scopes: [title: string, isComplete: boolean, extension: Buffer][] = [
+      ['for this URL among others', true, point(pointName('URI:http://ca.test/2', `URI:${url}`))],
+      ['of end entities', true, point(flag(0x81))],
+      ['for another URL', false, point(pointName('URI:http://ca.test/2'))],
+      ['of authorities', false, point(pointName(`URI:${url}`), flag(0x82))],
+      ['for some reasons', false, point(element(0x83, Buffer.of(6, 0x40)))],
+      ['of changes since another list', false, extension('2.5.29.27', integer(1), true)],
+    ]
+    for (const [title, isComplete, scope] of scopes)
+      it(`${isComplete ? 'trusts a' : 'trusts no'} list ${title}`, () => {
+        const list = buildList(root, { extensions: [extension('2.5.29.20', integer(2)), scope] })
+        expect(search(list)).equal(isComplete ? 'good' : 'the list covers only some of the revocations')
+      })
+  })
+
+  describe('by OCSP (RFC 6960)', () => {
+    const read = (response: Buffer, afterMs = 0) =>
+      verdictOf(() => saysRevoked(response, [alice.certificate, root.certificate], builtAtMs + afterMs))
+    const respond = (...statements: Buffer[]) => buildResponse(root, statements)
+
+    it("takes the address of the issuer's certificate for no responder", () => {
+      const access = (method: number, url: string) =>
+        sequence(oid(`1.3.6.1.5.5.7.48.${method}`), generalName(`URI:${url}`))
+      const value = sequence(access(2, 'http://ca.test/root.cer'), access(1, 'http://ca.test/ocsp'))
+      const { certificate } = buildCertificate('CN=alice', {
+        extensions: [extension('1.3.6.1.5.5.7.1.1', value)],
+      })
+      expect(responderUrlsOf(certificate)).deep.equal(['http://ca.test/ocsp'])
+    })
+
+    it('reads only the statement with the serial number, name and key of the issuer', () => {
+      const issuers = [buildAuthority('CN=root'), buildAuthority('CN=other', { key: root.key })]
+      const others = [
+        statement(bob, root, 'good'),
+        ...issuers.map((issuer) => statement(alice, issuer, 'good')),
+      ]
+      expect(read(respond(...others))).include('different certificate')
+      expect(read(respond(...others, statement(alice, root, 'revoked')))).equal('revoked')
+    })
+
+    it('takes neither an unknown certificate nor an error for good', () => {
+      expect(read(respond(statement(alice, root, 'unknown')))).include('does not know')
+      const tryLater = 3
+      expect(read(buildResponse(root, [statement(alice, root, 'good')], tryLater))).include('rejected')
+    })
+
+    it('trusts a good status until its next update, or else for five minutes', () => {
+      const extensions = element(0xa1, sequence(extension('1.2.3', sequence())))
+      for (const [lifeMs, ...fields] of [
+        [1000, nextUpdate(builtAtMs + 1000)],
+        [300_000],
+        [300_000, extensions],
+      ] as const) {
+        const response = respond(statement(alice, root, 'good', ...fields))
+        expect([read(response, lifeMs), read(response, lifeMs + 1)]).deep.equal([
+          'good',
+          'the response is outdated',
+        ])
+      }
+      expect(read(respond(statement(alice, root, 'revoked')), builtAtMs)).equal('revoked')
+    })
+
+    it('trusts a delegate only for OCSP signing, and only while it is valid', () => {
+      const delegate = (usage: string) =>
+        buildCertificate('CN=ocsp', { by: root, toMs: builtAtMs, extensions: [extendedUsage(usage)] })
+      const signedBy = (signer: Built) => buildResponse(signer, [statement(alice, root, 'good')])
+      const response = signedBy(delegate('1.3.6.1.5.5.7.3.9'))
+      expect(read(response)).equal('good')
+      expect(read(response, 1)).include('not signed for the issuer')
+      expect(read(signedBy(delegate('1.3.6.1.5.5.7.3.2')))).include('not signed for the issuer')
+    })
+  })
+})
