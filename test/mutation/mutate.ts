@@ -5,7 +5,7 @@ import { relative, resolve } from 'node:path'
 import { signalAll } from '../runner/timed-process.ts'
 import { root } from '../support/sources.ts'
 import { misused, numberOf, toolArgs } from '../support/tool-args.ts'
-import { equivalentMutants } from './equivalent-mutants.ts'
+import { equivalences } from './equivalent-mutants.ts'
 import { describeMutant, type Mutant, sampleOf } from './mutant.ts'
 import { MutationRun, type Verdict } from './mutation-run.ts'
 import type { Baseline } from './sandbox.ts'
@@ -34,7 +34,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
 process.once('exit', () => signalAll('SIGKILL'))
 
 const run = await MutationRun.of(accessScope)
-const pool = selectedMutants(run.mutants.filter(({ id }) => !Object.hasOwn(equivalentMutants, id)))
+const equivalentIds = new Set(equivalences.flatMap(({ ids }) => ids))
+const pool = selectedMutants(run.mutants.filter(({ id }) => !equivalentIds.has(id)))
 const sample = sampleOf(pool, seed, count)
 if (values.list) {
   console.log(sample.map(describeMutant).join('\n'))

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { equivalentMutants } from './equivalent-mutants.ts'
+import { equivalences } from './equivalent-mutants.ts'
 import { instrument, sampleOf } from './mutant.ts'
 import { MutationRun } from './mutation-run.ts'
 import { accessScope, sourcesOf, testsOf } from './scope.ts'
@@ -51,8 +51,9 @@ describe('the scope of mutation testing', () => {
   })
 
   it('still has every mutant that is recorded as equivalent', async () => {
-    const ids = new Set((await MutationRun.of(accessScope)).mutants.map(({ id }) => id))
-    expect(Object.entries(equivalentMutants).filter(([id]) => !ids.has(id))).to.deep.equal([])
+    const { mutants } = await MutationRun.of(accessScope)
+    const exists = (file: string, id: string) => mutants.some((one) => one.id === id && one.path === file)
+    expect(equivalences.filter(({ file, ids }) => !ids.every((id) => exists(file, id)))).to.deep.equal([])
   })
 })
 
