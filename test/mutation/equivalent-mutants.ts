@@ -1,4 +1,4 @@
-// Mutants that no test can detect, because they change no behaviour. Samples leave them out.
+// Mutants that change no behaviour, or none that a test could find. Samples leave them out.
 
 interface Equivalence {
   readonly file: string

@@ -16,9 +16,9 @@ describe('a handshake with a peer', () => {
     expect(sockets.map(isPsk)).to.deep.equal([true, false, false, false])
   })
 
-  it('has failed for lack of trust after an error of TLS, but not of the network', () => {
+  it('has failed for lack of trust after an error of TLS, but not of the network or of this node', () => {
     const ofTls = ['ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE', 'DEPTH_ZERO_SELF_SIGNED_CERT', 'CERT_HAS_EXPIRED']
-    const others = ['ECONNRESET', 'ETIMEDOUT', undefined]
+    const others = ['ECONNRESET', 'ETIMEDOUT', 'ERR_OSSL_X509_CERT_ALREADY_IN_HASH_TABLE', undefined]
     expect([...ofTls, ...others].filter((code) => isTrustFailure({ code }))).to.deep.equal(ofTls)
     expect(isTrustFailure(undefined)).to.equal(false)
   })

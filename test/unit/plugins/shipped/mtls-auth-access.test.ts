@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { originOfCredential } from '../../../../src/plugins/kit/auth/authenticator.ts'
 import { presentedOn } from '../../../../src/plugins/kit/client-certificates.ts'
+import { ClientVerifier } from '../../../../src/plugins/shipped/mtls-auth/client.ts'
 import { mtlsAuth } from '../../../../src/plugins/shipped/mtls-auth/mtls-auth.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import {
@@ -155,6 +156,14 @@ describe('the access phase of mtls-auth', () => {
       outcomes.push(await plugin.outcomeOf(requestOn(connection)))
     }
     expect(outcomes).deep.equal([failed, 'alice', 'alice', failed])
+  })
+
+  it('verifies the chain of a connection only once while its certificates are valid', () => {
+    const verifier = new ClientVerifier([...authorities.values()], false)
+    const presented = [alice.certificate]
+    const client = verifier.verify(presented, builtAtMs)
+    expect(client).an('object')
+    expect(verifier.verify(presented, builtAtMs + 1000)).equal(client)
   })
 
   it('follows the replacement of one of its authorities on an open connection', async () => {

@@ -224,6 +224,12 @@ describe('the configuration of openid-connect', () => {
       expect((await write({ ...defaults, ...unset, ...records })).row).deep.equal(row)
     })
 
+    it('declares the type of each, so that forms and files are read accordingly', () => {
+      const aliases = openidConnect.schema?.fields.config?.shorthand_fields
+      for (const [name, usual] of Object.entries(defaults))
+        expect(aliases?.[name]?.type, name).equal(Array.isArray(usual) ? 'array' : typeof usual)
+    })
+
     it('drops these defaults from a form too, where all values are strings', async () => {
       const form = {
         verify_signature: 'true',

@@ -47,7 +47,8 @@ describe('the plugins that guard routes', () => {
   })
 
   it('run in troop explain, unless they need another server for that', () => {
-    expect(guards.filter((name) => !pluginNamed(name).foresees)).deep.equal(['forward-auth', 'ldap-auth'])
+    const all = [...guards, 'oidc', 'openid-connect', 'session']
+    expect(all.filter((name) => !pluginNamed(name).foresees)).deep.equal(['forward-auth', 'ldap-auth'])
   })
 
   it('count as authentication if they check a credential themselves', () => {
