@@ -16,6 +16,7 @@ import {
   withAdded,
   withEarlier,
 } from '../../base/window-count.ts'
+import type { Correcting, Correction } from '../../plugins/api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../plugins/api/host.ts'
 import type { KnownRecord, LocalWindowCounting, WindowAsk, WindowTally } from '../../plugins/api/shipped.ts'
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
@@ -97,7 +98,7 @@ export interface LocalCountersOptions {
   readonly logger: Logger
 }
 
-export class LocalCounters implements Counting, LocalWindowCounting {
+export class LocalCounters implements Counting, LocalWindowCounting, Correcting {
   readonly #locks: Int32Array
   readonly #words: Uint32Array
   readonly #bytes: DataView
@@ -173,6 +174,27 @@ export class LocalCounters implements Counting, LocalWindowCounting {
 
   readWindows(ask: WindowAsk): readonly WindowCount[] {
     return ask.windows.map(({ seconds }) => this.#withWindow(ask, seconds))
+  }
+
+  correct(ask: Ask, correction: Correction): void {
+    const isCorrected = this.#withEntry(nameOf(ask), (entry, nowMs) => {
+      const counts = correction(Object.values(this.#used(entry, nowMs)))
+      this.#words.set(counts.map(clamped), entry + word.counts)
+      this.#add(entry, 0, ask.limits, nowMs)
+      return true
+    })
+    if (!isCorrected) throw lockTimeout()
+  }
+
+  correctWindows(ask: WindowAsk, correction: Correction): void {
+    const counts = correction(this.readWindows(ask).map(usedOf))
+    for (const [i, { seconds }] of ask.windows.entries())
+      this.#withWindow(ask, seconds, (count) => ({
+        ...count,
+        current: clamped(counts[i] as number),
+        previous: 0,
+        marks: count.marks.map(() => 0),
+      }))
   }
 
   changeKnown(name: string, mode: 'create' | 'existing', change: (record: KnownRecord) => void): void {

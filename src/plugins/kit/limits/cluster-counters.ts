@@ -3,7 +3,8 @@
 import QuickLRU from 'quick-lru'
 import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { roomOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
+import { roomOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
+import type { Correcting, Correction } from '../../api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
 import type { KnownRecordTable, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
 import { type Counter, counterKey } from './batch.ts'
@@ -45,7 +46,7 @@ export interface ClusterCountersOptions
   readonly collectMs?: number
 }
 
-export class ClusterCounters implements Counting, WindowCounting {
+export class ClusterCounters implements Counting, WindowCounting, Correcting {
   /** Follows the counters that known-counting.ts uses. */
   readonly known: KnownCounts | undefined
   readonly clock: Clock
@@ -147,6 +148,20 @@ export class ClusterCounters implements Counting, WindowCounting {
 
   addWindows(ask: WindowAsk, times: number, at?: number): void {
     this.#add(windowCounterOf(ask), ask, times, at)
+  }
+
+  async correct(ask: Ask, correction: Correction): Promise<void> {
+    const used = Object.values(await this.read({ ...ask, ahead: false }))
+    const i = periods.findLastIndex((period) => ask.limits[period] !== undefined)
+    this.add({ ...ask, ahead: false }, (correction(used)[i] as number) - (used[i] as number))
+    await this.read({ ...ask, ahead: false })
+  }
+
+  async correctWindows(ask: WindowAsk, correction: Correction): Promise<void> {
+    const used = (await this.readWindows({ ...ask, ahead: false })).map(usedOf)
+    for (const [i, count] of correction(used).entries())
+      this.addWindows({ ...ask, windows: ask.windows.slice(i, i + 1) }, count - (used[i] as number))
+    await this.readWindows({ ...ask, ahead: false })
   }
 
   /**

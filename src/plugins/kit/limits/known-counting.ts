@@ -1,6 +1,7 @@
 // Applies rate limits using the counters in a store and the node's records of them (known-counts.ts).
 import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import { usedOf, type WindowCount } from '../../../base/window-count.ts'
+import type { Correcting, Correction } from '../../api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
 import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
 import type { Counter } from './batch.ts'
@@ -29,7 +30,7 @@ export function withKnownCounts<T>(host: Host, store: T, isTolerant: boolean): T
     : store
 }
 
-class KnownCounting implements Counting, WindowCounting {
+class KnownCounting implements Counting, WindowCounting, Correcting {
   readonly store: ClusterCounters
   readonly #host: Host
   readonly #known: KnownCounts
@@ -80,6 +81,14 @@ class KnownCounting implements Counting, WindowCounting {
   addWindows(ask: WindowAsk, times: number, at = this.store.clock.now()): void {
     this.#known.add(windowCounterOf(ask), at, times)
     this.store.addWindows(ask, times, at)
+  }
+
+  correct(ask: Ask, correction: Correction): Promise<void> {
+    return this.store.correct(ask, correction)
+  }
+
+  correctWindows(ask: WindowAsk, correction: Correction): Promise<void> {
+    return this.store.correctWindows(ask, correction)
   }
 
   #take<T extends { counted: boolean }>(counter: Counter, reserves: number | undefined, steps: Steps<T>) {
