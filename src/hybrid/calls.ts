@@ -3,6 +3,7 @@
 import { z } from 'zod'
 import type { Row } from '../base/json.ts'
 import { isDataPlane } from '../cluster/membership/member.ts'
+import { countRequest } from './count-call.ts'
 
 const position = z.int().nonnegative()
 const stamp = z.object({ position, digest: z.string().length(64) })
@@ -44,31 +45,10 @@ const suspectTables = z
   .array(z.tuple([word, suspects]))
   .max(1000)
   .refine((all) => new Map(all).size === all.length, 'expected each table once')
-const amount = z.number().nonnegative()
-const counts = z.array(z.int().nonnegative()).max(100)
-const floor = z.object({
-  counts,
-  windows: z.array(counts).max(100).exactOptional(),
-  serverId: z.number(),
-  storedAt: z.number(),
-  own: counts.exactOptional(),
-})
 const sponsorTerms = z.object({
   circumstances: z.record(word, z.string().max(4096)),
   mode: z.enum(['counted', 'always']),
   held: z.object({ cluster: word, stamp, isEmpty: z.boolean(), seenAt: z.number().optional() }).optional(),
-})
-const countRequest = z.object({
-  table: word,
-  api: z.guid(),
-  identifier: z.string(),
-  limits: z.array(z.number().nullable()).max(100),
-  sizes: z.array(z.int().positive()).max(100).exactOptional(),
-  slides: z.boolean().exactOptional(),
-  at: amount.exactOptional(),
-  wanted: amount,
-  forced: z.number(),
-  floor: floor.optional(),
 })
 
 export const calls = {

@@ -33,6 +33,7 @@ import {
   unguarded,
   writes,
 } from './calls.ts'
+import { decodeRequest, encodeResult } from './count-call.ts'
 import { OfferedTables, type OfferedTablesDeps } from './offered-tables.ts'
 import { Parcel } from './parcel.ts'
 import { budgetOf, type Lane, lanesOf } from './pool-share.ts'
@@ -175,7 +176,7 @@ function answersOf(deps: CarrierCallsDeps) {
     count(requests) {
       for (const { table } of requests) tables.requireCounters(table)
       const size = requests.reduce((sum, { sizes }) => sum + (sizes?.length || 1), 0)
-      return counting(size, () => deps.countAll(requests))
+      return counting(size, async () => (await deps.countAll(requests.map(decodeRequest))).map(encodeResult))
     },
     marks: () => shared.read('marks', deps.marks),
     invalidate: deps.invalidate,

@@ -19,6 +19,7 @@ import type { PrunableLog } from '../event-log/log-pruner.ts'
 import type { CountAll } from '../limits/counters/counter-queue.ts'
 import type { Table } from '../model/tables/define.ts'
 import type { Arguments } from './calls.ts'
+import { decodeResult, encodeRequest } from './count-call.ts'
 import type { RemoteCalls } from './remote-calls.ts'
 import type { RemoteSponsoring } from './sponsoring.ts'
 import type { Uplink } from './uplink.ts'
@@ -185,7 +186,7 @@ export function remoteNotes(calls: Calls): Notes {
 }
 
 export function remoteCounters(calls: Calls): CountAll {
-  return (requests) => calls.call('count', [requests] as Arguments<'count'>)
+  return async (requests) => (await calls.call('count', [requests.map(encodeRequest)])).map(decodeResult)
 }
 
 /**

@@ -64,7 +64,7 @@ describe('quotas on real nodes', () => {
     return work(client).finally(() => client.disconnect())
   }
   const query = (text: string) => planes.group.database.query(text)
-  const truncate = () => query('truncate ratelimiting_metrics, response_ratelimiting_metrics')
+  const truncate = (more = '') => query(`truncate ratelimiting_metrics, response_ratelimiting_metrics${more}`)
 
   const stores = {
     cluster: {
@@ -72,7 +72,7 @@ describe('quotas on real nodes', () => {
       async restartEmpty() {
         await postgres.stop()
         await postgres.start()
-        await until(() => truncate().then(Boolean, () => false))
+        await until(() => truncate(', counter_markers').then(Boolean, () => false))
       },
       async counts() {
         const rows = await query(`select used[case cardinality(windows) when 0 then 2 else 6 end]::int as used
@@ -91,7 +91,7 @@ describe('quotas on real nodes', () => {
         inRedis(async (client) => {
           const read = (key: string) => (key.includes('{') ? client.hget(key, 'current') : client.get(key))
           // The windows of 30 seconds have the reservations of ai-budget.
-          const keys = (await client.keys('*')).filter((key) => !key.endsWith(':30'))
+          const keys = (await client.keys('*')).filter((key) => !/:30$|:troop:/.test(key))
           return (await Promise.all(keys.map(read))).map(Number)
         }),
     },

@@ -10,8 +10,8 @@ import { Redis } from 'ioredis'
 import { describeError } from '../../src/base/errors.ts'
 import type { JsonObject, Row } from '../../src/base/json.ts'
 import type { CountRequest } from '../../src/plugins/kit/limits/batch.ts'
-import type { CountInRedis, RunScript } from '../../src/plugins/kit/limits/redis-counters.ts'
 import { countPeriodsInRedis } from '../../src/plugins/kit/limits/redis-periods.ts'
+import type { CountInRedis, RunScript } from '../../src/plugins/kit/limits/redis-script.ts'
 import { countWindowsInRedis } from '../../src/plugins/kit/limits/redis-windows.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { ManualClock } from '../support/base/manual-clock.ts'
@@ -34,6 +34,14 @@ const nowhere = '00000000-0000-0000-0000-000000000000'
 /** Monday, 12:34:56; the hour began at `hourStart`. */
 const now = Date.parse('2024-01-15T12:34:56Z')
 const hourStart = Date.parse('2024-01-15T12:00:00Z')
+
+async function counterKeysIn(client: Redis) {
+  return (await client.keys('*')).filter((key) => !key.includes(':troop:'))
+}
+
+async function countsIn(client: Redis) {
+  return Promise.all((await counterKeysIn(client)).map((key) => client.get(key)))
+}
 
 describe('policy redis', () => {
   let program: string
@@ -94,7 +102,7 @@ describe('policy redis', () => {
       expect(answers.filter(({ status }) => status === 200)).length(50)
       expect(told(await get(0))).deep.equal([429, '0'])
       // Refused requests are not counted.
-      expect(await redis.mget(await redis.keys('*'))).deep.equal(['50', '50'])
+      expect(await countsIn(redis)).deep.equal(['50', '50'])
     })
 
     it('continues the counters of Kong, in its keys', async () => {
@@ -103,7 +111,7 @@ describe('policy redis', () => {
       await redis.multi().incr(key).incr(key).incr(key).expire(key, 3600).exec()
       expect(told(await get(0))).deep.equal([200, '1'])
       expect(await redis.get(key)).equal('4')
-      expect(await redis.keys('*')).members([
+      expect(await counterKeysIn(redis)).members([
         key,
         `ratelimit:${row?.route}:${nowhere}:127.0.0.1:${Date.parse('2024-01-15')}:day`,
       ])
@@ -137,7 +145,9 @@ describe('policy redis', () => {
     it('counts headers as Kong does', async () => {
       const [row] = await add('rate-limiting', { hour: 5, limit_by: 'header', header_name: 'X-Who' })
       await get(0, 'X-Who', 'bob')
-      expect(await redis.keys('*')).deep.equal([`ratelimit:${row?.route}:${nowhere}:bob:${hourStart}:hour`])
+      expect(await counterKeysIn(redis)).deep.equal([
+        `ratelimit:${row?.route}:${nowhere}:bob:${hourStart}:hour`,
+      ])
     })
 
     it('decides in memory with sync_rate, and tells the others at that interval', async () => {
@@ -146,7 +156,7 @@ describe('policy redis', () => {
       // Only its first request has waited for Redis.
       expect(told(await get(1))).deep.equal([200, '2'])
       clock.advance(5000)
-      const [key] = await redis.keys('*')
+      const [key] = await counterKeysIn(redis)
       await until(async () => (await redis.get(key as string)) === '4')
       clock.advance(10_000)
       expect(told(await get(1))).deep.equal([429, '0'])
@@ -228,35 +238,62 @@ describe('policy redis', () => {
         const restarted = servers.adopt(new Redis(first.port), (made) => made.disconnect())
         // The request of any caller makes a node restore all counts that it knows.
         await get(0, 'X-Who', 'bob')
-        await eventually(async () =>
-          expect(await restarted.mget(await restarted.keys('*'))).members(['1', '7']),
-        )
+        await eventually(async () => expect(await countsIn(restarted)).members(['1', '7']))
         expect([await passedOf(10, 1), await passedOf(10, 0)]).deep.equal([3, 0])
       })
 
       it('reconnects without a request, but leaves an unused server alone', async () => {
         await addTo(0, 'rate-limiting', { hour: 10, fault_tolerant: true })
         expect(await passedOf(4, 0)).equal(4)
+        const [marker = ''] = await redis.keys('*:troop:node:*')
         const loseAfter = async (idleMs: number) => {
           clock.advance(idleMs)
-          await redis.multi().flushall().call('CLIENT', 'KILL', 'TYPE', 'normal').exec()
+          const counters = await redis.keys('*:hour')
+          await redis.multi().del(counters).decr(marker).call('CLIENT', 'KILL', 'TYPE', 'normal').exec()
           await until(() => clock.hasTimerIn(100))
           clock.advance(100)
           await until(() => clock.hasTimerIn(60_000))
         }
         await loseAfter(40_000)
-        await eventually(async () =>
-          expect(await redis.mget('none', ...(await redis.keys('*')))).include('4'),
-        )
+        await eventually(async () => expect(await countsIn(redis)).deep.equal(['4']))
         await loseAfter(40_000)
         await eventually(async () => {
           clock.advance(1000)
-          expect(await redis.client('LIST')).not.contain('name=troop')
+          expect(String(await redis.client('LIST')).trim()).not.contain('\n')
         })
-        expect(await redis.keys('*')).deep.equal([])
+        expect(await countsIn(redis)).deep.equal([])
       })
 
-      it('raises the counts after a lost connection, also for a user who may not run INFO', async () => {
+      it('keeps a flush that coincides with a lost connection', async () => {
+        await limit({ hour: 3 })
+        expect(await passedOf(5, 0)).equal(3)
+        await redis.multi().flushall().call('CLIENT', 'KILL', 'TYPE', 'normal').exec()
+        await until(() => clock.hasTimerIn(100))
+        clock.advance(1000)
+        expect(await passedOf(5, 0)).equal(3)
+      })
+
+      it('counts for a user whose ACL allows only the keys of one route', async () => {
+        const pattern = `~ratelimit:${'?'.repeat(36)}:*`
+        await redis.call('ACL', 'SETUSER', 'narrow', 'on', '>secret', pattern, '+@all')
+        await limit({ hour: 10, fault_tolerant: false, redis: { username: 'narrow', password: 'secret' } })
+        expect([await passedOf(6, 1), await passedOf(6, 0)]).deep.equal([6, 4])
+        expect(await redis.keys('*')).length(1)
+        await redis.call('ACL', 'DELUSER', 'narrow')
+      })
+
+      it('names a missing command, and writes the counts once the user has it', async () => {
+        await redis.call('ACL', 'SETUSER', 'lacking', 'on', '>secret', '~*', '+@all', '-expire')
+        await limit({ hour: 10, redis: { username: 'lacking', password: 'secret' } })
+        expect(await passedOf(5, 0)).equal(5)
+        expect(describeError(nodes[0]?.gateway.lines[0]?.fields.error)).contain('lacking may not run EXPIRE')
+        await redis.call('ACL', 'SETUSER', 'lacking', '+expire')
+        expect(await passedOf(1, 0)).equal(1)
+        expect(await countsIn(redis)).deep.equal(['6'])
+        await redis.call('ACL', 'DELUSER', 'lacking')
+      })
+
+      it('restores the counts if the marker is missing on a new connection, without INFO', async () => {
         await redis.call('ACL', 'SETUSER', 'counter', 'on', '>secret', '~*', '+@all', '-info')
         await limit({ hour: 10, redis: { username: 'counter', password: 'secret' } })
         expect([await passedOf(6, 1), await passedOf(1, 0)]).deep.equal([6, 1])
@@ -272,23 +309,25 @@ describe('policy redis', () => {
   const countingAt = (count: CountInRedis) => (nowMs: number, requests: readonly CountRequest[]) => {
     clock.advance(nowMs - clock.now())
     const time = `{${Math.floor(nowMs / 1000)}, ${(nowMs % 1000) * 1000}}`
-    const run: RunScript = (script, keys, values) =>
-      redis.eval(script.replace("redis.call('TIME')", time), keys.length, ...keys, ...values) as never
-    return Promise.all(requests.map((request) => count(run, request)))
+    const run: RunScript = (script, keys, ask) =>
+      redis.eval(script.replace("call('TIME')", time), keys.length, ...keys, JSON.stringify(ask)) as never
+    return Promise.all(requests.map((request) => count(run, request, true)))
   }
 
   it('counts early and late calls in sliding windows as the model does', () =>
     expectWindowAgreement(countingAt(countWindowsInRedis('ratelimit'))))
 
   it('counts early and late calls in periods as the model does', () =>
-    expectPeriodAgreement(countingAt(countPeriodsInRedis((_, start, period) => `${start}:${period}`, clock))))
+    expectPeriodAgreement(
+      countingAt(countPeriodsInRedis('quota', (_, start, period) => `${start}:${period}`, clock)),
+    ))
 
   it('raises the counts of periods and of sliding windows to their floors', async () => {
-    const run: RunScript = (script, keys, values) =>
-      redis.eval(script, keys.length, ...keys, ...values) as never
-    const countPeriods = countPeriodsInRedis((_, start, period) => `${start}:${period}`, clock)
-    await expectRaising((request) => countPeriods(run, request), 'periods')
-    await expectRaising((request) => countWindowsInRedis('ratelimit')(run, request), 'sizes')
+    const run: RunScript = (script, keys, ask) =>
+      redis.eval(script, keys.length, ...keys, JSON.stringify(ask)) as never
+    const countPeriods = countPeriodsInRedis('quota', (_, start, period) => `${start}:${period}`, clock)
+    await expectRaising((request) => countPeriods(run, request, true), 'periods')
+    await expectRaising((request) => countWindowsInRedis('ratelimit')(run, request, true), 'sizes')
   })
 
   it('counts the usage that upstreams report to response-ratelimiting, in the keys of Kong', async () => {
@@ -318,7 +357,7 @@ describe('policy redis', () => {
     await get(0).finally(() => {
       upstream.answer = undefined
     })
-    await eventually(async () => expect(await redis.mget(await redis.keys('*'))).deep.equal(['2']))
+    await eventually(async () => expect(await countsIn(redis)).deep.equal(['2']))
     expect((await get(0)).status).equal(429)
     await redis.flushall()
     expect((await get(0)).status).equal(200)
@@ -334,6 +373,23 @@ describe('policy redis', () => {
     expect(told(await get(0))).deep.equal([500, undefined])
     expect(describeError(nodes[0]?.gateway.lines[0]?.fields.error)).contain('DB index is out of range')
     expect(await redis.keys('*')).deep.equal([])
+  })
+
+  it('counts behind twemproxy', async function () {
+    const twemproxy = requireProgram(this, 'nutcracker')
+    await using resources = new AsyncDisposableStack()
+    const dir = resources.adopt(await mkdtemp(join(tmpdir(), 'troop-redis-')), (made) =>
+      rm(made, { recursive: true }),
+    )
+    const [port, file] = [await freePort(), join(dir, 'pool.yml')]
+    const pool = [`listen: 127.0.0.1:${port}`, 'redis: true', 'servers:', ` - 127.0.0.1:${server.port}:1`]
+    await writeFile(file, ['pool:', ...pool].join('\n  '))
+    const args = ['-c', file, '-a', '127.0.0.1', '-s', `${await freePort()}`]
+    resources.adopt(await ServerProcess.start(twemproxy, () => args, port), (made) => made.stop())
+    await add('rate-limiting', { hour: 3, redis: { port } })
+    const statuses = []
+    for (let i = 0; i < 4; i++) statuses.push((await get(i % 2)).status)
+    expect(statuses).deep.equal([200, 200, 200, 429])
   })
 
   describe('with a server of its own', () => {
@@ -367,7 +423,42 @@ describe('policy redis', () => {
         await client.replicaof('127.0.0.1', server.port)
         primary = server.port
         expect((await get(0)).status).equal(200)
-        expect(await redis.mget(await redis.keys('*'))).deep.equal(['1'])
+        // The new primary lacks the first request, so the node restores it.
+        expect(await countsIn(redis)).deep.equal(['2'])
+      } finally {
+        address.close()
+      }
+    })
+
+    it('restores the counts of an older replica although the former primary keeps its connections', async () => {
+      await start()
+      let primary = own.port
+      const address = createServer((socket) =>
+        pipeline(socket, connect(primary, '127.0.0.1'), socket, () => {}),
+      )
+      await once(address.listen(0, '127.0.0.1'), 'listening')
+      const { port } = address.address() as AddressInfo
+      try {
+        await addTo(0, 'rate-limiting', { hour: 5, fault_tolerant: true, redis: { port } })
+        await get(0)
+        await client.migrate(
+          '127.0.0.1',
+          server.port,
+          '',
+          0,
+          20_000,
+          'COPY',
+          'KEYS',
+          ...(await client.keys('*')),
+        )
+        for (let i = 0; i < 4; i++) await get(0)
+        await redis.config('SET', 'repl-diskless-sync-delay', '0')
+        await client.replicaof('127.0.0.1', server.port)
+        await until(async () => (await client.info('replication')).includes('master_link_status:up'))
+        primary = server.port
+        clock.advance(1000)
+        expect(told(await get(0))).deep.equal([429, '0'])
+        expect(await countsIn(redis)).deep.equal(['5'])
       } finally {
         address.close()
       }
@@ -394,7 +485,7 @@ describe('policy redis', () => {
       clock.advance(60_000)
       const answers = await Promise.all(Array.from({ length: 60 }, (_, i) => get(i % 2)))
       expect(answers.filter(({ status }) => status === 200)).length(15)
-      const counts = await Promise.all((await client.keys('*')).map((key) => client.get(key)))
+      const counts = await countsIn(client)
       // The second minute has taken back what the hour refused.
       expect(counts).members(['5', '15', '20'])
     })
@@ -456,7 +547,7 @@ describe('policy redis', () => {
       proxy.onRequest = () => {}
       await eventually(async () => {
         clock.advance(100)
-        expect(await redis.mget(await redis.keys('*'))).deep.equal(['20'])
+        expect(await countsIn(redis)).deep.equal(['20'])
       })
       expect([await passedOf(15, 0), await passedOf(15, 1)]).deep.equal([0, 0])
       await proxy.stop()
@@ -478,8 +569,9 @@ describe('policy redis', () => {
         clock.advance(1000)
         expect((await response).status).equal(status)
         await redis.call('CLIENT', 'UNPAUSE')
-        await until(async () => (await scripts()) === before + (fault_tolerant ? 1 : 2))
-        expect(await redis.mget(await redis.keys('*'))).deep.equal([count])
+        // The marker follows each batch, and precedes the refund on the new connection.
+        await until(async () => (await scripts()) === before + (fault_tolerant ? 2 : 5))
+        expect(await countsIn(redis)).deep.equal([count])
       })
 
     it('logs why', async () => {

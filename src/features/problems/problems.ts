@@ -128,13 +128,14 @@ function createExpected(node: FeatureNode): ExpectedConfiguration {
 }
 
 const ofCustomPlugins = { entity: 'settings', id: 'custom_plugins', field: null }
+const ofRedis = { entity: 'datastore', id: 'redis', field: null }
 
 function problemsOfNode(node: FeatureNode): RowProblem[] {
   return [
     ...lagProblems(node.agent),
     ...bodyProblems((lack) => node.workers.highest(lack), node.services.clock.now()),
-    ...node.workers.pluginFaults.map(({ plugin: name, ...fault }) => ({
-      ...ofCustomPlugins,
+    ...node.workers.pluginFaults.map(({ plugin: name, isOfStore, ...fault }) => ({
+      ...(isOfStore ? ofRedis : ofCustomPlugins),
       name,
       ...fault,
     })),

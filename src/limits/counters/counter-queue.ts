@@ -1,13 +1,8 @@
 // Counts the batches of all workers in the datastore. The queue runs one statement at a time and collects
 // further batches for the next one.
 import type { Clock } from '../../base/clock.ts'
-import {
-  DatastoreAway,
-  DatastoreError,
-  NoFreeConnection,
-  OutcomeUnknown,
-} from '../../datastore/postgres/errors.ts'
-import { type CountRequest, type CountResult, unconfirmed } from '../../plugins/kit/limits/batch.ts'
+import { DatastoreAway, DatastoreError, NoFreeConnection } from '../../datastore/postgres/errors.ts'
+import type { CountRequest, CountResult } from '../../plugins/kit/limits/batch.ts'
 
 /**
  * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is
@@ -37,8 +32,6 @@ export class CounterQueue {
   #busy = false
   /** True after the running statement has exceeded its time. New calls fail at once. */
   #isLate = false
-  /** When Postgres or the control plane was last found unreachable, in ms since 1970. */
-  #lostAt = Number.NEGATIVE_INFINITY
 
   constructor(options: CounterQueueOptions) {
     this.#options = options
@@ -52,10 +45,7 @@ export class CounterQueue {
     requests: readonly CountRequest[],
     onLate?: (error: Error) => void,
   ): Promise<readonly CountResult[]> {
-    if (this.#options.isAway()) {
-      this.#lostAt = this.#options.clock.now()
-      throw new DatastoreAway(undefined, 'the database is not responding')
-    }
+    if (this.#options.isAway()) throw new DatastoreAway(undefined, 'the database is not responding')
     if (this.#isLate) throw timeoutError()
     const { promise, resolve, reject } = Promise.withResolvers<readonly CountResult[]>()
     this.#queue.push({ requests, resolve, reject, onLate })
@@ -88,16 +78,13 @@ export class CounterQueue {
       rejectAll(this.#queue.splice(0), timeoutError())
     })
     try {
-      const all = batches.flatMap(({ requests }) => requests)
-      const results = await this.#options.countAll(all.map((request) => this.#afterLoss(request)))
+      const results = await this.#options.countAll(batches.flatMap(({ requests }) => requests))
       let first = 0
       for (const { requests, resolve } of batches) {
         resolve(results.slice(first, first + requests.length))
         first += requests.length
       }
     } catch (cause) {
-      if (cause instanceof DatastoreAway || cause instanceof OutcomeUnknown)
-        this.#lostAt = this.#options.clock.now()
       // The invalid batch of one data plane must not fail those of the others.
       if (batches.length > 1 && isInvalidInput(cause))
         this.#queue.unshift(...batches.map((batch) => ({ ...batch, isAlone: true })))
@@ -106,13 +93,6 @@ export class CounterQueue {
       timer.cancel()
       this.#isLate = false
     }
-  }
-
-  /** Postgres keeps its id when it recovers from the crash of a session, but it can lose counts. */
-  #afterLoss(request: CountRequest): CountRequest {
-    const { floor } = request
-    const isLost = floor && floor.storedAt <= this.#lostAt
-    return isLost ? { ...request, floor: { ...floor, storedAt: unconfirmed } } : request
   }
 }
 

@@ -58,10 +58,10 @@ const sized = {
 } as const
 
 /**
- * An entry for a `KnownRecord` has these words; the times and the id take two each. Its counts fill the annex
+ * An entry for a `KnownRecord` has these words; the times and the epoch take two each. Its counts fill the annex
  * and continue at `counts`, and its weight is in `sized.sum`.
  */
-const known = { ended: 3, at: 4, storedAt: 6, serverId: 8, hasRefunds: 10, counts: 11 } as const
+const known = { ended: 3, at: 4, correctedAt: 6, epoch: 8, counts: 10 } as const
 const knownCounts = 3 * periods.length
 
 /** Counts stop here, so a higher limit is never reached. */
@@ -209,6 +209,25 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
       this.#logger.warn('requests could not be counted', { error: lockTimeout() })
   }
 
+  changeNumbers<Field extends string>(
+    name: string,
+    fields: readonly Field[],
+    change: (numbers: Record<Field, number>) => void,
+  ): Record<Field, number> {
+    const changed = this.#withEntry(name, (entry) => {
+      const offsetOf = (i: number) => 4 * (entry + word.windows + 2 * i)
+      const numbers = {} as Record<Field, number>
+      for (const [i, field] of fields.entries()) numbers[field] = this.#bytes.getFloat64(offsetOf(i))
+      change(numbers)
+      for (const [i, field] of fields.entries()) this.#bytes.setFloat64(offsetOf(i), numbers[field])
+      this.#words[entry + word.expires] = countMax
+      this.#words[entry + sized.sum] = countMax
+      return numbers
+    })
+    if (!changed) throw lockTimeout()
+    return changed
+  }
+
   #readKnown(entry: number, ended: number): KnownRecord {
     const at = this.#bytes.getFloat64(4 * (entry + known.at))
     // The annex of a new entry may be left over from an evicted one.
@@ -218,9 +237,8 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
     return {
       at,
       counts,
-      storedAt: this.#bytes.getFloat64(4 * (entry + known.storedAt)),
-      serverId: this.#bytes.getFloat64(4 * (entry + known.serverId)),
-      hasRefunds: this.#at(entry + known.hasRefunds) === 1,
+      correctedAt: this.#bytes.getFloat64(4 * (entry + known.correctedAt)),
+      epoch: this.#bytes.getFloat64(4 * (entry + known.epoch)),
       hasOrphans: !isNew && this.#at(entry + known.ended) !== ended,
       weight: this.#at(entry + sized.sum),
       expiresAt: this.#at(entry + word.expires) * 1000,
@@ -231,9 +249,8 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
     for (let i = 0; i < knownCounts; i++)
       this.#words[this.#knownCountAt(entry, i)] = clamped(record.counts[i] as number)
     this.#bytes.setFloat64(4 * (entry + known.at), record.at)
-    this.#bytes.setFloat64(4 * (entry + known.storedAt), record.storedAt)
-    this.#bytes.setFloat64(4 * (entry + known.serverId), record.serverId)
-    this.#words[entry + known.hasRefunds] = Number(record.hasRefunds)
+    this.#bytes.setFloat64(4 * (entry + known.correctedAt), record.correctedAt)
+    this.#bytes.setFloat64(4 * (entry + known.epoch), record.epoch)
     if (!record.hasOrphans) this.#words[entry + known.ended] = ended
     this.#words[entry + sized.sum] = clamped(record.weight)
     this.#words[entry + word.expires] = record.expiresAt / 1000

@@ -1,5 +1,5 @@
-// Counts requests in Postgres. All tables share one statement, so a failure has counted nothing or
-// everything.
+// Counts requests in Postgres. All tables and the markers share one statement, so a failure has counted
+// nothing or everything.
 import { type Kysely, sql } from 'kysely'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreAway, DatastoreUnusable, OutcomeUnknown } from '../../datastore/postgres/errors.ts'
@@ -7,7 +7,8 @@ import type { Tables } from '../../datastore/postgres/tables.ts'
 import { type CountRequest, type CountResult, floorFor } from '../../plugins/kit/limits/batch.ts'
 import { windowsTable } from '../../plugins/kit/limits/window-batch.ts'
 import type { CountAll } from './counter-queue.ts'
-import { raiseCounts } from './postgres-floors.ts'
+import { correctionMarkerOf, restoreCounts } from './postgres-floors.ts'
+import { PostgresMarker, withoutRepeats } from './postgres-marker.ts'
 
 /** Result for each request, see migrations/gateway/0030_dated_counts.ts. */
 interface CountedRow {
@@ -18,28 +19,28 @@ interface CountedRow {
   readonly used_now: number[]
   readonly left_ms: number[]
   readonly now_ms: number
+  readonly corrected_at: number | null
 }
 
-/** Differs after a restart or a failover. */
-const presentServerId = sql<number>`floor(extract(epoch from pg_postmaster_start_time()) * 1e6)::bigint`
+/** The second attempt follows a new epoch or a repeated request. The third covers a change meanwhile. */
+const attemptsMax = 3
 
+/** The returned function must have only one call under way. */
 export function postgresCounters(database: Database): CountAll {
-  let serverId: number | undefined
-  const countOn = async (connection: Kysely<Tables>, requests: readonly CountRequest[]) => {
-    // Behind a pooler, a connection can outlast its server. So the statement itself checks the id.
-    for (let attempts = 0; attempts < 2; attempts++) {
-      const id = serverId ?? (await identify(connection))
-      const lost = requests.flatMap((request) => {
-        const floor = floorFor(request, id)
-        return floor ? { ...request, floor } : []
-      })
-      await raiseCounts(connection, lost)
-      const results = await count(connection, requests, id).catch((error) => {
+  const marker = new PostgresMarker()
+  const countOn = async (connection: Kysely<Tables>, asked: readonly CountRequest[]) => {
+    // Behind a pooler, a connection can outlast its server. So the statement itself checks the markers.
+    for (let attempts = 0; attempts < attemptsMax; attempts++) {
+      const epoch = marker.epoch ?? (await marker.readEpoch(connection))
+      const requests = attempts === 0 ? asked : await withoutRepeats(connection, asked)
+      const lost = requests.filter((request) => floorFor(request, epoch))
+      await restoreCounts(connection, lost)
+      const results = await count(connection, requests, marker, epoch).catch((error) => {
         const isLost = error instanceof DatastoreAway && !(error instanceof DatastoreUnusable)
         throw isLost ? new OutcomeUnknown(error) : error
       })
-      serverId = results && id
       if (results) return results
+      await marker.readEpoch(connection)
     }
     throw new DatastoreAway(undefined, 'the server keeps changing')
   }
@@ -49,18 +50,14 @@ export function postgresCounters(database: Database): CountAll {
   }
 }
 
-async function identify(connection: Kysely<Tables>): Promise<number> {
-  const { rows } = await sql<{ id: number }>`select ${presentServerId} as id`.execute(connection)
-  return rows[0]?.id as number
-}
-
-/** Returns undefined, and counts nothing, on a server with another id. */
+/** Returns undefined, and counts nothing, if a marker is not as expected. */
 async function count(
   connection: Kysely<Tables>,
   requests: readonly CountRequest[],
-  serverId: number,
+  marker: PostgresMarker,
+  epoch: number,
 ): Promise<CountResult[] | undefined> {
-  const numbered = requests.map(({ floor: _, ...request }, number) => ({ request, number }))
+  const numbered = requests.map(({ floor: _, serial: __, ...request }, number) => ({ request, number }))
   // All nodes lock the tables in the same order, which prevents deadlocks.
   const groups = [...Map.groupBy(numbered, ({ request }) => request.table)].sort(([a], [b]) =>
     a < b ? -1 : 1,
@@ -68,12 +65,21 @@ async function count(
   const parts = groups.map(([table, group], part) => {
     const asks = sql`${JSON.stringify(group.map(({ request }) => request))}::jsonb`
     const call = table === windowsTable ? sql`tally_windows(${asks})` : sql`tally_periods(${table}, ${asks})`
-    return sql`select ${sql.lit(part)} as part, * from ${call} where ${presentServerId} = ${serverId}`
+    const names = sql`${JSON.stringify(group.map(({ request }) => correctionMarkerOf(request)))}::jsonb`
+    return sql`
+      select ${sql.lit(part)} as part, *,
+        (select number from counter_markers where name = ${names} ->> place) as corrected_at
+      from ${call} where (select is_advanced from markers)`
   })
-  const { rows } = await sql<CountedRow>`${sql.join(parts, sql` union all `)}`.execute(connection)
+  const { rows } = await sql<CountedRow>`
+    with markers as materialized (select ${marker.advance(requests)} as is_advanced)
+    ${sql.join(parts, sql` union all `)}`.execute(connection)
   if (rows.length === 0) return undefined
+  marker.confirm()
   const results = new Array<CountResult>(requests.length)
-  for (const { part, place, granted, used_now: used, left_ms: leftMs, now_ms: now } of rows)
-    results[groups[part]?.[1][place]?.number as number] = { granted, used, leftMs, now, serverId }
+  for (const { part, place, granted, used_now: used, left_ms: leftMs, now_ms: now, corrected_at } of rows) {
+    const number = groups[part]?.[1][place]?.number as number
+    results[number] = { granted, used, leftMs, now, epoch, correctedAt: corrected_at ?? 0 }
+  }
   return results
 }

@@ -3,6 +3,7 @@ import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { usedOf, windowAfter } from '../../base/window-count.ts'
+import { OutcomeUnknown } from '../../datastore/postgres/errors.ts'
 import {
   type CountBatch,
   type Counter,
@@ -45,7 +46,11 @@ export class UsedUpLimits {
   }
 
   #failuresOf(requests: readonly CountRequest[], error: unknown): CountFailure[] {
-    const failure = { message: describeError(error), isRepeatable: isRepeatable(error) }
+    const failure = {
+      message: describeError(error),
+      isRepeatable: isRepeatable(error),
+      isNumbered: error instanceof OutcomeUnknown,
+    }
     return requests.map((request) => ({ ...failure, usedUp: this.#recall(request) }))
   }
 

@@ -17,6 +17,7 @@ export interface PluginFault {
   readonly plugin: string
   readonly reason: string
   readonly closes: boolean
+  readonly isOfStore?: boolean
 }
 
 export interface AgentMethods extends RowWriter {

@@ -9,7 +9,7 @@ import { ThreadRpc } from '../../../src/base/threads/thread-rpc.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { Sweeper } from '../../../src/features/upkeep/sweeper.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
-import { CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
+import { type CountAll, CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
 import { postgresCounters } from '../../../src/limits/counters/postgres-counters.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
 import { type AgentClient, createAgentClient } from '../../../src/node/workers/agent-client.ts'
@@ -47,7 +47,7 @@ describe('cluster counters on Postgres', () => {
     await test.drop()
   })
   beforeEach(async () => {
-    await test.query('delete from ratelimiting_metrics')
+    await test.query('delete from ratelimiting_metrics; delete from counter_markers')
     clock = new ManualClock()
     clock.advance(Date.now())
     away = false
@@ -109,10 +109,51 @@ describe('cluster counters on Postgres', () => {
   })
 
   for (const shape of ['periods', 'sizes'] as const)
-    it(`raises the counts of ${shape} to the floor of another server`, () => {
+    it(`restores the counts of ${shape} from a floor, and counts each serial once`, () => {
       const count = postgresCounters(database)
       return expectRaising(async (request) => (await count([request]))[0] as CountResult, shape)
     })
+
+  describe('the epoch', () => {
+    const read = { ...askFor({}), limits: [null, null, null, null, null, 9], wanted: 0, forced: 0 }
+    const epochOf = async (count: CountAll) => (await count([read]))[0]?.epoch
+
+    it('stays for a new node, and after the counters were deleted', async () => {
+      const count = postgresCounters(database)
+      const first = await epochOf(count)
+      await test.query('truncate ratelimiting_metrics')
+      expect([await epochOf(count), await epochOf(postgresCounters(database))]).deep.equal([first, first])
+    })
+
+    for (const [loss, statement] of [
+      ['an older marker', "update counter_markers set number = number - 1 where name like 'node %'"],
+      ['missing markers', 'truncate counter_markers'],
+    ] as const)
+      it(`changes once for all nodes after ${loss}`, async () => {
+        const [one, other] = [postgresCounters(database), postgresCounters(database)]
+        const before = [await epochOf(one), await epochOf(other)]
+        await test.query(statement)
+        const next = await epochOf(one)
+        expect(before).not.include(next)
+        expect([await epochOf(other), await epochOf(one)]).deep.equal([next, next])
+      })
+  })
+
+  it('deletes expired markers', async () => {
+    await test.query("insert into counter_markers values ('sender old', 1, now() - interval '1 second')")
+    await workerOf(agentOf()).take(askFor({ year: 1 }))
+    expect(await test.query("select from counter_markers where name = 'sender old'")).length(0)
+  })
+
+  it('gives simultaneous, equal corrections the effect of one', async () => {
+    const ask = askFor({ month: 9000, year: 9000 })
+    const workers = [workerOf(agentOf()), workerOf(agentOf()), workerOf(agentOf())]
+    await workers[0]?.take({ ...ask, cost: 5000 })
+    await Promise.all(
+      workers.map((one) => one.correct(ask, (used) => used.map((n) => n + 3000 - Number(used[5])))),
+    )
+    expect(await workers[1]?.read(ask)).include({ year: 3000 })
+  })
 
   /** Counts by a copy of a function whose clock stands at the `now` of the first ask. */
   async function countingAt(name: string, ...before: string[]) {

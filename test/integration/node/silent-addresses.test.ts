@@ -65,7 +65,8 @@ describe('connections to a name whose first address hangs', () => {
     const twins = await twinsOf((server.address() as AddressInfo).port)
     const settings = { host: twinName, port: twins.port, timeout: 60_000 } as RedisSettings
     const redis = resources.use('redis', new RedisConnection(settings, { clock }))
-    const run = () => redis.run('return {7}', [], [], () => {}).catch(() => 'failed')
+    const run = () =>
+      redis.use((session) => session.run('return {7}', [], {}, () => {})).catch(() => 'failed')
     const first = run()
     await until(() => clock.hasTimerIn(60_000))
     clock.advance(60_000)

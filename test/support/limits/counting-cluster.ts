@@ -5,7 +5,7 @@ import { DatastoreAway, OutcomeUnknown } from '../../../src/datastore/postgres/e
 import { type CountAll, CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
 import { LocalCounters, localCountersBuffer } from '../../../src/limits/counters/local-counters.ts'
 import type { NodeHost } from '../../../src/plugins/api/shipped.ts'
-import { type CountBatch, type CountRequest, floorFor } from '../../../src/plugins/kit/limits/batch.ts'
+import type { CountBatch, CountRequest } from '../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../src/plugins/kit/limits/cluster-counters.ts'
 import { ManualClock } from '../base/manual-clock.ts'
 import { batchesOf } from './counters.ts'
@@ -43,7 +43,6 @@ export class CountingCluster {
   readonly #faults: readonly Fault[]
   readonly #chance: () => number
   readonly #controlPlane = this.#queueFor((requests) => this.#count(requests))
-  #serverId = 1
 
   /** @param chance  returns a number from 0 to below 1 */
   constructor(startsAt: number, faults: readonly Fault[], chance: () => number) {
@@ -76,11 +75,6 @@ export class CountingCluster {
     })
   }
 
-  restartEmpty(): void {
-    this.store.clear()
-    this.#serverId++
-  }
-
   async runUntil(endsAt: number): Promise<void> {
     while (this.clock.now() < endsAt) {
       this.clock.advance(Math.min(this.clock.idleMs, endsAt - this.clock.now()))
@@ -93,30 +87,25 @@ export class CountingCluster {
   }
 
   #redisBatch(): CountBatch {
-    let lostAt = 0
     return (requests, onLate) => {
-      const failures = (isRepeatable: boolean) => requests.map(() => ({ message: 'failed', isRepeatable }))
+      const failures = (isRepeatable: boolean) =>
+        requests.map(() => ({ message: 'failed', isRepeatable, isNumbered: !isRepeatable }))
       const timer = this.clock.after(redisTimeoutMs, () => onLate(failures(false)))
-      return this.#count(requests, lostAt)
-        .catch((error) => {
-          lostAt = this.clock.now()
-          return failures(error instanceof DatastoreAway)
-        })
+      return this.#count(requests, false)
+        .catch((error) => failures(error instanceof DatastoreAway))
         .finally(() => timer.cancel())
     }
   }
 
-  /** @param redisLostAt  undefined for Postgres */
-  async #count(requests: readonly CountRequest[], redisLostAt?: number) {
+  /** @param countsAll  false for Redis */
+  async #count(requests: readonly CountRequest[], countsAll = true) {
     await this.#travel()
     const kind = this.#fault?.kind
     if (kind === 'away') throw new DatastoreAway(undefined)
     const isCounted = kind !== 'lossy' || this.#chance() < 0.5
-    const results = (isCounted ? requests : []).map((request) => {
-      const [serverId, now] = [this.#serverId, this.clock.now()]
-      this.store.raise({ ...request, floor: floorFor(request, serverId, redisLostAt) }, now)
-      return { ...this.store.count(request, now, redisLostAt === undefined), serverId }
-    })
+    const results = (isCounted ? requests : []).map((one) =>
+      this.store.answer(one, this.clock.now(), countsAll),
+    )
     await this.#travel()
     if (kind !== 'lossy') return results
     this.lost.push(...requests)

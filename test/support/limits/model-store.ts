@@ -1,10 +1,18 @@
 // A store of counts that keeps every call with its time, and derives each answer from that history.
 import { type Period, periods, windowEndsAt, windowStartsAt } from '../../../src/base/calendar.ts'
 import { partMsOf, usedOf, windowParts } from '../../../src/base/window-count.ts'
-import type { Counter, CountRequest, CountResult } from '../../../src/plugins/kit/limits/batch.ts'
+import {
+  type Counter,
+  type CountRequest,
+  type CountResult,
+  floorFor,
+} from '../../../src/plugins/kit/limits/batch.ts'
 
 export class ModelStore {
-  readonly #calls = new Map<string, { at: number; times: number }[]>()
+  #calls = new Map<string, { at: number; times: number }[]>()
+  /** The last number of each sender, and the time of the last correction of each identifier. */
+  #markers = new Map<string, number>()
+  #epoch = 1
 
   /** The identifiers of all counters. */
   get identifiers(): string[] {
@@ -17,17 +25,46 @@ export class ModelStore {
     return calls.reduce((sum, { at, times }) => sum + (at >= from && at < to ? times : 0), 0)
   }
 
+  /** Deletes all counters, as an operator does. */
   clear(): void {
     this.#calls.clear()
   }
 
-  /** Raises the windows of the request's time to its floor. */
-  raise(request: CountRequest, now: number): void {
-    const { identifier, sizes, floor, at = now } = request
-    if (!floor) return
+  /** Returns a function that takes the store back to its present state, as a failover to a replica does. */
+  snapshot(): () => void {
+    const saved = structuredClone([this.#calls, this.#markers] as const)
+    return () => {
+      ;[this.#calls, this.#markers] = structuredClone(saved)
+      this.#epoch++
+    }
+  }
+
+  restartEmpty(): void {
+    this.#calls.clear()
+    this.#markers.clear()
+    this.#epoch++
+  }
+
+  /** Restores the counter if the store has lost data, and counts the request unless it has done so before. */
+  answer(request: CountRequest, now: number, countsAll = true): CountResult {
+    const { identifier, serial } = request
+    this.#restore(request, now)
+    const isRepeated = serial !== undefined && serial.number <= (this.#markers.get(serial.sender) ?? 0)
+    if (serial && !isRepeated) this.#markers.set(serial.sender, serial.number)
+    const result = this.count(isRepeated ? { ...request, wanted: 0, forced: 0 } : request, now, countsAll)
+    return { ...result, epoch: this.#epoch, correctedAt: this.#markers.get(identifier) ?? 0 }
+  }
+
+  #restore(request: CountRequest, now: number): void {
+    const { identifier, sizes, at = now } = request
+    const floor = floorFor(request, this.#epoch)
+    const correctedAt = this.#markers.get(identifier) ?? 0
+    if (!floor || floor.correctedAt < correctedAt) return
+    this.#markers.set(identifier, floor.correctedAt)
     const { used } = this.count({ ...request, wanted: 0, forced: 0 }, now)
-    for (const [i, least] of floor.counts.entries()) {
-      const times = Math.max(0, least - (used[i] as number))
+    for (const [i, count] of floor.counts.entries()) {
+      const missing = count - (used[i] as number)
+      const times = floor.correctedAt > correctedAt ? missing : Math.max(0, missing)
       this.#callsOf(identifier, sizes?.[i] ?? periods[i]).push({ at, times })
     }
   }

@@ -1,7 +1,12 @@
 // Postgres, Redis and the counters in memory have arithmetic of their own. They must count as the model does.
 import { expect } from 'chai'
 import fc from 'fast-check'
-import type { Counter, CountRequest, CountResult } from '../../../src/plugins/kit/limits/batch.ts'
+import {
+  type Counter,
+  type CountRequest,
+  type CountResult,
+  noEpoch,
+} from '../../../src/plugins/kit/limits/batch.ts'
 import { windowCounterOf, windowCountsOf } from '../../../src/plugins/kit/limits/window-batch.ts'
 import { askFor } from './counting-suite.ts'
 import { ModelStore } from './model-store.ts'
@@ -33,7 +38,8 @@ export function expectPeriodAgreement(countAt: CountAt): Promise<void> {
 }
 
 /**
- * A floor raises a lower count once, and leaves a higher one alone.
+ * A floor raises a lower count once, and leaves a higher one alone. One with a later correction replaces the
+ * count, and one with an earlier correction is ignored. A request with a known serial counts nothing.
  * @param count  counts at the present time, and applies each floor
  */
 export async function expectRaising(
@@ -46,17 +52,23 @@ export async function expectRaising(
   const counter = hasSizes
     ? windowCounterOf({ key: 'ann', windows, slides: true })
     : { table, api, identifier, limits: [null, null, null, null, null, 1000] }
-  const take = async (least: number, previous: number) => {
+  const take = async (least: number, previous: number, correctedAt = 0, serial?: CountRequest['serial']) => {
     const counts = hasSizes
       ? { counts: [least], windows: [[previous, ...Array(8).fill(0)]] }
       : { counts: [0, 0, 0, 0, 0, least] }
-    const floor = { ...counts, serverId: 1, storedAt: 0 }
-    const { used } = await count({ ...counter, at: Date.now(), wanted: 1, forced: 2, floor })
+    const floor = { ...counts, epoch: noEpoch, correctedAt }
+    const { used } = await count({ ...counter, at: Date.now(), wanted: 1, forced: 2, floor, serial })
     return hasSizes ? used.slice(0, 2) : [used[5], undefined]
   }
   const results = [await take(10, 7), await take(10, 5), await take(30, 9), await take(0, 0)]
   expect(results.map(([current]) => current)).deep.equal([13, 16, 33, 36])
   if (hasSizes) expect(results.map(([, previous]) => previous)).deep.equal([7, 7, 9, 9])
+  const corrected = [await take(4, 0, 20), await take(4, 0, 20), await take(50, 9, 10), await take(50, 0, 20)]
+  expect(corrected.map(([current]) => current)).deep.equal([7, 10, 13, 53])
+  if (hasSizes) expect(corrected.map(([, previous]) => previous)).deep.equal([0, 0, 0, 0])
+  const numbered = []
+  for (const number of [2, 2, 1, 3]) numbered.push((await take(0, 0, 0, { sender: shape, number }))[0])
+  expect(numbered).deep.equal([56, 56, 56, 59])
 }
 
 /** @param agesMs  how long ago calls have arisen; at most the shortest window */

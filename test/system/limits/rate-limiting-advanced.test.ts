@@ -214,7 +214,7 @@ describe('rate-limiting-advanced on real nodes @slow', () => {
     after(stop)
     storeSuite(
       () => ({ strategy: 'redis', redis: { host: '127.0.0.1', port: server.port, read_timeout: 20_000 } }),
-      async () => Promise.all((await redis.keys('*')).map((key) => redis.hincrby(key, 'number', -1))),
+      async () => Promise.all((await redis.keys('*{*')).map((key) => redis.hincrby(key, 'number', -1))),
       stop,
     )
   })

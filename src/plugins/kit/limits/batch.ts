@@ -1,5 +1,6 @@
 // Requests from workers to count for all nodes. A request covers several calls of one client, and a batch
-// several requests.
+// several requests. DESIGN.md follows them to the store and back.
+import { periods, perPeriod } from '../../../base/calendar.ts'
 
 export interface Counter {
   /** See plugins/kit/limits/counter-table.ts. */
@@ -12,6 +13,8 @@ export interface Counter {
   readonly sizes?: readonly number[]
   /** True if the window before counts in part, see base/window-count.ts. Only with `sizes`. */
   readonly slides?: boolean
+  /** As in `WindowAsk`. */
+  readonly isTransient?: boolean
 }
 
 export interface CountRequest extends Counter {
@@ -24,9 +27,23 @@ export interface CountRequest extends Counter {
   readonly wanted: number
   /** Calls to count first, regardless of limits. A negative number gives calls back. */
   readonly forced: number
-  /** The store raises the counter to it first, as far as `floorFor` says. */
+  /** The store restores the counter from it first, if `floorFor` says so. */
   readonly floor?: Floor | undefined
+  /** The store counts nothing if it has seen this number, or a higher one of the same sender. */
+  readonly serial?: Serial | undefined
 }
+
+/** See serials.ts. */
+export interface Serial {
+  readonly sender: string
+  readonly number: number
+}
+
+/** How long a store keeps the last number of a sender. */
+export const serialSeconds = 7200
+
+/** How long a store keeps the time of a counter's last correction. It outlasts every calendar period. */
+export const correctionSeconds = 400 * 86_400
 
 /** What a node knows about a counter in the windows of `at`; see known-counts.ts. */
 export interface Floor {
@@ -34,16 +51,17 @@ export interface Floor {
   readonly counts: readonly number[]
   /** For each of `sizes`: the count of the window before, and the marks. Empty if they are unknown. */
   readonly windows?: readonly (readonly number[])[]
-  /** The server that reported the counts, or `unconfirmed` if there were several. */
-  readonly serverId: number
-  /** When the counts were requested, in ms since 1970; `unconfirmed` after a lost reply or connection. */
-  readonly storedAt: number
-  /** This node's part of `counts`. Present if other nodes may have refunded theirs. */
-  readonly own?: readonly number[]
+  /** The store's epoch when it reported the counts, or `noEpoch`. */
+  readonly epoch: number
+  /**
+   * The last correction that the counts include, in ms since 1970, or 0. If the store has the same time, it
+   * raises the counter to them. If it has an earlier one, they replace the counter. Otherwise they are outdated.
+   */
+  readonly correctedAt: number
 }
 
-/** No server has this id, and it is earlier than any loss. */
-export const unconfirmed = -1
+/** No store has this epoch, so a floor with it always applies. */
+export const noEpoch = -1
 
 export interface CountResult {
   /** Number of `wanted` calls that were counted. */
@@ -57,8 +75,10 @@ export interface CountResult {
   readonly leftMs: readonly number[]
   /** The store's time in ms since 1970, if its clock decides about the windows. */
   readonly now?: number
-  /** Differs after a restart or a failover. It is 0 or missing if the server is unknown. */
-  readonly serverId?: number
+  /** Changes when the store has lost data. */
+  readonly epoch?: number
+  /** When the counter was last corrected, or 0. It is missing if a control plane is older than 0.9.0. */
+  readonly correctedAt?: number
 }
 
 /** Plain data, since it passes between threads. */
@@ -66,6 +86,8 @@ export interface CountFailure {
   readonly message: string
   /** True if the store has certainly counted nothing, and may take the same request later. */
   readonly isRepeatable: boolean
+  /** True if the store may have counted the request, and would then recognize its `serial`. */
+  readonly isNumbered?: boolean
   /** The present state of the counter, if an earlier result shows that a limit is used up. */
   readonly usedUp?: CountResult | undefined
 }
@@ -82,15 +104,20 @@ export type CountBatch = (
   onLate: (failures: readonly CountFailure[]) => void,
 ) => Promise<readonly CountOutcome[]>
 
-/**
- * Returns the floor to which a store must raise a counter, if it may have lost counts. On a server that is
- * known to be the same, a node restores only its `own` part if it has one, since more could undo a refund.
- * @param lostAt  when a connection to the store was last lost, in ms since 1970
- */
-export function floorFor({ floor }: CountRequest, serverId: number, lostAt = unconfirmed): Floor | undefined {
-  if (floor?.serverId !== serverId) return floor
-  if (floor.storedAt > lostAt) return undefined
-  return floor.own && serverId !== 0 ? { ...floor, counts: floor.own } : floor
+/** Returns the request's floor if it has something to restore, and the store has lost data since. */
+export function floorFor({ floor }: CountRequest, epoch: number): Floor | undefined {
+  if (!floor || floor.epoch === epoch) return undefined
+  const numbers = [floor.correctedAt, ...floor.counts, ...(floor.windows?.flat() ?? [])]
+  return numbers.some((number) => number > 0) ? floor : undefined
+}
+
+/** The longest windows of the periods. */
+export const periodSeconds = perPeriod([1, 60, 3600, 86_400, 31 * 86_400, 366 * 86_400])
+
+/** Returns the seconds for which a call can count toward one of the counter's limits. */
+export function lifetimeOf({ limits, sizes }: Counter): number {
+  if (sizes) return 2 * Math.max(...sizes)
+  return periodSeconds[periods.findLast((_, i) => limits[i] !== null) ?? 'year']
 }
 
 export function counterKey({ table, api, identifier, limits, sizes, slides }: Counter): string {

@@ -7,9 +7,10 @@ import { roomOf, usedOf, type WindowCount, withAdded } from '../../../base/windo
 import type { Correcting, Correction } from '../../api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
 import type { KnownRecordTable, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
-import { type Counter, counterKey } from './batch.ts'
+import { type Counter, type CountResult, counterKey, noEpoch } from './batch.ts'
 import { CachedCounts } from './cached-counts.ts'
 import { CountSender, type CountSenderOptions } from './count-sender.ts'
+import { CountersAway } from './errors.ts'
 import { KnownCounts } from './known-counts.ts'
 import { StoreClock } from './store-clock.ts'
 import { windowCounterOf, windowCountsOf } from './window-batch.ts'
@@ -53,8 +54,10 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
   readonly #sender: CountSender
   readonly #cachedMs: number
   readonly #cached = new QuickLRU<string, CachedCounts>({ maxSize: cachedMax })
-  /** The server of the last result. */
-  #serverId: number | undefined
+  /** The store's epoch in the last result. */
+  #epoch: number | undefined
+  /** Numbers the calls of `readAgain`. Only the last one goes on. */
+  #rereads = 0
 
   constructor({ collectMs = defaultCollectMs, records, ...options }: ClusterCountersOptions) {
     const { clock } = options
@@ -75,9 +78,9 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
         if (sentMs >= (this.#cached.get(key)?.requestedAtMs ?? sentMs))
           this.#cached.set(key, new CachedCounts(counter, result, sentMs, owed))
         // Other nodes would grant a lost count again if it waited for the caller's next request to this node.
-        const isNewServer = this.#serverId !== undefined && this.#serverId !== result.serverId
-        this.#serverId = result.serverId
-        if (isNewServer) void this.readAgain()
+        const hasLostData = this.#epoch !== undefined && this.#epoch !== result.epoch
+        this.#epoch = result.epoch
+        if (hasLostData) void this.readAgain()
       },
     })
   }
@@ -150,18 +153,13 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
     this.#add(windowCounterOf(ask), ask, times, at)
   }
 
-  async correct(ask: Ask, correction: Correction): Promise<void> {
-    const used = Object.values(await this.read({ ...ask, ahead: false }))
-    const i = periods.findLastIndex((period) => ask.limits[period] !== undefined)
-    this.add({ ...ask, ahead: false }, (correction(used)[i] as number) - (used[i] as number))
-    await this.read({ ...ask, ahead: false })
+  correct(ask: Ask, correction: Correction): Promise<void> {
+    return this.#correct(counterOf(ask), ({ used }) => correction(used))
   }
 
-  async correctWindows(ask: WindowAsk, correction: Correction): Promise<void> {
-    const used = (await this.readWindows({ ...ask, ahead: false })).map(usedOf)
-    for (const [i, count] of correction(used).entries())
-      this.addWindows({ ...ask, windows: ask.windows.slice(i, i + 1) }, count - (used[i] as number))
-    await this.readWindows({ ...ask, ahead: false })
+  correctWindows(ask: WindowAsk, correction: Correction): Promise<void> {
+    const counter = windowCounterOf(ask)
+    return this.#correct(counter, (result) => correction(windowCountsOf(counter.sizes, result).map(usedOf)))
   }
 
   /**
@@ -171,7 +169,8 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
   async readAgain(idleMsMax = Number.POSITIVE_INFINITY): Promise<void> {
     if (!this.known || this.#sender.idleMs >= idleMsMax) return
     const recent = [...this.#cached.entriesDescending()]
-    while (recent.length > 0) {
+    const number = ++this.#rereads
+    while (recent.length > 0 && number === this.#rereads) {
       const reads = recent
         .splice(0, rereadsMax)
         .map(([key, { counter }]) => this.#sender.ask(key, counter, { wants: false, isUpkeep: true }))
@@ -182,6 +181,20 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
   /** Resolves once all passed calls are counted, or could not be. */
   stop(): Promise<void> {
     return this.#sender.stop()
+  }
+
+  /** The store gets values instead of a difference, so a second, equal correction changes nothing. */
+  async #correct(counter: Counter, countsOf: (result: CountResult) => readonly number[]): Promise<void> {
+    const key = counterKey(counter)
+    const { result } = await this.#sender.ask(key, counter, { wants: false })
+    if (result.correctedAt === undefined)
+      throw new CountersAway('the control plane is too old for corrections')
+    const floor = {
+      counts: countsOf(result).map((count) => Math.max(0, count)),
+      epoch: noEpoch,
+      correctedAt: Math.max(Math.floor(this.clock.now()), result.correctedAt + 1),
+    }
+    await this.#sender.ask(key, counter, { wants: false, floor })
   }
 
   #add(counter: Counter, { ahead }: Ask | WindowAsk, times: number, at = this.clock.now()): void {

@@ -6,8 +6,8 @@
 // - A call that times out leaves the queue. It becomes a debt if its request passes.
 // - A request that was refused, and counted after all, becomes a negative debt. So does a grant that
 //   covers only a part of a call's cost.
-// - The debts of a failed batch return only if the store certainly has not counted it. So a lost reply lets
-//   more pass, and never counts a call twice.
+// - The debts of a failed batch return if the store certainly has not counted it. If the store may have, they
+//   are sent again with the same numbers (serials.ts). So no call counts twice.
 //
 // One batch of waiting calls and one of debts can be under way. A batch for which no call waits any more
 // delays no other.
@@ -16,10 +16,20 @@ import { describeError } from '../../../base/errors.ts'
 import { LogThrottle } from '../../../base/logs/log-throttle.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
 import type { PluginCounters } from '../../api/plugin-counters.ts'
-import type { CountBatch, Counter, CountFailure, CountOutcome, CountRequest, CountResult } from './batch.ts'
+import type {
+  CountBatch,
+  Counter,
+  CountFailure,
+  CountOutcome,
+  CountRequest,
+  CountResult,
+  Floor,
+  Serial,
+} from './batch.ts'
 import { type Debt, Debts, debtorsMax, slotOf } from './debts.ts'
 import { CountersAway } from './errors.ts'
 import type { KnownCounts } from './known-counts.ts'
+import { Serials } from './serials.ts'
 import type { StoreClock } from './store-clock.ts'
 
 /** Requests per batch. Further ones wait for the next batch. */
@@ -64,6 +74,8 @@ export interface CountCall {
   readonly failsClosed?: boolean | undefined
   /** True if no request has caused the call. */
   readonly isUpkeep?: boolean
+  /** A correction. It is sent in place of the counts that the node knows. */
+  readonly floor?: Floor | undefined
 }
 
 export interface Reply {
@@ -80,6 +92,7 @@ export class CountSender {
   /** Calls that wait for a batch, by the key of their counter. */
   readonly #queue = new Map<string, { readonly counter: Counter; readonly calls: Set<PendingCall> }>()
   readonly #debts = new Debts()
+  readonly #serials = new Serials<SentEntry>()
   /** Calls that are sent and still wait. */
   #awaited = 0
   /** The batches that are under way and not late. Each resolves when it has ended or is late. */
@@ -105,7 +118,8 @@ export class CountSender {
   }
 
   /** @throws {CountersAway} */
-  ask(key: string, counter: Counter, { wants, cost = 1, failsClosed, isUpkeep }: CountCall): Promise<Reply> {
+  ask(key: string, counter: Counter, asked: CountCall): Promise<Reply> {
+    const { wants, cost = 1, failsClosed, isUpkeep, floor } = asked
     if (!isUpkeep) this.#calledAtMs = this.#options.clock.monotonic()
     const { promise, resolve, reject } = Promise.withResolvers<Reply>()
     const timer = this.#options.startTimeout((message) => {
@@ -120,6 +134,7 @@ export class CountSender {
       wants,
       cost,
       failsClosed,
+      floor,
       resolve,
       reject,
       timer,
@@ -156,8 +171,8 @@ export class CountSender {
       this.#pay()
       while (this.#sending.size > 0) await Promise.all(this.#sending)
     } while (this.#debts.size > 0 && !this.#isFailing)
-    for (const [key, counter] of this.#debts.counters())
-      for (const { at, times } of this.#takeDebts(key, counter)) this.#options.known?.lose(counter, at, times)
+    for (const [key, counter] of this.#debts.counters()) this.#lose(this.#takeDebts(key, counter))
+    this.#lose(this.#takeUnconfirmed())
   }
 
   /** The debts of a counter go ahead of its calls, since these are judged by them. */
@@ -174,12 +189,12 @@ export class CountSender {
       for (const call of calls) call.state = 'sent'
       this.#awaited += calls.size
     }
-    this.#send(batch, () => this.#sendCalls())
+    this.#send([...this.#takeUnconfirmed(), ...batch], () => this.#sendCalls())
   }
 
   #pay(): void {
     if (this.#isPaying) return
-    const batch: Entry[] = []
+    const batch: Entry[] = this.#takeUnconfirmed()
     for (const [key, counter] of this.#debts.counters()) {
       if (batch.length >= batchSizeMax) break
       batch.push(...this.#takeDebts(key, counter))
@@ -195,7 +210,7 @@ export class CountSender {
   }
 
   #payLater(): void {
-    if (this.#timer || this.#isStopped || this.#debts.size === 0) return
+    if (this.#timer || this.#isStopped || this.#debts.size + this.#serials.size === 0) return
     const { clock, collectMs } = this.#options
     this.#timer = clock.after(this.#isFailing ? retryMs : collectMs, () => {
       this.#timer = undefined
@@ -212,6 +227,18 @@ export class CountSender {
       .map((debt) => ({ key, counter, ...debt, calls: [] }))
   }
 
+  #takeUnconfirmed(): SentEntry[] {
+    if (this.#serials.size === 0) return []
+    const { due = [], expired = [] } = this.#serials.take(this.#options.clock.monotonic())
+    this.#lose(expired)
+    return due
+  }
+
+  /** Gives up debts. The node's known counts still have them. */
+  #lose(debts: readonly Entry[]): void {
+    for (const { counter, at, times } of debts) this.#options.known?.lose(counter, at, times)
+  }
+
   #addDebt(key: string, counter: Counter, debt: Debt): void {
     if (debt.times === 0) return
     if (this.#debts.add(key, counter, debt, this.#storeClock.timeOf())) this.#payLater()
@@ -222,9 +249,23 @@ export class CountSender {
   }
 
   /** @param onDone  called once the batch has ended or is late */
-  #send(batch: readonly Entry[], onDone: () => void): void {
+  #send(entries: readonly Entry[], onDone: () => void): void {
     const { count, clock } = this.#options
     const sent = { at: clock.now(), ms: clock.monotonic() }
+    const sender = this.#serials.acquire()
+    const refunds = new Map<string, number>()
+    const batch = entries.map((entry): SentEntry => {
+      const { key, counter, at, times, calls } = entry
+      const refunded = refunds.get(key) ?? 0
+      if (times < 0) refunds.set(key, refunded - times)
+      const serial = entry.serial ?? (times !== 0 || wantedOf(calls) > 0 ? sender.next() : undefined)
+      return {
+        firstSentMs: sent.ms,
+        ...entry,
+        serial,
+        floor: this.#options.known?.floorOf(counter, at, refunded),
+      }
+    })
     const done = Promise.withResolvers<void>()
     this.#sending.add(done.promise)
     const finish = () => {
@@ -238,13 +279,15 @@ export class CountSender {
         for (const call of calls) this.#fail(call, failures[i] as CountFailure)
       finish()
     }
-    const requests = this.#requestsOf(batch)
+    const requests = batch.map(requestOf)
     void count(requests, onLate)
       .catch((error) =>
         batch.map((): CountOutcome => ({ message: describeError(error), isRepeatable: false })),
       )
       .then((outcomes) => {
-        this.#isFailing = outcomes.some((outcome) => 'message' in outcome && outcome.isRepeatable)
+        const failures = outcomes.filter((outcome): outcome is CountFailure => 'message' in outcome)
+        this.#isFailing = failures.some(({ isRepeatable, isNumbered }) => isRepeatable || isNumbered)
+        if (failures.every(({ isRepeatable }) => isRepeatable)) this.#serials.release(sender)
         for (const [i, entry] of batch.entries()) {
           const outcome = outcomes[i] as CountOutcome
           if ('message' in outcome) this.#settleFailure(entry, outcome)
@@ -254,25 +297,15 @@ export class CountSender {
       })
   }
 
-  #requestsOf(batch: readonly Entry[]): DatedRequest[] {
-    const refunds = new Map<string, number>()
-    return batch.map(({ key, counter, at, times, calls }) => {
-      const refunded = refunds.get(key) ?? 0
-      if (times < 0) refunds.set(key, refunded - times)
-      const floor = this.#options.known?.floorOf(counter, at, refunded)
-      return { ...counter, at, wanted: wantedOf(calls), forced: times, ...(floor && { floor }) }
-    })
-  }
-
   /** The grants go first to the calls that have passed without a reply, and then in the order of arrival. */
   #settle(
-    { key, counter, at, calls }: Entry,
+    { key, counter, at, calls, floor }: SentEntry,
     request: DatedRequest,
     result: CountResult,
     sent: { at: number; ms: number },
   ): void {
     if (result.now !== undefined) this.#storeClock.adjust(result.now, sent.at)
-    if (request.floor) this.#options.known?.record(request, result, sent.at)
+    if (floor) this.#options.known?.record(request, floor, result)
     let spare = result.granted - passedOf(calls)
     for (const call of calls) {
       if (call.state !== 'sent' && call.state !== 'unknown') continue
@@ -286,12 +319,17 @@ export class CountSender {
     this.#options.onResult(key, counter, result, sent.ms, this.#debts.timesSince(key, at))
   }
 
-  #settleFailure({ key, counter, at, times, unreported, calls }: Entry, failure: CountFailure): void {
+  #settleFailure(entry: SentEntry, failure: CountFailure): void {
+    const { key, counter, at, times, unreported, calls, isResent } = entry
     for (const call of calls) this.#fail(call, failure)
     if (unreported > 0) this.#report(failure.message, unreported)
-    const passed = times + passedOf(calls)
-    if (failure.isRepeatable) this.#addDebt(key, counter, { at, times: passed, unreported: 0 })
-    else if (passed !== 0) this.#options.known?.lose(counter, at, passed)
+    const debt = { at, times: times + passedOf(calls), unreported: 0 }
+    if (debt.times === 0) return
+    const again = { ...entry, ...debt, calls: [], isResent: true }
+    // The refusal of a resent request proves nothing about its first attempt.
+    if (failure.isRepeatable && !isResent) this.#addDebt(key, counter, debt)
+    else if ((failure.isRepeatable || failure.isNumbered) && this.#serials.keep(again)) this.#payLater()
+    else this.#lose([again])
   }
 
   /** Ends the wait of a call without a result of the store. */
@@ -348,9 +386,30 @@ interface Entry extends Readonly<Debt> {
   readonly key: string
   readonly counter: Counter
   readonly calls: readonly PendingCall[]
+  readonly serial?: Serial | undefined
+  readonly isResent?: boolean
+}
+
+interface SentEntry extends Entry {
+  /** In monotonic time. */
+  readonly firstSentMs: number
+  /** What the node knew about the counter when it sent the entry. */
+  readonly floor: Floor | undefined
 }
 
 type DatedRequest = CountRequest & { readonly at: number }
+
+function requestOf({ counter, at, times, calls, serial, floor: known }: SentEntry): DatedRequest {
+  const floor = calls.findLast((call) => call.floor)?.floor ?? (counter.isTransient ? undefined : known)
+  return {
+    ...counter,
+    at,
+    wanted: wantedOf(calls),
+    forced: times,
+    ...(floor && { floor }),
+    ...(serial && { serial }),
+  }
+}
 
 function passedOf(calls: readonly PendingCall[]): number {
   return wantedOf(calls.filter(({ state }) => state === 'passed'))

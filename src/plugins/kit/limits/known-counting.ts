@@ -44,7 +44,7 @@ class KnownCounting implements Counting, WindowCounting, Correcting {
   }
 
   take(ask: Ask): Tally | Promise<Tally> {
-    return this.#take<Tally>(counterOf(ask), ask.cost, {
+    return this.#take<Tally>(counterOf(ask), ask.cost ?? 1, {
       take: (failsClosed) => this.store.take({ ...ask, failsClosed }),
       read: async () => {
         const stored = await this.store.read({ ...ask, ahead: true })
@@ -55,7 +55,7 @@ class KnownCounting implements Counting, WindowCounting, Correcting {
   }
 
   takeWindows(ask: WindowAsk): WindowTally | Promise<WindowTally> {
-    return this.#take<WindowTally>(windowCounterOf(ask), ask.cost, {
+    return this.#take<WindowTally>(windowCounterOf(ask), ask.cost ?? 1, {
       take: (failsClosed) => this.store.takeWindows({ ...ask, failsClosed }),
       read: async () => {
         const stored = await this.store.readWindows(ask.penalizes ? ask : { ...ask, ahead: true })
@@ -91,19 +91,16 @@ class KnownCounting implements Counting, WindowCounting, Correcting {
     return this.store.correctWindows(ask, correction)
   }
 
-  #take<T extends { counted: boolean }>(counter: Counter, reserves: number | undefined, steps: Steps<T>) {
-    const cost = reserves ?? 1
-    // Without tolerance, a request that times out is refused, and given back if it was counted after all.
-    const hasRefunds = reserves !== undefined || !this.#isTolerant
+  #take<T extends { counted: boolean }>(counter: Counter, cost: number, steps: Steps<T>) {
     const at = this.store.clock.now()
-    const reserved = this.#known.reserve(counter, at, cost, hasRefunds)
+    const reserved = this.#known.reserve(counter, at, cost)
     if (reserved) return this.#takeReserved(counter, at, cost, reserved, steps)
     // The node's calls alone use up a limit, but the store may have been reset since.
     const before = this.#known.read(counter, at)
     return steps.read().then(
       (refuse) => {
         const { isCurrent, passed } = this.#known.read(counter, at)
-        const freed = isCurrent && this.#known.reserve(counter, at, cost, hasRefunds)
+        const freed = isCurrent && this.#known.reserve(counter, at, cost)
         if (freed) return this.#takeReserved(counter, at, cost, freed, steps)
         return refuse(isCurrent ? passed : before.passed)
       },

@@ -2,11 +2,11 @@
 //
 // - A healthy store decides. The node adds only the calls that it has passed and not yet written.
 // - During an outage, the node continues from the last count that the store reported.
-// - After a lost connection, or on another server, the store first raises a counter to that count.
-// - Any other count that falls is a reset.
+// - Once the store has lost data, it is in a new epoch, and first raises a counter to that count.
+// - A count that falls within an epoch is a reset.
 import { partOf, usedOf, type WindowCount, windowAfter, withEarlier } from '../../../base/window-count.ts'
 import type { KnownRecord, KnownRecordTable } from '../../api/shipped.ts'
-import { type Counter, type CountRequest, type CountResult, type Floor, unconfirmed } from './batch.ts'
+import { type Counter, type CountRequest, type CountResult, type Floor, noEpoch } from './batch.ts'
 import {
   countOf,
   estimateOf,
@@ -44,14 +44,10 @@ export class KnownCounts {
     return knownCountOf(counter, this.#limits.change(counter, this.#clock.timeOf(at), 'create'))
   }
 
-  /**
-   * Counts calls as passed if this node's calls alone leave room for them. Returns the new counts if so.
-   * @param hasRefunds  true if nodes often give this counter's calls back after the store has counted them
-   */
-  reserve(counter: Counter, at: number, times: number, hasRefunds: boolean): KnownCount | undefined {
+  /** Counts calls as passed if this node's calls alone leave room for them. Returns the new counts if so. */
+  reserve(counter: Counter, at: number, times: number): KnownCount | undefined {
     let fullAt: number | undefined
-    const limits = this.#limits.change(counter, this.#clock.timeOf(at), 'create', (known, i, record) => {
-      record.hasRefunds = hasRefunds
+    const limits = this.#limits.change(counter, this.#clock.timeOf(at), 'create', (known, i) => {
       const used = usedOf(countOf(known, passedOf, counter.slides))
       if (used + times > Math.ceil(counter.limits[i] as number)) fullAt ??= i
       if (fullAt === undefined) addPassed(known, times)
@@ -72,7 +68,7 @@ export class KnownCounts {
       if (!arisen) return
       arisen.sent += times
       if (times < 0) arisen.stored += times
-      else record.storedAt = unconfirmed
+      else record.epoch = noEpoch
     })
   }
 
@@ -87,32 +83,38 @@ export class KnownCounts {
     const held = records.filter((_, i) => !counter.sizes || hasCounts(limits[i]))
     const first = held[0] ?? records[0]
     if (!first) return undefined
-    const countsBy = (pick: (window: KnownWindow) => number) =>
-      limits.map((known) => Math.max(0, known?.arisen ? pick(known.arisen) - refunded : 0))
+    const counts = limits.map((known) => Math.max(0, known?.arisen ? floorOf(known.arisen) - refunded : 0))
     const windows = limits.map((known) =>
       known?.previous && known.arisen === known.current ? [floorOf(known.previous), ...known.marks] : [],
     )
     return {
-      counts: countsBy(floorOf),
-      ...(first.hasRefunds && { own: countsBy(({ sent }) => sent) }),
+      counts,
       ...(counter.sizes && { windows }),
-      serverId: held.every(({ serverId }) => serverId === first.serverId) ? first.serverId : unconfirmed,
-      storedAt: Math.min(...[first, ...held].map(({ storedAt }) => storedAt)),
+      epoch: held.every(({ epoch }) => epoch === first.epoch) ? first.epoch : noEpoch,
+      correctedAt: Math.max(...records.map(({ correctedAt }) => correctedAt)),
     }
   }
 
-  /** @param sentAt  by this node's clock */
-  record(request: CountRequest & { readonly at: number }, result: CountResult, sentAt: number): void {
-    const { floor, sizes, slides } = request
+  /** @param floor  the result of `floorOf` when the request was sent */
+  record(request: CountRequest & { readonly at: number }, floor: Floor, result: CountResult): void {
+    const { sizes, slides } = request
+    const { epoch = 0, correctedAt = 0 } = result
+    const isCorrected = correctedAt > floor.correctedAt
     const windows = sizes && windowCountsOf(sizes, result)
     this.#limits.change(request, request.at, 'existing', (known, i, record) => {
       const { arisen, previous } = known
       if (!arisen) return
       const stored = result.used[i] as number
+      // Another worker has seen a correction since, which has replaced these calls.
+      if (record.correctedAt > Math.max(correctedAt, floor.correctedAt)) {
+        arisen.passed -= request.forced + result.granted
+        return
+      }
       // An operator's correction can take back more than this node has passed.
       arisen.sent = Math.max(0, arisen.sent + request.forced + result.granted)
       // Replies reach the workers in any order. Only a count below one from before the request has fallen.
-      const hasFallen = stored - result.granted - Math.max(0, request.forced) < (floor?.counts[i] ?? 0)
+      const before = stored - result.granted - Math.max(0, request.forced)
+      const hasFallen = isCorrected || before < (floor.counts[i] ?? 0)
       if (!hasFallen && stored < floorOf(arisen)) {
         arisen.stored = Math.max(arisen.stored, stored)
         return
@@ -121,13 +123,12 @@ export class KnownCounts {
       if (record.hasOrphans) arisen.passed = Math.min(arisen.passed, arisen.sent)
       follow(arisen, stored)
       if (arisen !== known.current) return
-      const serverId = result.serverId ?? 0
       // A period without a limit is neither read nor restored, so its record may be out of date now.
-      if (!sizes && (hasFallen || serverId !== record.serverId)) forgetUnlimited(record, request)
-      Object.assign(record, { storedAt: sentAt, serverId, hasOrphans: false })
+      if (!sizes && (hasFallen || epoch !== record.epoch)) forgetUnlimited(record, request)
+      Object.assign(record, { epoch, correctedAt, hasOrphans: false })
       const window = windows?.[i]
       if (!window || !previous || !slides || window.leftMs === 0) return
-      const hasPreviousFallen = window.previous < (floor?.windows?.[i]?.[0] ?? 0)
+      const hasPreviousFallen = isCorrected || window.previous < (floor.windows?.[i]?.[0] ?? 0)
       if (hasPreviousFallen || window.previous >= floorOf(previous)) follow(previous, window.previous)
       followMarks(known, window, hasFallen || hasPreviousFallen)
     })

@@ -6,6 +6,7 @@ import type { NodeHost, WindowCounting } from '../../api/shipped.ts'
 import { withKnownCounts } from './known-counting.ts'
 import { type RedisConfig, RedisCounters } from './redis-counters.ts'
 import { countPeriodsInRedis, type RedisKey } from './redis-periods.ts'
+import { type CountInRedis, preludes } from './redis-script.ts'
 import { countWindowsInRedis } from './redis-windows.ts'
 
 export interface PolicyConfig extends RedisConfig {
@@ -23,13 +24,16 @@ export class PolicyCounters {
   readonly #host: NodeHost
   readonly #redis: RedisCounters
 
-  constructor(host: NodeHost, redisKey: RedisKey, windowsPrefix = 'ratelimit') {
+  /** @param keyPrefix  starts each key that `redisKey` returns */
+  constructor(host: NodeHost, plugin: string, keyPrefix: string, redisKey: RedisKey) {
     this.#host = host
-    this.#redis = new RedisCounters(host, () => {
-      const countPeriods = countPeriodsInRedis(redisKey, host.clock)
-      const countWindows = countWindowsInRedis(windowsPrefix)
-      return (run, request) => (request.sizes ? countWindows : countPeriods)(run, request)
-    })
+    const makeCount = (): CountInRedis => {
+      const countPeriods = countPeriodsInRedis(keyPrefix, redisKey, host.clock)
+      const countWindows = countWindowsInRedis(`${keyPrefix}:reserved`)
+      return (run, request, hasMarkers) =>
+        (request.sizes ? countWindows : countPeriods)(run, request, hasMarkers)
+    }
+    this.#redis = new RedisCounters(host, { plugin, keyPrefix, prelude: preludes.strings, makeCount })
   }
 
   readonly of = memoize((config: PolicyConfig): Counting => {

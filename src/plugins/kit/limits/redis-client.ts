@@ -44,7 +44,10 @@ export async function openClient(
   }
   const client = new Redis({ ...fixedOptions, ...options, Connector })
   const ready = new Promise<Redis>((resolve, reject) => {
-    client.once('ready', () => resolve(client))
+    // Any reply shows that the server works; its port may be open even if it hangs. twemproxy closes the
+    // connection on most other commands without a key.
+    const onReply = (error?: unknown) => isReplyError(error) && resolve(client)
+    client.once('ready', () => client.ping().then(() => resolve(client), onReply))
     client.once('end', () => reject(new Error('the server closed the connection')))
     // ioredis reports a database that does not exist as an error, and would then go on with database 0.
     client.on('error', (error) => {
@@ -88,16 +91,6 @@ export function timeoutOf({ timeout }: RedisSettings): number {
   return timeout || defaultTimeoutMs
 }
 
-/** Returns a number that differs after a restart or a failover, or 0 if the server hides its `run_id`. */
-export async function serverIdOf(client: Redis): Promise<number> {
-  const info = await client.info('server').catch((error) => {
-    if (isReplyError(error)) return ''
-    throw error
-  })
-  const digits = /^run_id:([\da-f]{12})/m.exec(info)?.[1]
-  return digits ? Number.parseInt(digits, 16) : 0
-}
-
 /** True if the server has sent the error as its reply to a command. */
 export function isReplyError(error: unknown): boolean {
   return error instanceof Error && error.name === 'ReplyError'
@@ -106,8 +99,6 @@ export function isReplyError(error: unknown): boolean {
 const fixedOptions = {
   // Version 3 needs Redis 6.
   protocol: 2,
-  // The reply to it shows that the server works; its port may be open even if it hangs.
-  connectionName: 'troop',
   disableClientInfo: true,
   enableReadyCheck: false,
   // They may have run, and would count twice.

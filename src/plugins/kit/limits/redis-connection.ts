@@ -5,8 +5,9 @@ import type { Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
 import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import { isReplyError, loadLibrary, openClient, replyInTime, serverIdOf, timeoutOf } from './redis-client.ts'
+import { isReplyError, loadLibrary, openClient, timeoutOf } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
+import { hasWrittenNothing, missingCommandOf } from './redis-script.ts'
 
 /** Time between attempts to reach a server that is away. No request waits for them. */
 const retryMs = 1000
@@ -23,24 +24,49 @@ export const idleMs = 60_000
  */
 const lingerMs = 30_000
 
-/** Replies of a server that has become a replica. It has changed nothing, so the script can run again. */
+/** Replies of a server that has become a replica. */
 const ofReplica = /\b(?:READONLY|MASTERDOWN)\b/
 
 type Host = Pick<NodeHost, 'clock' | 'authorities' | 'lookup'>
 
-/** The script was not sent, or the server has refused it. */
+/** The script was not sent, or has written nothing. */
 export class ScriptNotRun extends Error {}
+
+export class ServerIsReplica extends ScriptNotRun {}
+
+/** One connection. */
+export interface Session {
+  /**
+   * Returns the numbers that the script returns.
+   * @param ask  the script gets it as JSON
+   * @param onLate  called if the reply exceeds the timeout. Further batches then get a new session.
+   * @throws {ScriptNotRun} or any other error if the script may have written something
+   */
+  run(
+    script: string,
+    keys: readonly string[],
+    ask: object,
+    onLate: (message: string) => void,
+  ): Promise<readonly number[]>
+}
+
+export interface ConnectionListener {
+  /** Called when a connection opens after one was lost. */
+  readonly onRestored?: () => void
+  /** Called whenever a script fails for lack of a command, and with undefined once that script works. */
+  readonly onMissingCommand?: (reason: string | undefined) => void
+}
 
 export class RedisConnection {
   readonly #settings: RedisSettings
   readonly #host: Host
   readonly #silent: SilentAddresses
-  readonly #onRestored: (() => void) | undefined
+  readonly #listener: ConnectionListener
   #client: Promise<Redis> | undefined
-  readonly #serverIds = new WeakMap<Redis, Promise<number>>()
-  /** When a connection last ended without being closed here, in ms since 1970. */
-  #lostAt: number | undefined
-  /** True from then until the next connection has opened. */
+  readonly #sessions = new WeakMap<Redis, Session>()
+  /** The last script that has lacked a command. */
+  #deniedScript: string | undefined
+  /** True from the end of a connection that was not closed here until the next one has opened. */
   #isLost = false
   /** The connections that are given up, with the timers that end them. */
   readonly #lingering = new Map<Redis, Timer>()
@@ -54,65 +80,33 @@ export class RedisConnection {
   #timer: Timer | undefined
   #isStopped = false
 
-  /** @param onRestored  called when a connection opens after one was lost */
-  constructor(settings: RedisSettings, host: Host, onRestored?: () => void) {
-    this.#onRestored = onRestored
+  constructor(settings: RedisSettings, host: Host, listener: ConnectionListener = {}) {
+    this.#listener = listener
     this.#settings = settings
     this.#host = host
     this.#silent = new SilentAddresses(host.clock, host.lookup)
   }
 
   /**
-   * Returns the numbers that the script returns. Fails at once while the server is known to be away.
-   * @param onLate  called if the reply exceeds the timeout. Further scripts then get a new connection.
-   * @throws {ScriptNotRun} or any other error if the script may have run
+   * Runs `work` on the open connection, and once more on a new one if it throws {ServerIsReplica}: after a
+   * failover, the same address leads to the new primary. Fails at once while the server is known to be away.
+   * @throws {ScriptNotRun} or the error of `work`
    */
-  async run(
-    script: string,
-    keys: readonly string[],
-    values: readonly number[],
-    onLate: (message: string) => void,
-  ): Promise<readonly number[]> {
+  async use<T>(work: (session: Session) => Promise<T>): Promise<T> {
     this.#usedAtMs = this.#host.clock.monotonic()
     for (let isRepeated = false; ; isRepeated = true) {
       if (this.#outage) throw this.#outage
       this.#client ??= this.#connect()
       const opened = this.#client
       const client = await opened
-      const timer = this.#afterTimeout((message) => {
-        this.#close(opened, client)
-        onLate(message)
-      })
+      const session = this.#sessions.get(client) ?? { run: (...args) => this.#run(opened, client, ...args) }
+      this.#sessions.set(client, session)
       try {
-        gatherWrites(client)
-        return (await client.eval(script, keys.length, ...keys, ...values)) as number[]
+        return await work(session)
       } catch (error) {
-        if (!isReplyError(error)) throw new Error(this.#describe(this.#cause ?? error))
-        if (!ofReplica.test(describeError(error))) throw new ScriptNotRun(this.#describe(error))
-        // After a failover, the same address leads a new connection to the new primary.
-        this.#close(opened, client)
+        if (!(error instanceof ServerIsReplica)) throw error
         if (isRepeated) throw this.#onStillReplica(error)
-      } finally {
-        timer.cancel()
       }
-    }
-  }
-
-  /**
-   * Returns the id of the server that will run the next script, and when a connection was last lost.
-   * @throws {ScriptNotRun}
-   */
-  async session(): Promise<{ readonly serverId: number; readonly lostAt: number | undefined }> {
-    this.#usedAtMs = this.#host.clock.monotonic()
-    if (this.#outage) throw this.#outage
-    this.#client ??= this.#connect()
-    const client = await this.#client
-    const asked = this.#serverIds.get(client) ?? this.#identify(client)
-    this.#serverIds.set(client, asked)
-    try {
-      return { serverId: await asked, lostAt: this.#lostAt }
-    } catch (error) {
-      throw new ScriptNotRun(this.#describe(this.#cause ?? error))
     }
   }
 
@@ -144,12 +138,39 @@ export class RedisConnection {
     for (const client of this.#lingering.keys()) client.stream.destroy()
   }
 
-  async #identify(client: Redis): Promise<number> {
-    const { clock } = this.#host
-    const serverId = await replyInTime(serverIdOf(client), client, this.#settings, clock)
-    // A server without an id may have restarted while no connection was open.
-    if (serverId === 0) this.#lostAt = clock.now()
-    return serverId
+  async #run(opened: Promise<Redis>, client: Redis, ...args: Parameters<Session['run']>): Promise<number[]> {
+    const [script, keys, ask, onLate] = args
+    const timer = this.#afterTimeout((message) => {
+      this.#close(opened, client)
+      onLate(message)
+    })
+    try {
+      gatherWrites(client)
+      const reply = await client.eval(script, keys.length, ...keys, JSON.stringify(ask))
+      if (script === this.#deniedScript) this.#reportDenied(undefined)
+      return reply as number[]
+    } catch (error) {
+      if (!isReplyError(error)) throw new Error(this.#describe(this.#cause ?? error))
+      const command = missingCommandOf(error)
+      const message = this.#describe(command ? this.#denialOf(command) : error)
+      if (command) this.#reportDenied(script, message)
+      if (!hasWrittenNothing(error)) throw new Error(message)
+      if (!ofReplica.test(message)) throw new ScriptNotRun(message)
+      this.#close(opened, client)
+      throw new ServerIsReplica(message)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  #denialOf(command: string): string {
+    const user = this.#settings.username ?? 'default'
+    return `the user ${user} may not run ${command}; add +${command.toLowerCase()} to its ACL`
+  }
+
+  #reportDenied(script: string | undefined, reason?: string): void {
+    this.#deniedScript = script
+    this.#listener.onMissingCommand?.(reason)
   }
 
   #afterTimeout(act: (message: string) => void): Timer {
@@ -169,13 +190,13 @@ export class RedisConnection {
         this.#outage = undefined
         this.#isLost = false
         client.once('end', () => this.#onEnded(opened))
-        if (isRestored) this.#onRestored?.()
+        if (isRestored) this.#listener.onRestored?.()
         this.#closeWhenIdle(opened, client)
         return client
       },
       (error) => {
         this.#forget(opened)
-        throw this.#beginOutage(error)
+        throw this.#beginOutage(new ScriptNotRun(this.#describe(error)))
       },
     )
     return opened
@@ -187,7 +208,6 @@ export class RedisConnection {
    */
   #onEnded(opened: Promise<Redis>): void {
     if (opened !== this.#client) return
-    this.#lostAt = this.#host.clock.now()
     this.#isLost = true
     this.#forget(opened)
     this.#connectAfter(reconnectMs)
@@ -221,14 +241,14 @@ export class RedisConnection {
     this.#timer?.cancel()
   }
 
-  /** Another script may have opened a connection meanwhile, which then decides. */
-  #onStillReplica(error: unknown): unknown {
-    return this.#client ? new ScriptNotRun(this.#describe(error)) : this.#beginOutage(error)
+  /** Another batch may have opened a connection meanwhile, which then decides. */
+  #onStillReplica(error: ServerIsReplica): ScriptNotRun {
+    return this.#client ? error : this.#beginOutage(error)
   }
 
   /** Without requests the attempts end, and the next request waits for a connection as the first one did. */
-  #beginOutage(cause: unknown): ScriptNotRun {
-    this.#outage = new ScriptNotRun(this.#describe(cause))
+  #beginOutage(error: ScriptNotRun): ScriptNotRun {
+    this.#outage = error
     this.#connectAfter(retryMs)
     return this.#outage
   }

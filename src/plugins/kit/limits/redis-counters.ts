@@ -1,11 +1,13 @@
 // Keeps a connection and its batches for each Redis server that the configurations of a plugin name.
-import { describeError } from '../../../base/errors.ts'
+import type { Timer } from '../../../base/clock.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { NodeHost } from '../../api/shipped.ts'
-import { type CountBatch, type CountRequest, type CountResult, floorFor } from './batch.ts'
 import { ClusterCounters } from './cluster-counters.ts'
-import { idleMs, RedisConnection, ScriptNotRun } from './redis-connection.ts'
+import { idleMs, RedisConnection } from './redis-connection.ts'
 import type { RedisSettings } from './redis-fields.ts'
+import { RedisMarker } from './redis-marker.ts'
+import type { CountInRedis } from './redis-script.ts'
+import { RedisStore } from './redis-store.ts'
 
 export interface RedisConfig {
   readonly redis: RedisSettings
@@ -13,28 +15,32 @@ export interface RedisConfig {
   readonly sync_rate?: number | null
 }
 
-/** See `RedisConnection.run`. */
-export type RunScript = (
-  script: string,
-  keys: readonly string[],
-  values: readonly number[],
-) => Promise<readonly number[]>
-
-/** @throws {ScriptNotRun} only if nothing was counted */
-export type CountInRedis = (run: RunScript, request: CountRequest) => Promise<CountResult>
+/** How a plugin keeps its counts in Redis. */
+export interface RedisLayout {
+  readonly plugin: string
+  /** Starts each of the plugin's keys. */
+  readonly keyPrefix: string
+  /** One of `preludes`, with the commands that the plugin has always needed. */
+  readonly prelude: string
+  /** Called once for each server. */
+  readonly makeCount: () => CountInRedis
+}
 
 /** Shorter intervals cost more than they tell. */
 const leastSyncMs = 20
 
+/** A missing command is reported for this long after its last use. The server may be out of use by then. */
+const problemMs = 600_000
+
 export class RedisCounters {
   readonly #host: NodeHost
-  readonly #makeCount: () => CountInRedis
+  readonly #layout: RedisLayout
   readonly #servers = new Map<string, RedisServer>()
+  #problem: { readonly connection: RedisConnection; readonly reason: string; readonly end: Timer } | undefined
 
-  /** @param makeCount  called once for each server */
-  constructor(host: NodeHost, makeCount: () => CountInRedis) {
+  constructor(host: NodeHost, layout: RedisLayout) {
     this.#host = host
-    this.#makeCount = makeCount
+    this.#layout = layout
   }
 
   of(config: RedisConfig): ClusterCounters {
@@ -45,6 +51,7 @@ export class RedisCounters {
     for (const { counters, connection } of this.#servers.values()) {
       await counters.stop()
       await connection.stop()
+      this.#report(connection, undefined)
     }
   }
 
@@ -58,45 +65,49 @@ export class RedisCounters {
 
   #open(redis: RedisSettings, syncSeconds: number): RedisServer {
     const { clock, logger, pluginCounters, windowCounters } = this.#host
-    // Without the bound, a server that closes idle connections would be read again for ever.
-    const connection = new RedisConnection(redis, this.#host, () => void counters.readAgain(idleMs))
+    const { plugin, keyPrefix, prelude, makeCount } = this.#layout
+    const storeName = redisNameOf({ redis })
+    const table = windowCounters?.local
+    const connection: RedisConnection = new RedisConnection(redis, this.#host, {
+      // Without the bound, a server that closes idle connections would be read again for ever.
+      onRestored: () => void counters.readAgain(idleMs),
+      onMissingCommand: (reason) => this.#report(connection, reason),
+    })
+    const name = `${storeName} ${plugin}`
+    const store = new RedisStore({
+      connection,
+      count: makeCount(),
+      marker: table && new RedisMarker({ prelude, keyPrefix, name, table, clock }),
+      onLoss: () => void counters.readAgain(),
+    })
     const counters = new ClusterCounters({
       clock,
       logger,
       pluginCounters,
-      count: batchOf(connection, this.#makeCount()),
-      records: windowCounters && { table: windowCounters.local, storeName: redisNameOf({ redis }) },
+      count: store.count,
+      records: table && { table, storeName },
       startTimeout: (onTimeout) => connection.startTimeout(onTimeout),
       ...(syncSeconds > 0 && { collectMs: Math.max(leastSyncMs, syncSeconds * 1000) }),
     })
     return { counters, connection }
+  }
+
+  /** @param reason  undefined if the connection no longer lacks a command */
+  #report(connection: RedisConnection, reason: string | undefined): void {
+    const { clock, reportFault } = this.#host
+    const former = this.#problem
+    if (reason === undefined && former?.connection !== connection) return
+    former?.end.cancel()
+    const end = () => this.#report(connection, undefined)
+    this.#problem = reason ? { connection, reason, end: clock.after(problemMs, end) } : undefined
+    if (reason !== former?.reason)
+      reportFault?.(this.#layout.plugin, reason ? { reason, closes: false, isOfStore: true } : undefined)
   }
 }
 
 /** Names the place of the counts. A new password or timeout leaves it the same. */
 export function redisNameOf({ redis }: RedisConfig): string {
   return `${redis.host}:${redis.port}/${redis.database}`
-}
-
-/** Each request has a script and an outcome of its own. */
-function batchOf(connection: RedisConnection, count: CountInRedis): CountBatch {
-  return (requests, onLate) => {
-    let isLate = false
-    const run: RunScript = (script, keys, values) =>
-      connection.run(script, keys, values, (message) => {
-        if (!isLate) onLate(requests.map(() => ({ message, isRepeatable: false })))
-        isLate = true
-      })
-    const toFailure = (error: unknown) => ({
-      message: describeError(error),
-      isRepeatable: error instanceof ScriptNotRun,
-    })
-    const countOne = async (request: CountRequest): Promise<CountResult> => {
-      const { serverId, lostAt } = await connection.session()
-      return { ...(await count(run, { ...request, floor: floorFor(request, serverId, lostAt) })), serverId }
-    }
-    return Promise.all(requests.map((request) => countOne(request).catch(toFailure)))
-  }
 }
 
 interface RedisServer {

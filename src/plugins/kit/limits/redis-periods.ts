@@ -1,42 +1,52 @@
 // Counts calendar periods in Redis, in the keys that Kong uses
 // (kong/plugins/rate-limiting/policies/init.lua): nodes of both can share a limit during a migration.
-import { type Period, periods, perPeriod, windowEndsAt, windowStartsAt } from '../../../base/calendar.ts'
+import { type Period, periods, windowEndsAt, windowStartsAt } from '../../../base/calendar.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { describeError } from '../../../base/errors.ts'
-import type { CountRequest } from './batch.ts'
-import type { CountInRedis, RunScript } from './redis-counters.ts'
+import { type CountRequest, periodSeconds } from './batch.ts'
+import {
+  type CountInRedis,
+  countingScript,
+  markerKeysOf,
+  preludes,
+  type RunScript,
+  spansShards,
+} from './redis-script.ts'
 
 /** @param startsAt  start of the window, in ms since 1970 */
 export type RedisKey = (request: CountRequest, startsAt: number, period: Period) => string
 
-/** Length of the windows. Kong's keys expire a day too soon in a long month and in a leap year. */
-const windowSeconds = perPeriod([1, 60, 3600, 86_400, 31 * 86_400, 366 * 86_400])
-
-/** A key outlives its window by the default timeout, so that calls that are on their way still find it. */
+/**
+ * A key outlives its window by the default timeout, so that calls that are on their way still find it. Kong's
+ * keys expire a day too soon in a long month and in a leap year.
+ */
 const graceSeconds = 2
 
 /**
- * Counts `forced` calls, then as many of the wanted ones as the limits allow. Each key has a limit, a
- * lifetime and a floor. Returns the number of wanted calls that were counted, and the count of each key.
+ * Counts `forced` calls, then as many of the wanted ones as the limits allow. Each key has an entry in
+ * `ask.limits`, `ask.lifetimes` and `floor.counts`. Returns the granted calls and the count of each key.
+ *
+ * TTL only finds keys that an operator has set without an expiry, so a user may lack that command.
  */
-const script = `
-local granted, forced, held, used = tonumber(ARGV[1]), tonumber(ARGV[2]), {}, {}
-for i, key in ipairs(KEYS) do
-  held[i] = tonumber(redis.call('GET', key) or 0)
-  used[i] = math.max(0, math.max(held[i], tonumber(ARGV[3 * i + 2])) + forced)
-  granted = math.min(granted, math.max(0, tonumber(ARGV[3 * i]) - used[i]))
-end
-for i, key in ipairs(KEYS) do
+const script = countingScript(
+  preludes.strings,
+  `
+local granted, held, used = wanted, {}, {}
+for i, limit in ipairs(ask.limits) do
+  held[i] = tonumber(call('GET', KEYS[i]) or 0)
+  local before = math.max(replaces and 0 or held[i], floor and floor.counts[i] or 0)
+  used[i] = math.max(0, before + forced)
+  granted = math.min(granted, math.max(0, limit - used[i]))
+end`,
+  `
+for i, seconds in ipairs(ask.lifetimes) do
   used[i] = used[i] + granted
   if used[i] ~= held[i] then
-    redis.call('INCRBY', key, used[i] - held[i])
-    if redis.call('TTL', key) < 0 then redis.call('EXPIRE', key, ARGV[3 * i + 1]) end
+    call('INCRBY', KEYS[i], used[i] - held[i])
+    if held[i] == 0 or redis.pcall('TTL', KEYS[i]) == -1 then call('EXPIRE', KEYS[i], seconds) end
   end
 end
-return {granted, unpack(used)}`
-
-/** Replies of servers that spread keys over shards, to a script with keys of several shards. */
-const ofShards = /CROSSSLOT|same slot/
+reply = {granted, unpack(used)}`,
+)
 
 /** The count of one period. */
 interface Counter {
@@ -46,31 +56,33 @@ interface Counter {
   readonly floor: number
 }
 
-type Calls = Pick<CountRequest, 'wanted' | 'forced'>
+type Calls = Pick<CountRequest, 'wanted' | 'forced' | 'floor' | 'serial'>
 
 interface Counted {
   readonly granted: number
   /** By counter. */
   readonly counts: readonly number[]
+  readonly correctedAt: number
 }
 
 /**
  * Only limited periods have a key. The clock of this node decides which window it is, as with Kong
  * (kong/tools/timestamp.lua).
+ * @param prefix  starts each key that `keyOf` returns
  */
-export function countPeriodsInRedis(keyOf: RedisKey, clock: Clock): CountInRedis {
+export function countPeriodsInRedis(prefix: string, keyOf: RedisKey, clock: Clock): CountInRedis {
   let isSharded = false
   const count = async (run: RunScript, counters: readonly Counter[], calls: Calls): Promise<Counted> => {
     if (isSharded) return countInTurn(run, counters, calls)
     try {
       return await countAtOnce(run, counters, calls)
     } catch (error) {
-      if (!ofShards.test(describeError(error))) throw error
+      if (!spansShards(error)) throw error
       isSharded = true
       return count(run, counters, calls)
     }
   }
-  return async (run, request) => {
+  return async (run, request, hasMarkers) => {
     const nowMs = clock.now()
     const { at = nowMs, limits, floor } = request
     const counters = periods.flatMap((period, i) => {
@@ -83,10 +95,13 @@ export function countPeriodsInRedis(keyOf: RedisKey, clock: Clock): CountInRedis
         floor: floor?.counts[i] ?? 0,
       }
     })
-    const { granted, counts } = await count(run, counters, request)
+    const { granted, counts, correctedAt } = await (hasMarkers
+      ? countAtOnce(run, counters, request, markerKeysOf(prefix, request))
+      : count(run, counters, request))
     const used = new Map(counters.map(({ period }, i) => [period, counts[i]]))
     return {
       granted,
+      correctedAt,
       used: periods.map((period) => used.get(period) ?? 0),
       leftMs: periods.map((period) => Math.max(0, windowEndsAt(period, at) - nowMs)),
     }
@@ -96,18 +111,19 @@ export function countPeriodsInRedis(keyOf: RedisKey, clock: Clock): CountInRedis
 async function countAtOnce(
   run: RunScript,
   counters: readonly Counter[],
-  { wanted, forced }: Calls,
+  { wanted, forced, floor, serial }: Calls,
+  markerKeys: readonly string[] = [],
 ): Promise<Counted> {
-  const [granted = 0, ...counts] = await run(
-    script,
-    counters.map(({ key }) => key),
-    [
-      wanted,
-      forced,
-      ...counters.flatMap(({ period, limit, floor }) => [limit, windowSeconds[period] + graceSeconds, floor]),
-    ],
-  )
-  return { granted, counts }
+  const [granted = 0, ...counts] = await run(script, [...counters.map(({ key }) => key), ...markerKeys], {
+    limits: counters.map(({ limit }) => limit),
+    lifetimes: counters.map(({ period }) => periodSeconds[period] + graceSeconds),
+    wanted,
+    forced,
+    floor: floor && { counts: counters.map((counter) => counter.floor), correctedAt: floor.correctedAt },
+    serial: serial?.number,
+  })
+  const correctedAt = counts.pop() ?? 0
+  return { granted, counts, correctedAt }
 }
 
 /**
@@ -117,15 +133,15 @@ async function countAtOnce(
 async function countInTurn(
   run: RunScript,
   [counter, ...later]: readonly Counter[],
-  { wanted, forced }: Calls,
+  calls: Calls,
 ): Promise<Counted> {
-  if (!counter) return { granted: wanted, counts: [] }
-  const own = await countAtOnce(run, [counter], { wanted, forced })
+  if (!counter) return { granted: calls.wanted, counts: [], correctedAt: 0 }
+  const own = await countAtOnce(run, [counter], calls)
   try {
-    const { granted, counts } = await countInTurn(run, later, { wanted: own.granted, forced })
+    const { granted, counts } = await countInTurn(run, later, { ...calls, wanted: own.granted })
     const refused = own.granted - granted
     if (refused > 0) await countAtOnce(run, [counter], { wanted: 0, forced: -refused })
-    return { granted, counts: [(own.counts[0] ?? 0) - refused, ...counts] }
+    return { granted, counts: [(own.counts[0] ?? 0) - refused, ...counts], correctedAt: 0 }
   } catch (cause) {
     // The first key has the calls, so the request must not be repeated.
     throw new Error('only some periods were counted', { cause })

@@ -1,27 +1,26 @@
 // Counts requests for windows of any size in Redis.
 import { windowParts } from '../../../base/window-count.ts'
-import type { CountInRedis } from './redis-counters.ts'
+import { type CountInRedis, countingScript, markerKeysOf, preludes } from './redis-script.ts'
 
 /**
  * Does the same as `tally_windows` in migrations/gateway/0030_dated_counts.ts, with a hash for each size. The
- * server's clock decides, so that all nodes agree on the window. Returns the time and the granted calls, then
- * the counts, the previous counts, the marks and the times left.
- *
- * A floor for each size follows the limits: the count in the window of `at`, the one before, and the marks.
+ * server's clock decides, so that all nodes agree on the window. `ask` has the fields of a `CountRequest`.
+ * Returns the time and the granted calls, then the counts, the previous counts, the marks and the times left.
  *
  * Nodes of 0.4.0 count without marks. So `marked` names the window and the count that the marks belong to.
  */
-const script = `
-local granted, forced, slides, n = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3]), #KEYS
-local parts = ${windowParts}
-local time = redis.call('TIME')
+const script = countingScript(
+  preludes.hashes,
+  `
+local parts, n = ${windowParts}, #ask.limits
+local time = call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local at = math.min(tonumber(ARGV[4]), now)
-local windows, reply = {}, {}
-for i, key in ipairs(KEYS) do
-  local size = ARGV[4 + i] * 1000
+local at, granted = math.min(ask.at, now), wanted
+local windows, counts = {}, {}
+for i, limit in ipairs(ask.limits) do
+  local size = ask.sizes[i] * 1000
   local number = math.floor(now / size)
-  local held = redis.call('HMGET', key, 'number', 'current', 'previous', 'marked', 'part', 'marks')
+  local held = call('HMGET', KEYS[i], 'number', 'current', 'previous', 'marked', 'part', 'marks')
   local age = number - (held[1] or -2)
   local current = tonumber(age == 0 and held[2] or 0)
   local previous = tonumber(age == 0 and held[3] or age == 1 and held[2] or 0)
@@ -37,63 +36,59 @@ for i, key in ipairs(KEYS) do
     marks[j + 1] = tonumber(mark)
   end
   local arose = math.floor((at - number * size) * parts / size)
-  local floor, isRaised = 4 + 2 * n + (i - 1) * (2 + parts), false
-  if ARGV[floor + 1] and arose >= -parts and math.floor(ARGV[4] / size) <= number then
-    local least, earlier = tonumber(ARGV[floor + 1]), tonumber(ARGV[floor + 2])
+  local isRestored = false
+  if floor and arose >= -parts and math.floor(ask.at / size) <= number then
+    local known = floor.windows and floor.windows[i] or {}
+    local least, earlier = floor.counts[i], known[1] or 0
     if arose < 0 then least, earlier = 0, least end
-    isRaised = least > current or earlier > previous
+    isRestored = replaces or least > current or earlier > previous
+    if replaces then current, previous = arose < 0 and current or 0, 0 end
     current, previous = math.max(current, least), math.max(previous, earlier)
-    for j = 1, isRaised and arose >= 0 and parts or 0 do
-      marks[j] = math.max(marks[j], tonumber(ARGV[floor + 2 + j]))
+    for j = 1, isRestored and arose >= 0 and parts or 0 do
+      marks[j] = math.max(replaces and 0 or marks[j], known[1 + j] or 0)
     end
   end
   local before = arose >= 0 and current or arose >= -parts and previous or 0
   local tally = math.max(0, before + forced)
-  local weighed = arose >= 0 and slides * previous or 0
+  local weighed = arose >= 0 and ask.slides and previous or 0
   local overlap = math.min(math.floor(weighed * (left - 1) / size), weighed - marks[part + 1])
-  granted = math.min(granted, math.max(0, ARGV[4 + n + i] - tally - math.max(0, overlap)))
-  windows[i] = {size, number, current, previous, left, part, marks, arose, before, tally, isRaised}
-  reply[n + i], reply[(2 + parts) * n + i] = weighed, arose >= 0 and left or 0
-end
-for i, key in ipairs(KEYS) do
-  local size, number, current, previous, left, part, marks, arose, before, tally, isRaised = unpack(windows[i])
+  granted = math.min(granted, math.max(0, limit - tally - math.max(0, overlap)))
+  windows[i] = {size, number, current, previous, left, part, marks, arose, before, tally, isRestored}
+  counts[n + i], counts[(2 + parts) * n + i] = weighed, arose >= 0 and left or 0
+end`,
+  `
+for i, window in ipairs(windows) do
+  local size, number, current, previous, left, part, marks, arose, before, tally, isRestored = unpack(window)
   tally = tally + granted
-  if (tally ~= before or isRaised) and arose >= -parts then
+  if (tally ~= before or isRestored) and arose >= -parts then
     if arose >= 0 then current = tally else previous = tally end
     for j = math.max(arose, part - parts), arose >= 0 and part - 1 or -1 do
       marks[j % parts + 1] = math.max(0, marks[j % parts + 1] + tally - before)
     end
-    redis.call('HSET', key, 'number', number, 'current', current, 'previous', previous,
+    call('HSET', KEYS[i], 'number', number, 'current', current, 'previous', previous,
       'marked', number .. ' ' .. current, 'part', part, 'marks', table.concat(marks, ' '))
-    redis.call('PEXPIRE', key, left + size)
+    call('PEXPIRE', KEYS[i], left + size)
   end
-  reply[i] = tally
-  for j, mark in ipairs(marks) do reply[2 * n + (i - 1) * parts + j] = mark end
+  counts[i] = tally
+  for j, mark in ipairs(marks) do counts[2 * n + (i - 1) * parts + j] = mark end
 end
-return {now, granted, unpack(reply, 1, (3 + parts) * n)}`
+reply = {now, granted, unpack(counts, 1, (3 + parts) * n)}`,
+)
 
 /** @param prefix  starts each key, since the ACL of a Redis user can depend on it */
 export function countWindowsInRedis(prefix: string): CountInRedis {
-  return async (run, request) => {
-    const { identifier, sizes = [], limits, slides, at, wanted, forced, floor } = request
-    const floors = floor?.counts.flatMap((count, i) => [
-      count,
-      ...Array.from({ length: 1 + windowParts }, (_, j) => floor.windows?.[i]?.[j] ?? 0),
-    ])
+  return async (run, request, hasMarkers) => {
+    const { identifier, sizes = [], limits, slides, wanted, forced, floor, serial } = request
+    const at = Math.floor(request.at ?? Number.MAX_SAFE_INTEGER)
+    // The braces keep the keys of one caller on one shard.
+    const keys = sizes.map((seconds) => `${prefix}:{${identifier}}:${seconds}`)
     const [now = 0, granted = 0, ...numbers] = await run(
       script,
-      // The braces keep the keys of one caller on one shard.
-      sizes.map((seconds) => `${prefix}:{${identifier}}:${seconds}`),
-      [
-        wanted,
-        forced,
-        Number(slides),
-        Math.floor(at ?? Number.MAX_SAFE_INTEGER),
-        ...sizes,
-        ...limits.map(Number),
-        ...(floors ?? []),
-      ],
+      hasMarkers ? [...keys, ...markerKeysOf(prefix, request)] : keys,
+      { sizes, limits, slides, at, wanted, forced, floor, serial: serial?.number },
     )
-    return { granted, used: numbers.slice(0, -sizes.length), leftMs: numbers.slice(-sizes.length), now }
+    const correctedAt = numbers.pop() ?? 0
+    const leftMs = numbers.splice(-sizes.length)
+    return { granted, used: numbers, leftMs, now, correctedAt }
   }
 }

@@ -9,7 +9,7 @@ export const windowsTable = 'windows'
 /** The key alone identifies a counter, so all rows have the same `api_id`. */
 const api = '00000000-0000-0000-0000-000000000000'
 
-export function windowCounterOf({ key, windows, slides }: WindowAsk): Required<Counter> {
+export function windowCounterOf({ key, windows, slides, isTransient = false }: WindowAsk): Required<Counter> {
   const limits = windows.map(({ limit }) => limit)
   return {
     table: windowsTable,
@@ -18,6 +18,7 @@ export function windowCounterOf({ key, windows, slides }: WindowAsk): Required<C
     limits,
     sizes: windows.map(({ seconds }) => seconds),
     slides,
+    isTransient,
   }
 }
 

@@ -86,6 +86,7 @@ export class Account {
         key,
         windows,
         slides: true,
+        isTransient: true,
         ahead: this.isAhead,
         failsClosed,
       })

@@ -37,7 +37,7 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
 
   constructor(host: NodeHost) {
     this.#host = host
-    this.#counters = new PolicyCounters(host, redisKey, 'ai-budget:reserved')
+    this.#counters = new PolicyCounters(host, 'ai-budget', 'ai-budget', redisKey)
   }
 
   async access(request: TypedRequest, config: BudgetConfig, tools: TypedTools): Promise<undefined> {

@@ -5,6 +5,7 @@ import { andThen } from '../../api/plugin.ts'
 import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
 import { withKnownCounts } from '../../kit/limits/known-counting.ts'
 import { RedisCounters } from '../../kit/limits/redis-counters.ts'
+import { preludes } from '../../kit/limits/redis-script.ts'
 import { countWindowsInRedis } from '../../kit/limits/redis-windows.ts'
 import { higherOf } from '../../kit/limits/window-batch.ts'
 import { strategyOf, type WindowConfig } from './window-fields.ts'
@@ -15,7 +16,12 @@ export class WindowStores {
 
   constructor(host: NodeHost) {
     this.#host = host
-    this.#redis = new RedisCounters(host, () => countWindowsInRedis('ratelimit'))
+    this.#redis = new RedisCounters(host, {
+      plugin: 'rate-limiting-advanced',
+      keyPrefix: 'ratelimit',
+      prelude: preludes.hashes,
+      makeCount: () => countWindowsInRedis('ratelimit'),
+    })
   }
 
   /** @param penalizes  counts a refused request too, in the windows that have refused it */

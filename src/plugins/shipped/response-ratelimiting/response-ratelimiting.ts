@@ -79,10 +79,15 @@ export const responseRatelimiting = defineShippedPlugin({
     entity_checks: redisChecks,
   },
   open(host) {
-    const counters = new PolicyCounters(host, ({ api, identifier }, startsAt, period) => {
-      const [name, who] = identifier.split(' ')
-      return `response-ratelimit:${api}:${who}:${startsAt}:${name}:${period}`
-    })
+    const counters = new PolicyCounters(
+      host,
+      'response-ratelimiting',
+      'response-ratelimit',
+      ({ api, identifier }, startsAt, period) => {
+        const [name, who] = identifier.split(' ')
+        return `response-ratelimit:${api}:${who}:${startsAt}:${name}:${period}`
+      },
+    )
     return limitUsage(host, metrics.entity.name, {
       spellingIn,
       countingOf: (config) => counters.of(config),

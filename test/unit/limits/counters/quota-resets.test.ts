@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import type { NodeHost } from '../../../../src/plugins/api/shipped.ts'
+import type { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
 import { withKnownCounts } from '../../../../src/plugins/kit/limits/known-counting.ts'
 import {
   CountingCluster,
@@ -25,7 +26,7 @@ type Kind = 'requests' | 'tokens' | 'fixed' | 'sliding'
 type Step =
   | { kind: 'burst'; size: number }
   | { kind: 'change'; limits: Limits }
-  | { kind: 'reset' | 'restart' }
+  | { kind: 'reset' | 'restart' | 'correct' | 'snapshot' | 'failover' }
   | { kind: 'away' | 'lossy'; size: number; endsEmpty: boolean }
 
 interface Run {
@@ -51,6 +52,7 @@ const healthySteps = [
   burst,
   fc.record({ kind: fc.constant('change'), limits }),
   fc.record({ kind: fc.constantFrom('reset', 'restart') }),
+  fc.record({ kind: fc.constantFrom('correct', 'snapshot', 'failover') }),
 ]
 const outage = fc.record({ kind: fc.constantFrom('away', 'lossy'), size, endsEmpty: fc.boolean() })
 const common = {
@@ -59,6 +61,8 @@ const common = {
   limits,
   seed: fc.integer({ min: 1, max: 2 ** 30 }),
 }
+
+const toZero = (used: readonly number[]) => used.map(() => 0)
 
 function limiterOf(host: NodeHost, kind: Kind) {
   const counting = withKnownCounts(host, host.counters.cluster, true)
@@ -80,6 +84,10 @@ function limiterOf(host: NodeHost, kind: Kind) {
   return {
     read: async (who: string, limits: Limits) =>
       hasSizes ? windows.readWindows(windowAskOf(who, limits)) : counting.read(askOf(who, limits)),
+    correct: async (limits: Limits) =>
+      hasSizes
+        ? (host.counters.cluster as ClusterCounters).correctWindows(windowAskOf('ada', limits), toZero)
+        : (host.counters.cluster as ClusterCounters).correct(askOf('ada', limits), toZero),
     async take(limits: Limits): Promise<boolean> {
       if (hasSizes) return (await windows.takeWindows(windowAskOf('ada', limits))).counted
       if (kind === 'requests') return (await counting.take(askOf('ada', limits))).counted
@@ -124,8 +132,8 @@ async function expectExact({ kind, path, nodes, workers, steps, seed, ...first }
   }
   /** The periods that had no limit when the store lost them. They may not have been restored. */
   const inDoubt = new Set<keyof Limits>()
-  const restart = () => {
-    cluster.restartEmpty()
+  const restart = (lose = () => cluster.store.restartEmpty()) => {
+    lose()
     for (const period of periods) if (!limits[period]) inDoubt.add(period)
   }
   const resolveDoubts = () => {
@@ -136,6 +144,7 @@ async function expectExact({ kind, path, nodes, workers, steps, seed, ...first }
       used[period] = stored
     }
   }
+  let failOver = cluster.store.snapshot()
   await readAll('ada', limits)
   for (const step of steps) {
     if (step.kind === 'burst') await expectBurst(step.size)
@@ -150,7 +159,15 @@ async function expectExact({ kind, path, nodes, workers, steps, seed, ...first }
       Object.assign(used, { hour: 0, day: 0 })
       await readAll('ada', { hour: 1, day: 1 })
       await readAll('ada', limits)
-    } else {
+      // Only a correction survives a replica that lacks it.
+      failOver = cluster.store.snapshot()
+    } else if (step.kind === 'correct') {
+      await settle([pick().correct({ hour: 1, day: 1 })])
+      Object.assign(used, { hour: 0, day: 0 })
+      await readAll('ada', { hour: 1, day: 1 })
+      await readAll('ada', limits)
+    } else if (step.kind === 'snapshot') failOver = cluster.store.snapshot()
+    else {
       if ('size' in step) {
         // A refund that is lost stays counted.
         faults.push({ kind: kind === 'tokens' ? 'away' : step.kind, from: 0, to: Number.POSITIVE_INFINITY })
@@ -159,7 +176,7 @@ async function expectExact({ kind, path, nodes, workers, steps, seed, ...first }
         // A lost reply is made up for only as far as the node's own count reaches.
         if (step.kind === 'lossy') for (const period of unlimitedCounted) inDoubt.add(period)
       }
-      if (!('size' in step) || step.endsEmpty) restart()
+      if (!('size' in step) || step.endsEmpty) restart(step.kind === 'failover' ? failOver : undefined)
       await readAll('size' in step ? 'ada' : 'bob', limits)
       resolveDoubts()
     }

@@ -201,8 +201,9 @@ describe('shared counts', () => {
         const seconds = limiters[scenario.kind].plugin === rateLimitingAdvanced ? 3600 : 'hour'
         const stored = store.sum(store.identifiers[0] ?? '', hour.from, hour.to, seconds)
         const served = exchanges.filter(({ status }) => status === 200).length
-        const inDoubt = lost.reduce((sum, { wanted, forced }) => sum + wanted + Math.abs(forced), 0)
-        expect(stored).within(served - inDoubt, served + inDoubt)
+        // If the reply is lost, a node cannot know whether the store has granted a request, or refused it.
+        const unanswered = lost.reduce((sum, { wanted }) => sum + wanted, 0)
+        expect(stored).within(served - unanswered, served + unanswered)
         expect(stored).most(exchanges.length)
       }),
       { numRuns, seed: 3 },

@@ -5,7 +5,7 @@ import {
   localCountersBuffer,
   releaseLocks,
 } from '../../../../src/limits/counters/local-counters.ts'
-import { type CountBatch, floorFor } from '../../../../src/plugins/kit/limits/batch.ts'
+import type { CountBatch } from '../../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
 import { withKnownCounts } from '../../../../src/plugins/kit/limits/known-counting.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
@@ -19,24 +19,23 @@ describe("a node's known counts", () => {
   let store: ModelStore
   let buffer: SharedArrayBuffer
   let worker: ReturnType<typeof workerOf>
-  let serverId: number
-  let lostAt: number
   /** Resolves to false if the store is away. */
   let isUp: boolean | Promise<boolean>
 
   const count: CountBatch = async (requests) => {
     if (!(await isUp)) return requests.map(() => ({ message: 'away', isRepeatable: true }))
-    return requests.map((request) => {
-      store.raise({ ...request, floor: floorFor(request, serverId, lostAt) }, clock.now())
-      return { ...store.count(request, clock.now()), serverId }
-    })
+    return requests.map((request) => store.answer(request, clock.now()))
   }
 
   /** @param shared  the memory of the worker's node */
-  function workerOf(shared = localCountersBuffer(64)) {
+  function workerOf(shared = localCountersBuffer(64), countBatch = count) {
     const host = { clock, logger: silentLogger }
     const local = new LocalCounters({ ...host, buffer: shared, owner: 1 })
-    const counters = new ClusterCounters({ ...host, count, records: { table: local, storeName: 'cluster' } })
+    const counters = new ClusterCounters({
+      ...host,
+      count: countBatch,
+      records: { table: local, storeName: 'cluster' },
+    })
     return { local, counters, counting: withKnownCounts({}, counters, true) }
   }
 
@@ -51,8 +50,6 @@ describe("a node's known counts", () => {
     store = new ModelStore()
     buffer = localCountersBuffer(64)
     worker = workerOf(buffer)
-    serverId = 1
-    lostAt = 0
     isUp = true
   })
 
@@ -140,23 +137,53 @@ describe("a node's known counts", () => {
     expect(await workerOf().counting.read(quota)).include({ hour: 4 })
   })
 
+  it('keep a correction that a node has missed, in whichever order the nodes restore', async () => {
+    for (const isMissedFirst of [true, false]) {
+      const [missed, reached] = [workerOf(), workerOf()]
+      await passedOf(10, () => missed.counting.take(quota))
+      await reached.counters.correct(quota, (used) => used.map(() => 3))
+      await reached.counting.read(quota)
+      store.restartEmpty()
+      for (const { counting } of isMissedFirst ? [missed, reached] : [reached, missed])
+        await counting.read(quota)
+      expect(await missed.counting.read(quota)).include({ hour: 3 })
+    }
+  })
+
+  it('ignore a reply from before a correction that another worker has seen', async () => {
+    const { promise: delay, resolve } = Promise.withResolvers<void>()
+    const slow = workerOf(buffer, (...args) => count(...args).finally(() => delay))
+    await passedOf(8, () => worker.counting.take(quota))
+    const late = slow.counting.take(quota)
+    await worker.counters.correct(quota, (used) => used.map(() => 0))
+    resolve()
+    await late
+    store.restartEmpty()
+    expect(await passedOf(20, () => worker.counting.take(quota))).equal(10)
+  })
+
   describe('of reservations', () => {
     const tokens = { ...quota, cost: 8 }
 
-    it("do not undo another node's refund after a lost connection", async () => {
+    it('are not restored', async () => {
+      const reserved = { key: 'ada', windows: [{ seconds: 30, limit: 99 }], slides: true, isTransient: true }
+      await worker.counting.takeWindows({ ...reserved, cost: 8 })
+      store.restartEmpty()
+      expect((await worker.counting.readWindows(reserved))[0]).include({ current: 0 })
+    })
+
+    it("do not undo another node's refund", async () => {
       const other = workerOf()
       await other.counting.take(tokens)
       await worker.counting.take({ ...tokens, cost: 1 })
       other.counting.add(tokens, -6)
       await other.counters.stop()
-      lostAt = clock.now()
       expect(await worker.counting.read(tokens)).include({ hour: 3 })
     })
 
     it('do not undo their own refund when they restore a store', async () => {
       await worker.counting.take(tokens)
-      store.clear()
-      serverId++
+      store.restartEmpty()
       worker.counting.add(tokens, -6)
       expect((await worker.counting.take({ ...tokens, cost: 1 })).used).include({ hour: 3 })
     })

@@ -23,6 +23,8 @@ describe('the reservations of ai-budget', () => {
     })
     counters = new PolicyCounters(
       { counters: { local }, windowCounters: { local }, clock } as never,
+      'ai-budget',
+      'ai-budget',
       redisKey,
     )
   })

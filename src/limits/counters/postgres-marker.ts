@@ -1,0 +1,68 @@
+// A node's markers in Postgres; see migrations/gateway/0039_counter_markers.ts. Each statement that counts
+// advances the node's own marker, which shows a loss, and those of its senders, which show a repetition.
+import { type Kysely, type RawBuilder, sql } from 'kysely'
+import { systemRandom } from '../../base/random.ts'
+import type { Tables } from '../../datastore/postgres/tables.ts'
+import { type CountRequest, correctionSeconds, serialSeconds } from '../../plugins/kit/limits/batch.ts'
+
+/** Reading the epoch also deletes expired markers, so it is repeated after this many statements. */
+const statementsPerRead = 100_000
+
+export class PostgresMarker {
+  readonly #name = `node ${systemRandom.hex(8)}`
+  #epoch: number | undefined
+  /** The last number that Postgres has confirmed in that epoch. */
+  #written = 0
+
+  /** Changes when Postgres has lost data. Undefined if it must be read. */
+  get epoch(): number | undefined {
+    return this.#written % statementsPerRead === 0 ? undefined : this.#epoch
+  }
+
+  async readEpoch(db: Kysely<Tables>): Promise<number> {
+    const { rows } = await sql<{ epoch: number }>`
+      select counter_epoch(${this.#epoch ?? null}, ${this.#name}, ${this.#written}) as epoch`.execute(db)
+    const epoch = rows[0]?.epoch as number
+    if (epoch !== this.#epoch) this.#written = 0
+    this.#epoch = epoch
+    return epoch
+  }
+
+  /** Returns an expression that is true if the markers were as expected. Call `confirm` after that. */
+  advance(requests: readonly CountRequest[]): RawBuilder<boolean> {
+    const written = this.#written
+    const own = { name: this.#name, lowest: written, next: written + 1 }
+    const serials = requests.flatMap(({ serial }) => serial ?? [])
+    const senders = [...Map.groupBy(serials, ({ sender }) => sender)].map(([sender, same]) => {
+      const numbers = same.map(({ number }) => number)
+      const range = { lowest: 0, highest: Math.min(...numbers) - 1, next: Math.max(...numbers) }
+      return { name: senderMarkerOf(sender), ...range, seconds: serialSeconds }
+    })
+    const markers = [{ ...own, highest: Number.MAX_SAFE_INTEGER, seconds: correctionSeconds }, ...senders]
+    return sql`advance_markers(${this.#epoch}, ${JSON.stringify(markers)}::jsonb)`
+  }
+
+  confirm(): void {
+    this.#written++
+  }
+}
+
+/** Turns the requests that Postgres has already counted into reads. */
+export async function withoutRepeats(
+  db: Kysely<Tables>,
+  requests: readonly CountRequest[],
+): Promise<CountRequest[]> {
+  const names = requests.flatMap(({ serial }) => (serial ? senderMarkerOf(serial.sender) : []))
+  const { rows } = await sql<{ name: string; number: number }>`
+    select name, number from counter_markers where name = any(${names})`.execute(db)
+  const last = new Map(rows.map(({ name, number }) => [name, number]))
+  return requests.map((request) => {
+    const { serial } = request
+    const isRepeated = serial && serial.number <= (last.get(senderMarkerOf(serial.sender)) ?? 0)
+    return isRepeated ? { ...request, wanted: 0, forced: 0, serial: undefined } : request
+  })
+}
+
+function senderMarkerOf(sender: string): string {
+  return `sender ${sender}`
+}

@@ -1,0 +1,115 @@
+// Finds out whether Redis has lost data. After each batch, a node's workers advance a marker in Redis. If it
+// is then missing or older, the node begins a new epoch, and so restores its counts.
+import type { Clock } from '../../../base/clock.ts'
+import { systemRandom } from '../../../base/random.ts'
+import type { KnownRecordTable } from '../../api/shipped.ts'
+import { deniesKey, type RunScript } from './redis-script.ts'
+
+/**
+ * Returns the marker's number before the script, and advances it unless it is below `written`. The server's
+ * id follows if it is needed, and is 0 if the user may not run INFO.
+ */
+const body = `
+local held = KEYS[1] and readMarker(KEYS[1]) or 0
+if KEYS[1] and held >= ask.written then writeMarker(KEYS[1], held, held + 1, ask.seconds) end
+if held > 0 and not ask.isNewConnection then return {held} end
+local info = redis.pcall('INFO', 'server')
+local digits = type(info) == 'string' and string.match(info, 'run_id:(%x+)')
+return {held, digits and tonumber('0x' .. string.sub(digits, 1, 12)) or 0}`
+
+/** The clocks of a node and of Redis may run at different speeds. */
+const graceSeconds = 60
+
+export interface RedisMarkerOptions {
+  /** See `preludes`. */
+  readonly prelude: string
+  readonly keyPrefix: string
+  /** The workers of a node share the marker of this name. */
+  readonly name: string
+  readonly table: KnownRecordTable
+  readonly clock: Clock
+}
+
+interface MarkerState {
+  /** Part of the key. After a loss or a flush, the marker starts again under a new id. */
+  id: number
+  epoch: number
+  /** The highest number that Redis has confirmed. */
+  written: number
+  /** The server that has confirmed it, or 0. */
+  serverId: number
+  /** When the last of the node's counts ends, in ms since 1970. */
+  expiresAt: number
+}
+
+export class RedisMarker {
+  readonly #options: RedisMarkerOptions
+  readonly #script: string
+  /** True if the user's ACL excludes the marker's key. Then only a new server counts as a loss. */
+  #isDenied = false
+
+  constructor(options: RedisMarkerOptions) {
+    this.#options = options
+    this.#script = options.prelude + body
+  }
+
+  /** Changes when Redis has lost data. */
+  get epoch(): number {
+    return this.#change(() => undefined).epoch
+  }
+
+  /**
+   * Compares the marker with what the node has written, and advances it.
+   * @param seconds  how long the counts of the batch last
+   */
+  async advance(run: RunScript, isNewConnection: boolean, seconds: number): Promise<void> {
+    if (this.#isDenied && !isNewConnection) return
+    // The second attempt writes the marker under its new id.
+    for (let attempts = 0; attempts < 2; attempts++) {
+      const now = this.#options.clock.now()
+      const sent = this.#change((state) => {
+        if (state.expiresAt < now) this.#renew(state)
+        state.expiresAt = Math.max(state.expiresAt, now + seconds * 1000)
+      })
+      const [held = 0, serverId] = await this.#run(run, sent.id, {
+        written: sent.written,
+        seconds: Math.ceil((sent.expiresAt - now) / 1000) + graceSeconds,
+        isNewConnection,
+      })
+      const isIntact = held >= sent.written
+      this.#change((state) => {
+        if (state.id !== sent.id) return
+        // A server that has kept running lacks the marker only if an operator has deleted its keys.
+        const isFlushed = held === 0 && (serverId ? serverId === state.serverId : !isNewConnection)
+        if (isIntact) state.written = Math.max(state.written, held + 1)
+        else this.#renew(state)
+        if (!isIntact && !isFlushed) state.epoch++
+        state.serverId = serverId ?? state.serverId
+      })
+      if (isIntact) return
+    }
+  }
+
+  async #run(run: RunScript, id: number, ask: object): Promise<readonly number[]> {
+    try {
+      const reply = await run(this.#script, [`${this.#options.keyPrefix}:troop:node:${id.toString(16)}`], ask)
+      this.#isDenied = false
+      return reply
+    } catch (error) {
+      if (!deniesKey(error)) throw error
+      this.#isDenied = true
+      return run(this.#script, [], ask)
+    }
+  }
+
+  #renew(state: MarkerState): void {
+    state.id = Number.parseInt(systemRandom.hex(6), 16)
+    state.written = 0
+  }
+
+  #change(change: (state: MarkerState) => void): MarkerState {
+    return this.#options.table.changeNumbers(this.#options.name, stateFields, change)
+  }
+}
+
+const stateFields = ['id', 'epoch', 'written', 'serverId', 'expiresAt'] as const

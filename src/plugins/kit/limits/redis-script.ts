@@ -1,0 +1,108 @@
+// The parts that Troop's Redis scripts share. Each script gets its arguments by name, as JSON in `ARGV[1]`.
+import { describeError } from '../../../base/errors.ts'
+import { type CountRequest, type CountResult, correctionSeconds, serialSeconds } from './batch.ts'
+
+/** Returns the numbers that the script returns. It fails as `Session.run` does. */
+export type RunScript = (script: string, keys: readonly string[], ask: object) => Promise<readonly number[]>
+
+/**
+ * @param hasMarkers  false if the server does not let a script use other keys beside a counter's. Then the
+ *   request's `serial` is ignored, and corrections leave no marker.
+ * @throws {ScriptNotRun} only if nothing was counted
+ */
+export type CountInRedis = (
+  run: RunScript,
+  request: CountRequest,
+  hasMarkers: boolean,
+) => Promise<CountResult>
+
+/** Redis does not roll back a script that fails, so the error tells whether it has written anything. */
+const basics = `
+local ask, stage = cjson.decode(ARGV[1]), 'before'
+local function call(command, ...)
+  local reply = redis.pcall(command, ...)
+  if type(reply) == 'table' and reply.err then
+    error(command .. ' failed ' .. stage .. ' the first write: ' .. reply.err, 0)
+  end
+  if command == 'INCRBY' or command == 'HSET' then stage = 'after' end
+  return reply
+end`
+
+/** Starts a script. Its markers need only the commands that its counters need, since an ACL may list them. */
+export const preludes = {
+  strings: `${basics}
+local function readMarker(key) return tonumber(call('GET', key) or 0) end
+local function writeMarker(key, held, number, seconds)
+  call('INCRBY', key, number - held)
+  call('EXPIRE', key, seconds)
+end`,
+  hashes: `${basics}
+local function readMarker(key) return tonumber(call('HMGET', key, 'number')[1] or 0) end
+local function writeMarker(key, held, number, seconds)
+  call('HSET', key, 'number', number)
+  call('PEXPIRE', key, seconds * 1000)
+end`,
+} as const
+
+/**
+ * Returns a script that counts a request at most once. `KEYS` has one key for each of `ask.limits`, and then
+ * those of `markerKeysOf`. The serial is written before the counts, so a failure never lets them rise twice.
+ * @param read   may use `wanted`, `forced`, `floor` (nil if there is none) and `replaces`
+ * @param write  sets `reply`, to which the time of the last correction is appended
+ */
+export function countingScript(prelude: string, read: string, write: string): string {
+  return `${prelude}
+local correctionKey, serialKey = KEYS[#ask.limits + 1], KEYS[#ask.limits + 2]
+local wanted, forced, reply = ask.wanted, ask.forced, {}
+local lastSerial = serialKey and readMarker(serialKey)
+local isRepeated = serialKey and lastSerial >= ask.serial
+if isRepeated then wanted, forced = 0, 0 end
+local correctedAt = correctionKey and readMarker(correctionKey) or 0
+local floor = ask.floor and ask.floor.correctedAt >= correctedAt and ask.floor or nil
+local replaces = floor and floor.correctedAt > correctedAt
+${read}
+if serialKey and not isRepeated then writeMarker(serialKey, lastSerial, ask.serial, ${serialSeconds}) end
+${write}
+if replaces and correctionKey then
+  writeMarker(correctionKey, correctedAt, floor.correctedAt, ${correctionSeconds})
+  correctedAt = floor.correctedAt
+end
+reply[#reply + 1] = correctedAt
+return reply`
+}
+
+/** @param prefix  starts each key, since the ACL of a Redis user can depend on it */
+export function markerKeysOf(prefix: string, { api, identifier, serial }: CountRequest): string[] {
+  const correction = `${prefix}:troop:correction:${api}:${identifier}`
+  return serial ? [correction, `${prefix}:troop:sender:${serial.sender}`] : [correction]
+}
+
+/**
+ * Replies to a script that the server has not started. See
+ * https://redis.io/docs/latest/develop/reference/protocol-spec/#simple-errors
+ */
+const refusals =
+  /^(?:NOPERM|NOAUTH|LOADING|BUSY|OOM|READONLY|MASTERDOWN|MISCONF|NOREPLICAS|MOVED|ASK|TRYAGAIN|CROSSSLOT|CLUSTERDOWN|ERR unknown command)\b/
+
+/** True if an error reply proves that its script has written nothing. */
+export function hasWrittenNothing(reply: unknown): boolean {
+  const text = describeError(reply)
+  return refusals.test(text) || text.includes(' failed before the first write: ') || spansShards(reply)
+}
+
+/** True for the reply of a server that spreads keys over shards, to a script with keys of several shards. */
+export function spansShards(error: unknown): boolean {
+  return /CROSSSLOT|same slot/.test(describeError(error))
+}
+
+/** True if the user's ACL excludes one of the script's keys. */
+export function deniesKey(error: unknown): boolean {
+  return /NOPERM .*access .*key/.test(describeError(error))
+}
+
+/** Returns the command that the user's ACL excludes, or that the server lacks, if that is the error. */
+export function missingCommandOf(error: unknown): string | undefined {
+  const text = describeError(error)
+  if (!/can't run this command|no permissions to run|unknown (?:redis )?command/i.test(text)) return undefined
+  return /(\w+) failed (?:before|after) the first write/.exec(text)?.[1] ?? 'EVAL'
+}

@@ -1,0 +1,105 @@
+// Counts batches on one Redis server. Each request has a script and an outcome of its own.
+import { describeError } from '../../../base/errors.ts'
+import {
+  type CountBatch,
+  type CountFailure,
+  type CountOutcome,
+  type CountRequest,
+  floorFor,
+  lifetimeOf,
+} from './batch.ts'
+import { type RedisConnection, ScriptNotRun, ServerIsReplica, type Session } from './redis-connection.ts'
+import type { RedisMarker } from './redis-marker.ts'
+import { type CountInRedis, deniesKey, type RunScript, spansShards } from './redis-script.ts'
+
+export interface RedisStoreOptions {
+  readonly connection: RedisConnection
+  readonly count: CountInRedis
+  /** Undefined outside of a node, which has no counts to restore. */
+  readonly marker: RedisMarker | undefined
+  /** Called when a batch has shown that the server has lost data. */
+  readonly onLoss: () => void
+}
+
+export class RedisStore {
+  readonly #options: RedisStoreOptions
+  /** The sessions on which the marker has been checked, with true if the last check has succeeded. */
+  readonly #checked = new WeakMap<Session, boolean>()
+  /** False once the server has refused a script because of its markers' keys. */
+  #hasMarkers = true
+
+  constructor(options: RedisStoreOptions) {
+    this.#options = options
+  }
+
+  readonly count: CountBatch = (requests, onLate) => {
+    let isLate = false
+    const onTimeout = (message: string) => {
+      if (!isLate) onLate(requests.map(() => ({ message, isRepeatable: false })))
+      isLate = true
+    }
+    return this.#options.connection
+      .use((session) => this.#countOn(session, (...args) => session.run(...args, onTimeout), requests))
+      .catch((error) => requests.map(() => ({ message: describeError(error), isRepeatable: true })))
+  }
+
+  /**
+   * The marker follows the counts in the same round trip. A new connection checks it first as well, since a
+   * restart or a failover usually ends the connections.
+   * @throws only if nothing was counted
+   */
+  async #countOn(session: Session, run: RunScript, requests: readonly CountRequest[]) {
+    const { marker, onLoss } = this.#options
+    if (!this.#checked.get(session)) await this.#check(session, run, requests)
+    const epoch = marker?.epoch ?? 0
+    const counting = Promise.all(requests.map((request) => this.#countOne(run, request, epoch)))
+    try {
+      await this.#check(session, run, requests)
+      if (epoch === (marker?.epoch ?? 0)) return await counting
+      onLoss()
+      throw new Error('Redis has lost data')
+    } catch (error) {
+      // The results may lack what the server has lost, so they must not decide anything.
+      const failures = (await counting).map((outcome, i): CountFailure => {
+        if ('message' in outcome) return outcome
+        const hasCounted = outcome.granted > 0 || requests[i]?.forced !== 0
+        return this.#failureOf(error, !hasCounted)
+      })
+      if (error instanceof ServerIsReplica && failures.every(({ isRepeatable }) => isRepeatable)) throw error
+      return failures
+    }
+  }
+
+  async #check(session: Session, run: RunScript, requests: readonly CountRequest[]): Promise<void> {
+    const isNew = !this.#checked.has(session)
+    try {
+      await this.#options.marker?.advance(run, isNew, Math.max(...requests.map(lifetimeOf)))
+      this.#checked.set(session, true)
+    } catch (error) {
+      if (!isNew) this.#checked.set(session, false)
+      throw error
+    }
+  }
+
+  async #countOne(run: RunScript, asked: CountRequest, epoch: number): Promise<CountOutcome> {
+    const { count } = this.#options
+    const request = { ...asked, floor: floorFor(asked, epoch) }
+    if (this.#hasMarkers)
+      try {
+        return { ...(await count(run, request, true)), epoch }
+      } catch (error) {
+        if (!spansShards(error) && !deniesKey(error)) return this.#failureOf(error)
+      }
+    try {
+      const result = await count(run, request, false)
+      this.#hasMarkers = false
+      return { ...result, epoch }
+    } catch (error) {
+      return { ...this.#failureOf(error), isNumbered: false }
+    }
+  }
+
+  #failureOf(error: unknown, isRepeatable = error instanceof ScriptNotRun): CountFailure {
+    return { message: describeError(error), isRepeatable, isNumbered: !isRepeatable && this.#hasMarkers }
+  }
+}
