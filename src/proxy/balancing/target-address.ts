@@ -21,6 +21,8 @@ export class TargetAddress implements RingEntry {
   toldAt = Number.NEGATIVE_INFINITY
   /** The value of `Balancer.served` after the last request that this address has served. */
   servedAt = 0
+  /** Its consecutive responses with a status in `proxy.retry_on`. Undefined until it has responded. */
+  failureStreak: number | undefined
 
   constructor({ id, host, address, port, weight, target, memory }: AddressState) {
     this.id = id

@@ -339,7 +339,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #evadesDeadServer(reason: UpstreamFailureReason): boolean {
     const balanced = this.#balanced
     if (balanced?.isTrial) return balanced.hasOtherTarget
-    if (reason === 'status') return false
+    if (reason === 'status') return balanced?.isTargetFailingAlone === true && balanced.hasOtherTarget
     const isUnsent = reason === 'connect-timeout'
     if (balanced) return (isUnsent || balanced.isTargetSilentAlone) && balanced.hasOtherTarget
     // A name may have more addresses, until an attempt returns to one that has failed.
@@ -395,6 +395,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     const balanced = this.#balanced
     const isListed = afterStatuses.size > 0 && afterStatuses.has(status)
     this.onStatus(status)
+    if (afterStatuses.size > 0) balanced?.updateFailureStreak(isListed)
     if (!isListed && !balanced?.failsTrial(status)) return undefined
     if (this.request.hasFallback) return isListed ? new StatusRejected(status) : undefined
     this.#isThrottled ||= status === 429

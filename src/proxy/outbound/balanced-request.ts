@@ -55,6 +55,12 @@ const lookupMs = 250
 /** A stream may never end, so a trial also passes if its response has not failed this long after its head. */
 const trialStreamMs = 2000
 
+/**
+ * Targets with this many failed responses in a row count as equally broken. A healthy target has shorter
+ * streaks, from requests that would fail anywhere.
+ */
+const failureStreakMax = 8
+
 const none: readonly TargetAddress[] = []
 
 export class BalancedRequest {
@@ -145,6 +151,30 @@ export class BalancedRequest {
     return (
       this.#balancer.served > before || (this.#tried.length === 0 && this.#balancer.hasRefugeFrom(target))
     )
+  }
+
+  /** Records whether `proxy.retry_on` lists the status of the target's response. */
+  updateFailureStreak(isListed: boolean): void {
+    const target = this.#judgedTarget
+    if (!target) return
+    // A target that has never succeeded must not look healthier than its peers.
+    const streak = (target.failureStreak ?? failureStreakMax) + 1
+    target.failureStreak = isListed ? Math.min(streak, failureStreakMax) : 0
+  }
+
+  /**
+   * True if three quarters of the other targets that have responded have a shorter failure streak. Standbys
+   * count only for a target that has no peer.
+   */
+  get isTargetFailingAlone(): boolean {
+    const target = this.#judgedTarget
+    const own = target?.failureStreak ?? 0
+    // A request that has failed before may be at fault itself, so it takes a full streak to blame the target.
+    if (!target || (this.#tried.length > 0 && own < failureStreakMax)) return false
+    const available = this.#balancer.addresses.filter((other) => other !== target && other.memory.isAvailable)
+    const peers = available.filter(({ tier }) => tier === target.tier)
+    const streaks = (peers.length > 0 ? peers : available).flatMap(({ failureStreak }) => failureStreak ?? [])
+    return streaks.length > 0 && 4 * streaks.filter((streak) => streak >= own).length <= streaks.length
   }
 
   /** True if a retry finds a target, even if that is one which has failed this request. */

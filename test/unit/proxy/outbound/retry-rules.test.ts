@@ -1,6 +1,7 @@
 // The expected attempts are those of nginx's `proxy_next_upstream`, within the budget for retries.
 import { expect } from 'chai'
 import { retryRules, usualRetryRules } from '../../../../src/proxy/outbound/retry-rules.ts'
+import { seededRandom } from '../../../simulation/chance.ts'
 import { type Server, TimedService, type TimedServiceOptions } from '../../../support/proxy/timed-service.ts'
 
 const healthy = { ms: 10 }
@@ -152,6 +153,52 @@ describe('the rules for retries', () => {
         service.run(1, 19)
       }
       expect(service.results).deep.equal({ 200: 570, 503: 30 })
+    })
+  })
+
+  describe('with eight targets, and an endpoint that fails at all of them', () => {
+    let service: TimedService
+    const attempts = () => service.attempts.reduce((sum, count) => sum + count)
+
+    beforeEach(() => {
+      const server = (route: string) => (route === 'broken' ? { ms: 10, status: 500 } : healthy)
+      const options = { upstream: {}, retryRules: retryRules([...on503, 'http_500']) }
+      service = new TimedService(Array(8).fill(server), options)
+    })
+    afterEach(() => service.monitor.stop())
+
+    /** Sends a fifth of 1,000 requests to the endpoint, and returns how many of the others have failed. */
+    function countFailures(): number {
+      const random = seededRandom(1)
+      const routes = Array.from({ length: 1000 }, () => (random.fraction() < 0.2 ? 'broken' : 'working'))
+      for (const route of routes) {
+        service.send({ route })
+        service.clock.advance(2)
+      }
+      service.clock.advance(1000)
+      return routes.filter((route) => route === 'working').length - (service.results[200] ?? 0)
+    }
+
+    for (const count of [1, 2])
+      it(`fail no other request if ${count} of the targets return 503`, () => {
+        service.run(1, 32)
+        service.servers.fill(unavailable, 0, count)
+        service.run(1, 128)
+        service.results[200] = 0
+        const before = attempts()
+        expect(countFailures()).equal(0)
+        expect(attempts() - before).most(1000 * (1.3 + count / 6))
+      })
+
+    it('return to the budget if the other targets follow a failing one', () => {
+      service.servers[0] = unavailable
+      service.run(10, 500)
+      service.servers.fill(unavailable)
+      service.clock.advance(10_000)
+      const before = attempts()
+      service.run(10, 2000)
+      // Each worker grants free retries until the other targets have a full failure streak too.
+      expect(attempts() - before).most(2000 * 1.2 + 40)
     })
   })
 
