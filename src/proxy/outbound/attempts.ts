@@ -124,7 +124,10 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #statusRetries: StatusRetries | undefined
   /** Runs while a response is held until the budget decides about its retry. */
   #budgetPoll: Timer | undefined
-  /** True after a 429. The server has asked for fewer requests, so retries go only to untried ones. */
+  /**
+   * True after a 429 from one of several servers. It has asked for fewer requests, so retries go only to
+   * untried ones. A single address can hide many servers, so it may be tried again.
+   */
   #isThrottled = false
   /** Undefined if the upstream's host is a plain one. */
   #balanced: BalancedRequest | undefined
@@ -332,6 +335,13 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     return this.#balanced?.untriedTargets ?? this.#attempt?.untriedAddresses ?? 0
   }
 
+  /** True if all attempts have gone to one address and port, and no other is available. */
+  get #hasSingleAddress(): boolean {
+    const { address, port } = this.#current
+    const hasMoved = this.failed?.some((attempt) => attempt.address !== address || attempt.port !== port)
+    return !hasMoved && this.#untriedServers === 0
+  }
+
   /**
    * True if the failure points to one faulty server rather than to an overloaded service, and a retry can go
    * to another server.
@@ -398,7 +408,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     if (afterStatuses.size > 0) balanced?.updateFailureStreak(isListed)
     if (!isListed && !balanced?.failsTrial(status)) return undefined
     if (this.request.hasFallback) return isListed ? new StatusRejected(status) : undefined
-    this.#isThrottled ||= status === 429
+    this.#isThrottled ||= status === 429 && !this.#hasSingleAddress
     return this.#judge(new StatusRejected(status))
   }
 

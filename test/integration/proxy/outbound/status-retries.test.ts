@@ -181,17 +181,25 @@ describe('retries after a status', function () {
     ['target', serveTargets],
     ['address of a name', serveName],
   ] as const)
-    for (const statuses of [[429], [429, 429, 429], [429, 503]])
+    for (const statuses of [
+      [429, 429, 429],
+      [429, 503],
+    ])
       it(`tries each ${kind} once if they return ${statuses.join(', ')}`, async () => {
         await start(statuses)
         await get(1)
         expect(attempts).deep.equal(statuses.map(() => 1))
       })
 
-  it('does not retry a 429 from a service with an IP address', async () => {
-    await serve('127.0.0.1', [429])
-    expect([await get(1), attempts]).deep.equal([{ 429: 1 }, [1]])
-  })
+  for (const [kind, start] of [
+    ['target', serveTargets],
+    ['address of a name', serveName],
+    ['IP address', (behaviors: readonly Behavior[]) => serve('127.0.0.1', behaviors)],
+  ] as const)
+    it(`retries a 429 at the only ${kind}`, async () => {
+      await start([() => (totalAttempts() < 3 ? 429 : 200)])
+      expect([await get(1), attempts]).deep.equal([{ 200: 1 }, [3]])
+    })
 
   for (const count of [1, 3])
     it(`counts a request as one passive failure at each of ${count} targets`, async () => {

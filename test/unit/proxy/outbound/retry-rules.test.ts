@@ -64,6 +64,13 @@ describe('the rules for retries', () => {
       expect(results).deep.equal({ 200: 400 })
     })
 
+  it('keep to the budget if the only address keeps returning 429', () => {
+    const options = { retryRules: retryRules(['http_429']) }
+    const { results, total } = run([{ ms: 10, status: 429 }], options, { ...many, hasTargets: false })
+    expect(results).deep.equal({ 429: 900 })
+    expect(total).within(1000, 900 * 1.2)
+  })
+
   it('do not return to a target after its 429 if the next one is removed meanwhile', async () => {
     const throttled = { ms: 10, status: 429 }
     const options = { upstream: {}, retryRules: retryRules(['error', 'http_429']), workers: 1 }
