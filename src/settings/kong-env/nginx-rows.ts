@@ -157,7 +157,9 @@ function withFollowers(row: Row): Row {
     const outcomes = followers
       .map(wordsOf)
       .map(([name = '', ...values]) => ignoredRow(name.toUpperCase()).translate(values.join(' '), context))
-    return outcomes.find(({ refusal }) => refusal) ?? row.translate(text, context)
+    const outcome = outcomes.find(({ refusal }) => refusal) ?? row.translate(text, context)
+    const warning = outcomes.find(({ warning }) => warning)?.warning
+    return warning ? { warning, ...outcome } : outcome
   }
   return { ...row, translate }
 }
@@ -168,7 +170,10 @@ function sharedDicts(text: string): Outcome {
     const [directive, ...values] = wordsOf(statement)
     return directive === 'lua_shared_dict' ? values.join(' ') : []
   })
-  return { texts: { 'lua.shared_dicts': entries.filter((entry) => sharedDictForm.test(entry)).join(',') } }
+  const valid = entries.filter((entry) => sharedDictForm.test(entry))
+  const texts = { 'lua.shared_dicts': valid.join(',') }
+  if (valid.length === entries.length) return { texts }
+  return { texts, warning: 'is partly ignored: each dictionary needs a name and a size, such as cache 10m' }
 }
 
 const proxyProtocol = translated(['stream_proxy_protocol'], '', (text) =>
@@ -208,8 +213,12 @@ function headerBuffers(text: string): Outcome {
 /** Troop has no timeout of 0, so the shortest one stands for it. */
 function timeout(name: SettingName): Row {
   return translated([name], '', (text) => {
-    const [time = ''] = wordsOf(text)
-    if (/^0+[a-z]*$/.test(time)) return { texts: { [name]: '100ms' } }
-    return { texts: { [name]: durationOf(time) } }
+    // Only `keepalive_timeout` takes a second time, for the `Keep-Alive` header.
+    const [time = '', announced = time] = wordsOf(text)
+    if (/^0+[a-z]*$/.test(time))
+      return { texts: { [name]: '100ms' }, warning: `differs from Kong: ${name} is at least 100ms` }
+    const texts = { [name]: durationOf(time) }
+    if (durationOf(announced) === durationOf(time)) return { texts }
+    return { texts, warning: `differs from Kong: the Keep-Alive header always announces ${name}` }
   })
 }

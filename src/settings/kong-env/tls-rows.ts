@@ -81,9 +81,13 @@ export const tlsRows: Record<string, Row> = {
 /** A list with TLS 1.2 gives no value, so that it does not undo the suite `modern`. */
 function minVersion(text: string): Outcome {
   const versions = wordsOf(text)
-  if (versions.includes('TLSv1.2')) return {}
-  if (versions.includes('TLSv1.3')) return { texts: { ssl_min_version: '1.3' } }
-  return { refusal: { reason: 'lists no version that Troop supports', remedy: 'add TLSv1.2 or TLSv1.3' } }
+  const [has12, has13] = [versions.includes('TLSv1.2'), versions.includes('TLSv1.3')]
+  if (!has12 && !has13)
+    return { refusal: { reason: 'lists no version that Troop supports', remedy: 'add TLSv1.2 or TLSv1.3' } }
+  const outcome = has12 ? {} : { texts: { ssl_min_version: '1.3' } }
+  if (versions.some((version) => /^(?:SSLv[23]|TLSv1(?:\.1)?)$/.test(version)))
+    return { ...outcome, warning: 'differs from Kong: Troop does not support versions before TLS 1.2' }
+  return has13 ? outcome : { warning: 'differs from Kong: Troop always offers TLS 1.3' }
 }
 
 function cipherSuite(text: string): Outcome {

@@ -672,6 +672,22 @@ describe("Kong's variables", () => {
     expect(await faultsOf({ KONG_NGINX_PROXY_PROXY_NEXT_UPSTREAM: 'http_501' })).to.match(/http_502/)
   })
 
+  for (const [directive, complete, partial, lost] of [
+    ['KEEPALIVE_TIMEOUT', '60s 60', '80 60', 'Keep-Alive header'],
+    ['KEEPALIVE_TIMEOUT', '10', '0', 'at least 100ms'],
+    ['SSL_PROTOCOLS', 'TLSv1.2 TLSv1.3', 'TLSv1.1 TLSv1.2 TLSv1.3', 'before TLS 1.2'],
+    ['SSL_PROTOCOLS', 'TLSv1.3', 'TLSv1.2', 'always offers TLS 1.3'],
+    ['LUA_SHARED_DICT', 'a 1m; lua_shared_dict b 2m;', 'a 1m; lua_shared_dict b', 'a name and a size'],
+    ['LUA_SHARED_DICT', 'a 1m; charset utf-8', 'a 1m; charset koi8-r', 'charset=UTF-8'],
+  ] as const)
+    it(`cause a warning if only a part of ${directive}=${partial} applies`, async () => {
+      const name = `KONG_NGINX_HTTP_${directive}`
+      const warningsOf = async (value: string) =>
+        (await load({ [name]: value })).warnings.filter(({ property }) => property === name)
+      expect(await warningsOf(complete)).to.deep.equal([])
+      expect((await warningsOf(partial))[0]?.reason).to.include(lost)
+    })
+
   describe('that guard something', () => {
     const guards: Variables = {
       KONG_ENFORCE_RBAC: 'both',
