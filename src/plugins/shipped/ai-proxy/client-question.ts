@@ -62,12 +62,17 @@ export async function readQuestion(
     : await request.readBody()
   if (Buffer.isBuffer(body) && hasCredentialPart(body, key, credentials))
     throw badPrompt('the API key must not be a part of an upload: send it in a header')
+  const isRenamedCredential = (pair: Pair) =>
+    request.edits?.headers.rename.some(([, to]) => to.toLowerCase() === pair[0]) &&
+    credentials.isCredential(pair)
   return {
     routeType,
     body,
     path: clientPath(request),
     query: queryOf(request).filter(([name]) => passedParameters.test(name)),
-    headers: Object.fromEntries(headersOf(request).filter(([name]) => passedHeaders.test(name))),
+    headers: Object.fromEntries(
+      headersOf(request).filter((pair) => passedHeaders.test(pair[0]) && !isRenamedCredential(pair)),
+    ),
   }
 }
 
@@ -148,12 +153,39 @@ function withKeys(auth: Provider['auth'], keys: ReadonlyMap<unknown, string>): P
 }
 
 function transformedHeaders(request: TypedRequest, credentials: GatewayCredentials): Pair[] {
-  const written = Map.groupBy(transformed(request.edits?.headers, credentials), ([name]) =>
+  const edits = request.edits?.headers
+  if (!edits) return []
+  const renamed = renamedHeaders(request, edits, credentials)
+  // `add` does not apply to a header that a rename has created.
+  const add = edits.add.filter(([name]) => !renamed.some(([to]) => to === name.toLowerCase()))
+  const written = Map.groupBy([...renamed, ...transformed({ ...edits, add }, credentials)], ([name]) =>
     name.toLowerCase(),
   )
   return [...written]
     .filter(([name]) => request.headers.has(name) && !passedHeaders.test(name) && !framing.test(name))
     .map(([name, pairs]) => [name, [...new Set(pairs.map(([, value]) => value))].join(', ')])
+}
+
+/**
+ * Returns the client's headers that request-transformer has renamed, except possible credentials. Values are
+ * compared with those that the client sent, so a header that a plugin has set does not pass.
+ */
+function renamedHeaders(
+  { incoming, headers }: TypedRequest,
+  { rename }: WrittenPairs,
+  credentials: GatewayCredentials,
+): Pair[] {
+  const sent = rename.flatMap(([name]) => incoming.headers.all(name).map((value): Pair => [name, value]))
+  const mayPass = (value: string) => {
+    const sources = sent.filter((pair) => pair[1] === value)
+    return sources.length > 0 && sources.every((pair) => credentials.isUnchecked(pair))
+  }
+  return rename.flatMap(([, to]) =>
+    headers
+      .all(to)
+      .filter(mayPass)
+      .map((value): Pair => [to.toLowerCase(), value]),
+  )
 }
 
 /** Returns the values of request-transformer, except those into which a template has copied a credential. */

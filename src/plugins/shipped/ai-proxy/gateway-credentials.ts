@@ -82,6 +82,14 @@ export class GatewayCredentials {
     return this.#unforwarded.some(([, value]) => value === pair[1]) && !this.isCredential(pair)
   }
 
+  /** True if no plugin or route could have checked this header of the client, so it may pass renamed. */
+  isUnchecked(pair: Pair): boolean {
+    const { headers, expression } = this.#request.route ?? {}
+    const inExpression = String(expression ?? '').match(/(?<=http\.headers\.)\w+/g) ?? []
+    const isMatched = isAmong(pair[0], [...Object.keys(headers ?? {}), ...inExpression])
+    return !this.hasCustomCode && !isMatched && !this.isCredential(pair)
+  }
+
   /** Judges a value of request-transformer. A client must not remove a constant by sending it as its key. */
   isCopied(value: string): boolean {
     if (!this.#quotesCredential(value)) return false

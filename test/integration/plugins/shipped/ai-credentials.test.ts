@@ -396,6 +396,70 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     expect(await extrasFor(null, { headers: { apikey: 'strict' } })).deep.equal({ 'x-guardrail': 'strict' })
   })
 
+  describe('with headers that request-transformer renames', () => {
+    const renaming = (...headers: string[]) => ({ 'request-transformer': { rename: { headers } } })
+    const tenant = { 'x-tenant': 'blue' }
+
+    it('do not include other headers, which the first provider gets as a service would', async () => {
+      const extrasWith = async (edits: JsonObject, headers: Record<string, string>) => {
+        const rename = { headers: ['X-Team:X-Group', 'x-group:X-Tenant'] }
+        await use({ 'key-auth': {}, 'request-transformer': { rename, ...edits } })
+        return extrasFor(null, { headers: { apikey: 'ann', ...headers } })
+      }
+      const team = { 'x-team': 'blue', x_tenant: 'red' }
+      const other = { headers: ['X-Tenant:other'] }
+      expect(await extrasWith({}, team)).deep.equal(tenant)
+      expect(await extrasWith({}, { 'x-tenant': 'red', x_team: 'red' })).deep.equal({})
+      expect(await extrasWith({ add: other }, team)).deep.equal(tenant)
+      expect(await extrasWith({ add: other }, {})).deep.equal({ 'x-tenant': 'other' })
+      expect(await extrasWith({ replace: other }, team)).deep.equal({ 'x-tenant': 'other' })
+      expect(await extrasWith({ append: other }, team)).deep.equal({ 'x-tenant': 'blue, other' })
+    })
+
+    it("include the client's own key", async () => {
+      await use({ 'basic-auth': {}, ...renaming('x-provider-key:authorization') })
+      const headers = { authorization: basic('ann', 'ann') }
+      await expectNoExtras({ headers })
+      for (const auth of openAuths)
+        expect(
+          await extrasFor(auth, { headers: { ...headers, 'x-provider-key': own.authorization } }),
+        ).deep.equal(own)
+    })
+
+    for (const name of ['key-auth', 'basic-auth', 'jwt'])
+      it(`stay in the gateway with ${name}, under any new name`, async () => {
+        const { headers = {} } = samples[name]?.callers[0] ?? {}
+        const [[header, value]] = Object.entries(headers) as [[string, string]]
+        for (const to of ['x-moved', 'x_moved', 'x-api-key', 'idempotency-key', 'openai-project']) {
+          const renames = renaming(`${header}:${to}`, 'x-copy:x-other', 'x-team:x-tenant')
+          await use({ [name]: { anonymous: 'guest' }, ...renames })
+          for (const sent of [value, `${value}x`])
+            expect(
+              await extrasFor(null, { headers: { [header]: sent, 'x-copy': sent, 'x-team': 'blue' } }),
+              to,
+            ).deep.equal(tenant)
+        }
+      })
+
+    it('stay in the gateway if their name is spelled with underscores', async () => {
+      const keyAuth = { key_names: ['gate_key'], anonymous: 'guest' }
+      await use({ 'key-auth': keyAuth, ...renaming('gate-key:x-one', 'gate_key:x-two') })
+      for (const name of ['gate-key', 'gate_key'])
+        for (const key of ['ann', 'mistyped']) await expectNoExtras({ headers: { [name]: key } })
+    })
+
+    it('stay in the gateway if an authentication plugin has set them', async () => {
+      await use({ 'key-auth': {}, ...renaming('x-consumer-username:x-user') })
+      await expectNoExtras({ headers: { apikey: 'ann', 'x-consumer-username': 'bob' } })
+    })
+
+    it('stay in the gateway if custom code could have checked them', async () => {
+      const renames = renaming('authorization:x-api-key', 'x_token:x-moved')
+      await use({ 'pre-function': { access: [luaCheck] }, ...renames })
+      await expectNoExtras({ headers: { authorization: 'Bearer gateway-key', x_token: 'other-key' } })
+    })
+  })
+
   it('are redacted in errors if custom code has set them', async () => {
     await use({ 'typescript-token': {} })
     await at.plugin.configure({ route_type: 'llm/v1/chat', model: at.first.fieldsFor('one').model })

@@ -84,6 +84,17 @@ describe("a request's credentials for the gateway", () => {
     ).to.deep.equal([false, false])
   })
 
+  it('include a renamed header that the route matches, or that custom code could have read', () => {
+    const isUnchecked = (route: object | null, steps = [keyAuth]) =>
+      credentialsOf(steps, {}, { route }).isUnchecked(['X-Team', 'blue'])
+    const others = [null, { headers: { a: ['blue'] } }, { expression: 'http.headers.x_team_id == "blue"' }]
+    const matching = [{ headers: { 'x-team': ['blue'] } }, { expression: 'http.headers.x_team == "blue"' }]
+    for (const route of others) expect(isUnchecked(route)).to.equal(true)
+    for (const route of matching) expect(isUnchecked(route)).to.equal(false)
+    expect(isUnchecked(null, [custom])).to.equal(false)
+    expect(isUnchecked(null, [shipped('key-auth', { key_names: ['x_team'] })])).to.equal(false)
+  })
+
   it('include the query, but not other headers, beside forward-auth', () => {
     const pairs: Pair[] = [
       ['key', 'in-query'],
