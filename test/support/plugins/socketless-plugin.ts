@@ -9,9 +9,10 @@ import type { PluginResponse } from '../../../src/plugins/api/response.ts'
 import type { NodeHost, ShippedPlugin, TypedRequest } from '../../../src/plugins/api/shipped.ts'
 import { Headers } from '../../../src/proxy/http/headers.ts'
 import { completeConfig } from '../../../src/proxy/pipeline/stored-config.ts'
+import { captureLines, type Line } from '../../../src/testing/captured-lines.ts'
 import { ScriptedCatalog } from '../../../src/testing/scripted-catalog.ts'
 import { ManualClock } from '../base/manual-clock.ts'
-import { collect } from '../proxy/gateway.ts'
+import { testCounters } from '../limits/counters.ts'
 import { route } from '../proxy/models.ts'
 import { CatalogWriter } from './writer.ts'
 
@@ -51,16 +52,16 @@ export class MemoryHost {
   readonly random = systemRandom
   readonly writer = new CatalogWriter()
   readonly catalog = new ScriptedCatalog({ patch: () => {} } as never)
-  readonly lines: { sentence: string; fields: LogFields }[] = []
-  readonly logger = collect(this.lines)
+  readonly counters = testCounters()
+  readonly lines: Line[] = []
+  readonly logger = captureLines((line) => this.lines.push(line))
   readonly tables: Table[] = []
 
   constructor() {
     this.writer.catalog = this.catalog
-    this.clock.advance(2_000_000)
   }
 
-  /** It lacks the services that authentication plugins do not use, such as counters. */
+  /** It lacks the services that authentication plugins do not use, such as the response cache. */
   get forPlugins(): NodeHost {
     return this as unknown as NodeHost
   }
@@ -74,52 +75,91 @@ export class MemoryHost {
 export class SocketlessPlugin extends MemoryHost {
   readonly #plugin: ShippedPlugin
   readonly #phases: Phases
-  #config: JsonObject = {}
+  config: JsonObject = {}
+  /** The last refusal that `outcomeOf` has seen. */
+  refusal: Refusal | undefined
 
-  constructor(plugin: ShippedPlugin) {
+  /** @param host  replaces services of the host */
+  constructor(plugin: ShippedPlugin, host: Partial<NodeHost> = {}) {
     super()
     this.#plugin = plugin
-    this.#phases = plugin.open(this.forPlugins)
+    this.#phases = plugin.open({ ...this.forPlugins, ...host })
   }
 
   /** @throws {Error} as the Admin API refuses it */
-  async configure(config: JsonObject): Promise<void> {
-    this.#config = completeConfig(this.#plugin, await route.complete(this.#plugin.name, config))
+  async configure(config: JsonObject = {}): Promise<void> {
+    this.config = completeConfig(this.#plugin, await route.complete(this.#plugin.name, config))
   }
 
   addConsumer(username: string | null, more: Row = {}): Row {
-    const consumer = { id: this.random.uuid(), username, custom_id: null, ...more }
-    this.catalog.put('gateway_consumers', consumer)
-    return consumer
+    return this.add('consumers', { username, custom_id: null, ...more })
+  }
+
+  add(entity: string, given: Row): Row & { readonly id: string } {
+    const row = { id: this.random.uuid(), ...given }
+    this.catalog.put(`gateway_${entity}`, row)
+    return row
   }
 
   async send(sent: Sent = {}): Promise<Outcome> {
     const request = pluginRequest(sent)
     const reasons: unknown[][] = []
-    const tools = {
-      catalog: this.catalog.view(),
-      plugin: { id: 'plugin' },
-      once: (_name: string, run: () => unknown) => run(),
-      explain: sent.isExplained ? (...reason: unknown[]) => void reasons.push(reason) : undefined,
-    }
-    const answer = await this.#access(request, sent, tools as unknown as AccessTools).catch((error) => {
+    const tools = sent.isExplained ? { explain: (...reason: unknown[]) => void reasons.push(reason) } : {}
+    const answer = await this.#access(request, tools, sent).catch((error) => {
       if (error instanceof Refusal) return error.answer
       throw error
     })
     const headers = Headers.from(Object.entries(answer?.headers ?? {}).flat())
     if (!sent.isExplained)
-      this.#phases.headers?.({ headers } as unknown as PluginResponse, this.#config, request)
+      this.#phases.headers?.({ headers } as unknown as PluginResponse, this.config, request)
     const body = answer?.body as JsonObject | undefined
     return { status: answer?.status ?? 'passes', body, headers, request, reasons }
+  }
+
+  /** Resolves with the consumer's username, with `passed` if there is none, or with status and message. */
+  async outcomeOf(request: TypedRequest, tools: Partial<AccessTools> = {}): Promise<string> {
+    try {
+      await this.#access(request, tools)
+      return String(request.consumer?.username ?? 'passed')
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error
+      this.refusal = error
+      const { status, body } = error.answer
+      return `${status} ${(body as JsonObject).message ?? JSON.stringify(body)}`
+    }
+  }
+
+  /** @param headers  names and values in turn */
+  outcomeWith(...headers: readonly string[]): Promise<string> {
+    return this.outcomeOf(requestWith(headers))
+  }
+
+  /** Resolves with the outcome, followed by the plugin's notes for `troop explain`. */
+  async explain(request: TypedRequest): Promise<string[]> {
+    const notes: string[] = []
+    const outcome = await this.outcomeOf(request, {
+      explain: (...words) => void notes.push(words.join(': ')),
+    })
+    return [outcome, ...notes]
   }
 
   async stop(): Promise<void> {
     await this.#phases.stop?.()
   }
 
-  async #access(request: TypedRequest, sent: Sent, tools: AccessTools): Promise<PluginAnswer | undefined> {
+  async #access(
+    request: TypedRequest,
+    given: Partial<AccessTools>,
+    sent: Sent = {},
+  ): Promise<PluginAnswer | undefined> {
+    const tools = {
+      catalog: this.catalog.view(),
+      plugin: { id: 'plugin' },
+      once: (_name: string, run: () => unknown) => run(),
+      ...given,
+    } as unknown as AccessTools
     sent.before?.(request)
-    const answer = await this.#phases.access?.(request, this.#config, tools)
+    const answer = await this.#phases.access?.(request, this.config, tools)
     if (answer) return answer
     sent.after?.(request)
     await request.afterAccess?.()
@@ -151,6 +191,17 @@ export function pluginRequest(sent: Sent = {}): TypedRequest {
       body = Buffer.from(bytes)
     },
   } as unknown as TypedRequest
+}
+
+/** Returns a `pluginRequest` with exactly these headers, and with the given members replaced. */
+export function requestWith(
+  headers: readonly string[] = [],
+  members: object = {},
+  incoming: object = {},
+): TypedRequest {
+  const request = pluginRequest()
+  const sent = { ...request.incoming, headers: Headers.from([...headers]), ...incoming }
+  return Object.assign(request, { incoming: sent, headers: Headers.from([...headers]) }, members)
 }
 
 /** Returns the header with which a browser sends the cookies of these responses back. */

@@ -1,16 +1,16 @@
 import { expect } from 'chai'
 import type { JsonObject, Row } from '../../../../src/base/json.ts'
 import { acl } from '../../../../src/plugins/shipped/acl/acl.ts'
-import { BarePlugin, bareRequest } from '../../../support/plugins/bare-plugin.ts'
+import { requestWith, SocketlessPlugin } from '../../../support/plugins/socketless-plugin.ts'
 
 describe('the groups of acl', () => {
   const denied = '403 You cannot consume this service'
   const credential = { id: 'key' }
-  let plugin: BarePlugin
+  let plugin: SocketlessPlugin
   let consumer: Row
 
   beforeEach(() => {
-    plugin = new BarePlugin(acl)
+    plugin = new SocketlessPlugin(acl)
     const ann = plugin.add('consumers', { username: 'ann' })
     for (const group of ['a', 'b']) plugin.add('acls', { consumer: ann.id, group })
     consumer = ann
@@ -26,14 +26,14 @@ describe('the groups of acl', () => {
   for (const [config, ...expected] of explanations)
     it(`explain the decision for ${JSON.stringify(config)}`, async () => {
       await plugin.configure(config)
-      expect(await plugin.explain(bareRequest([], { consumer, credential }))).deep.equal(expected)
+      expect(await plugin.explain(requestWith([], { consumer, credential }))).deep.equal(expected)
     })
 
   it('explain the decision for a row, written with SQL, that lists no groups', async () => {
     await plugin.configure({ deny: ['a'] })
     for (const deny of [null, []]) {
       plugin.config = { ...plugin.config, deny }
-      expect(await plugin.explain(bareRequest([], { consumer, credential }))).deep.equal([
+      expect(await plugin.explain(requestWith([], { consumer, credential }))).deep.equal([
         'ann',
         'it lists no groups',
       ])
@@ -43,13 +43,13 @@ describe('the groups of acl', () => {
   it('are not looked up for a consumer whose id is not a UUID', async () => {
     await plugin.configure({ allow: ['a'] })
     plugin.catalog.away()
-    const request = bareRequest([], { consumer: { id: 'made-up' }, credential })
+    const request = requestWith([], { consumer: { id: 'made-up' }, credential })
     expect(await plugin.explain(request)).deep.equal([denied, 'it allows the group a; made-up is not in it'])
   })
 
   it('make an anonymous consumer get 403 if it has any', async () => {
     await plugin.configure({ allow: ['x'] })
-    expect(await plugin.outcomeOf(bareRequest([], { consumer }))).equal(denied)
+    expect(await plugin.outcomeOf(requestWith([], { consumer }))).equal(denied)
   })
 
   it('replace the group headers that earlier plugins have set, except the groups of a session', async () => {
@@ -67,7 +67,7 @@ describe('the groups of acl', () => {
     ]
     for (const [hide_groups_header, caller, headers] of cases) {
       await plugin.configure({ deny: ['x'], hide_groups_header })
-      const request = bareRequest(earlier, { credential, ...caller })
+      const request = requestWith(earlier, { credential, ...caller })
       await plugin.outcomeOf(request)
       expect({ ...request.headers.toObject() }).deep.equal(headers)
     }

@@ -5,7 +5,7 @@ import { basicAuth } from '../../../../src/plugins/shipped/basic-auth/basic-auth
 import { basicauthCredentials } from '../../../../src/plugins/shipped/basic-auth/basicauth-credentials.ts'
 import { noWriter } from '../../../../src/testing/in-process-proxy.ts'
 import { basic, cheapHash, oldHash } from '../../../support/model/passwords.ts'
-import { BarePlugin, bareRequest } from '../../../support/plugins/bare-plugin.ts'
+import { requestWith, SocketlessPlugin } from '../../../support/plugins/socketless-plugin.ts'
 
 describe('credentials of basic-auth', () => {
   const consumer = '00000000-0000-4000-8000-000000000001'
@@ -32,24 +32,26 @@ describe('credentials of basic-auth', () => {
 
   it('keep their SHA-1 in troop explain, and lose it by the time the plugin stops after a login @slow', async () => {
     let updates = 0
-    const plugin = new BarePlugin(basicAuth, { writer: { ...noWriter, update: async () => ++updates > 0 } })
+    const plugin = new SocketlessPlugin(basicAuth, {
+      writer: { ...noWriter, update: async () => ++updates > 0 },
+    })
     await plugin.configure()
     plugin.add('consumers', { id: consumer, username: 'ann' })
     plugin.add('basicauth_credentials', { consumer, username: 'u', password: digest })
     const login = ['Authorization', basic('u', 'right')]
-    expect(await plugin.explain(bareRequest(login))).deep.equal(['ann'])
+    expect(await plugin.explain(requestWith(login))).deep.equal(['ann'])
     await plugin.stop()
-    expect([updates, await plugin.send(...login)]).deep.equal([0, 'ann'])
+    expect([updates, await plugin.outcomeWith(...login)]).deep.equal([0, 'ann'])
     await plugin.stop()
     expect(updates).equal(1)
   })
 
   it('never accept a vault reference as the password', async () => {
-    const plugin = new BarePlugin(basicAuth)
+    const plugin = new SocketlessPlugin(basicAuth)
     const reference = '{vault://env/password}'
     await plugin.configure()
     plugin.add('consumers', { id: consumer })
     plugin.add('basicauth_credentials', { consumer, username: 'u', password: cheapHash(reference) })
-    expect(await plugin.send('Authorization', basic('u', reference))).equal('401 Unauthorized')
+    expect(await plugin.outcomeWith('Authorization', basic('u', reference))).equal('401 Unauthorized')
   })
 })

@@ -2,7 +2,7 @@ import { createHmac } from 'node:crypto'
 import { expect } from 'chai'
 import { hmacAuth } from '../../../../src/plugins/shipped/hmac-auth/hmac-auth.ts'
 import { isSignature, parseSignature } from '../../../../src/plugins/shipped/hmac-auth/signature.ts'
-import { BarePlugin, bareRequest } from '../../../support/plugins/bare-plugin.ts'
+import { requestWith, SocketlessPlugin } from '../../../support/plugins/socketless-plugin.ts'
 
 const unverifiable = '401 HMAC signature cannot be verified'
 const noDate = `${unverifiable}, a valid date or x-date header is required for HMAC Authentication`
@@ -12,11 +12,11 @@ const dateAt = (seconds: number) => new Date(nowMs + seconds * 1000).toUTCString
 const date = dateAt(0)
 
 describe('signatures of hmac-auth', () => {
-  let plugin: BarePlugin
+  let plugin: SocketlessPlugin
   let consumer: string
 
   beforeEach(async () => {
-    plugin = new BarePlugin(hmacAuth)
+    plugin = new SocketlessPlugin(hmacAuth)
     plugin.clock.advance(nowMs)
     await plugin.configure()
     consumer = plugin.add('consumers', { username: 'bob' }).id
@@ -38,38 +38,41 @@ describe('signatures of hmac-auth', () => {
     ] as const) {
       await plugin.configure({ clock_skew, algorithms: null, enforce_headers: null })
       const dates = [-limit - 1, -limit, limit, limit + 1].map(dateAt)
-      const outcomes = dates.map((date) => plugin.send('Date', date, ...signing('date', `date: ${date}`)))
+      const outcomes = dates.map((date) =>
+        plugin.outcomeWith('Date', date, ...signing('date', `date: ${date}`)),
+      )
       expect(await Promise.all(outcomes)).deep.equal([noDate, 'bob', 'bob', noDate])
     }
   })
 
   it('need one recent date, even if they cover none', async () => {
     const signature = signing('a', 'a:')
-    for (const name of ['Date', 'X-Date']) expect(await plugin.send(name, date, ...signature)).equal('bob')
+    for (const name of ['Date', 'X-Date'])
+      expect(await plugin.outcomeWith(name, date, ...signature)).equal('bob')
     for (const dates of [[], ['Date', dateAt(-301)], ['Date', 'now'], ['Date', date, 'Date', date]])
-      expect(await plugin.send(...dates, ...signature), String(dates)).equal(noDate)
-    expect(await plugin.send('Authorization', 'hmac')).equal(noDate)
+      expect(await plugin.outcomeWith(...dates, ...signature), String(dates)).equal(noDate)
+    expect(await plugin.outcomeWith('Authorization', 'hmac')).equal(noDate)
   })
 
   it('count only the dates that they cover, in any case', async () => {
     const old = dateAt(-301)
     const dates = ['X-Date', date, 'Date', old]
-    expect(await plugin.send(...dates, ...signing('Date', `Date: ${old}`))).equal(noDate)
-    expect(await plugin.send(...dates, ...signing('date x-date', `date: ${old}\nx-date: ${date}`))).equal(
-      'bob',
-    )
+    expect(await plugin.outcomeWith(...dates, ...signing('Date', `Date: ${old}`))).equal(noDate)
+    expect(
+      await plugin.outcomeWith(...dates, ...signing('date x-date', `date: ${old}\nx-date: ${date}`)),
+    ).equal('bob')
   })
 
   it('are never valid for an unknown user or a credential without a secret', async () => {
     plugin.add('hmacauth_credentials', { consumer, username: 'empty', secret: '' })
     for (const username of ['empty', 'unknown'])
-      expect(await plugin.send('Date', date, ...signing('a', 'a:', username, ''))).equal(unverifiable)
+      expect(await plugin.outcomeWith('Date', date, ...signing('a', 'a:', username, ''))).equal(unverifiable)
   })
 
   it('cover the request line in any HTTP version, and its target as the client sent it', async () => {
     const outcomeOf = (line: string) =>
       plugin.outcomeOf(
-        bareRequest(['Date', date, ...signing('request-line', line)], {}, { target: '/%C3%A9%41' }),
+        requestWith(['Date', date, ...signing('request-line', line)], {}, { target: '/%C3%A9%41' }),
       )
     for (const version of ['1.0', '1.1', '2', '2.0'])
       expect(await outcomeOf(`GET /%C3%A9%41 HTTP/${version}`), version).equal('bob')
@@ -85,15 +88,15 @@ describe('signatures of hmac-auth', () => {
         ['X-A', ...absent].join(' '),
         ['X-A: 1, 2', ...absent.map((name) => `${name}:`)].join('\n'),
       )
-      expect(await plugin.send('Date', date, 'x-a', '1', 'x-a', '2', ...signature)).equal('bob')
-      expect(await plugin.send('Date', date, 'x-a', '1', ...signature)).equal(mismatch)
+      expect(await plugin.outcomeWith('Date', date, 'x-a', '1', 'x-a', '2', ...signature)).equal('bob')
+      expect(await plugin.outcomeWith('Date', date, 'x-a', '1', ...signature)).equal(mismatch)
     }
   })
 
   it('identify their credential to the service, and reach it unless they are hidden', async () => {
     for (const hide_credentials of [false, true]) {
       await plugin.configure({ hide_credentials })
-      const request = bareRequest(['Date', date, ...signing('a', 'a:')])
+      const request = requestWith(['Date', date, ...signing('a', 'a:')])
       await plugin.outcomeOf(request)
       expect([
         request.headers.get('x-credential-identifier'),

@@ -2,15 +2,15 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { jwt } from '../../../../src/plugins/shipped/jwt/jwt.ts'
-import { BarePlugin, bareRequest } from '../../../support/plugins/bare-plugin.ts'
+import { requestWith, SocketlessPlugin } from '../../../support/plugins/socketless-plugin.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
 
 describe('the access phase of jwt', () => {
-  let plugin: BarePlugin
+  let plugin: SocketlessPlugin
   let consumer: string
 
   beforeEach(async () => {
-    plugin = new BarePlugin(jwt)
+    plugin = new SocketlessPlugin(jwt)
     plugin.clock.advance(100_000)
     await plugin.configure()
     consumer = plugin.add('consumers', { username: 'bob' }).id
@@ -19,7 +19,7 @@ describe('the access phase of jwt', () => {
 
   const addSecret = (key: string, secret: string | null) =>
     plugin.add('jwt_secrets', { consumer, key, secret, algorithm: 'HS256' })
-  const send = (token: string) => plugin.send('Authorization', `Bearer ${token}`)
+  const send = (token: string) => plugin.outcomeWith('Authorization', `Bearer ${token}`)
   const tokenOf = (claims: JsonObject) => signedToken({ iss: 'bobs', ...claims }, 'secret')
   const good = tokenOf({})
 
@@ -37,7 +37,7 @@ describe('the access phase of jwt', () => {
 
   it('accepts a token of any type, and passes its key to the service and its text to later plugins', async () => {
     const token = signedToken({ iss: 'bobs' }, 'secret', { alg: 'HS256', typ: 'own' })
-    const request = bareRequest([], { query: `?jwt=&jwt=${token}` })
+    const request = requestWith([], { query: `?jwt=&jwt=${token}` })
     expect(await plugin.outcomeOf(request)).equal('bob')
     expect(request).include({ callerToken: token, verifiedJwt: token })
     expect(request.headers.get('x-credential-identifier')).equal('bobs')
@@ -45,7 +45,7 @@ describe('the access phase of jwt', () => {
 
   it('looks in no place whose list is null, and takes iss if key_claim_name is null', async () => {
     const everywhere = () =>
-      bareRequest(['Authorization', `Bearer ${good}`, 'Cookie', `jwt=${good}`], { query: `?jwt=${good}` })
+      requestWith(['Authorization', `Bearer ${good}`, 'Cookie', `jwt=${good}`], { query: `?jwt=${good}` })
     const nowhere = { uri_param_names: null, cookie_names: null, header_names: null, key_claim_name: null }
     await plugin.configure(nowhere)
     expect(await plugin.outcomeOf(everywhere())).equal('401 Unauthorized')

@@ -2,26 +2,26 @@ import { expect } from 'chai'
 import { toStored } from '../../../../src/model/stored.ts'
 import { keyAuth } from '../../../../src/plugins/shipped/key-auth/key-auth.ts'
 import { keyauthCredentials } from '../../../../src/plugins/shipped/key-auth/keyauth-credentials.ts'
-import { BarePlugin, bareRequest } from '../../../support/plugins/bare-plugin.ts'
+import { requestWith, SocketlessPlugin } from '../../../support/plugins/socketless-plugin.ts'
 
 describe('the keys of key-auth', () => {
   const [unknown, missing] = ['401 Unauthorized', '401 No API key found in request']
   const reference = '{vault://env/key}'
-  let plugin: BarePlugin
+  let plugin: SocketlessPlugin
 
   beforeEach(() => {
-    plugin = new BarePlugin(keyAuth)
+    plugin = new SocketlessPlugin(keyAuth)
     const consumer = plugin.add('consumers', { username: 'bob' }).id
     for (const key of ['right', reference]) plugin.add('keyauth_credentials', { consumer, key })
   })
 
   it('can follow Bearer at the start of Authorization, and nowhere else', async () => {
     await plugin.configure({ key_names: ['apikey', 'AUTHORIZATION'] })
-    expect(await plugin.send('Authorization', 'bearer \t right')).equal('bob')
-    expect(await plugin.send('Authorization', 'x Bearer right')).equal(unknown)
-    expect(await plugin.send('apikey', 'Bearer right')).equal(unknown)
+    expect(await plugin.outcomeWith('Authorization', 'bearer \t right')).equal('bob')
+    expect(await plugin.outcomeWith('Authorization', 'x Bearer right')).equal(unknown)
+    expect(await plugin.outcomeWith('apikey', 'Bearer right')).equal(unknown)
     await plugin.configure()
-    expect(await plugin.send('apikey', 'Bearer right', 'Authorization', 'Bearer right')).equal(unknown)
+    expect(await plugin.outcomeWith('apikey', 'Bearer right', 'Authorization', 'Bearer right')).equal(unknown)
   })
 
   it('are valid for the ttl with which they were written', async () => {
@@ -32,19 +32,19 @@ describe('the keys of key-auth', () => {
       toStored(keyauthCredentials, { id, consumer: { id }, key: 'brief', ttl: 1 }, 0),
     )
     plugin.clock.advance(999)
-    expect(await plugin.send('apikey', 'brief')).equal('ann')
+    expect(await plugin.outcomeWith('apikey', 'brief')).equal('ann')
     plugin.clock.advance(1)
-    expect(await plugin.send('apikey', 'brief')).equal(unknown)
+    expect(await plugin.outcomeWith('apikey', 'brief')).equal(unknown)
   })
 
   it('are never a vault reference, even if an older version has stored one', async () => {
     await plugin.configure()
-    expect(await plugin.send('apikey', reference)).equal(unknown)
+    expect(await plugin.outcomeWith('apikey', reference)).equal(unknown)
   })
 
   it('are in no header of any spelling without key_in_header', async () => {
     await plugin.configure({ key_names: ['api_key'], key_in_header: false })
-    expect(await plugin.send('Api-Key', 'right', 'api_key', 'right')).equal(missing)
+    expect(await plugin.outcomeWith('Api-Key', 'right', 'api_key', 'right')).equal(missing)
   })
 
   it('need no body if a header has the first name, unless they must be hidden in the body too', async () => {
@@ -52,7 +52,7 @@ describe('the keys of key-auth', () => {
     const outcomeWith = (name: string) =>
       plugin
         .outcomeOf(
-          bareRequest([name, 'right', 'Content-Type', 'application/json', 'Content-Length', '2'], {
+          requestWith([name, 'right', 'Content-Type', 'application/json', 'Content-Length', '2'], {
             readBody,
           }),
         )
@@ -72,7 +72,7 @@ describe('the keys of key-auth', () => {
       ['right', [false, true]],
       ['wrong', [true, false]],
     ] as const) {
-      const request = bareRequest([
+      const request = requestWith([
         'apikey',
         key,
         'X-Anonymous-Consumer',
@@ -90,12 +90,12 @@ describe('the keys of key-auth', () => {
   it('identify nobody once their consumer is gone', async () => {
     await plugin.configure()
     plugin.catalog.remove('gateway_consumers', () => true)
-    expect(await plugin.send('apikey', 'right')).equal(unknown)
+    expect(await plugin.outcomeWith('apikey', 'right')).equal(unknown)
   })
 
   it('cause no log line in troop explain if the anonymous consumer does not exist', async () => {
     await plugin.configure({ anonymous: 'nobody' })
-    expect([await plugin.explain(bareRequest()), plugin.lines]).deep.equal([
+    expect([await plugin.explain(requestWith()), plugin.lines]).deep.equal([
       ['500 An unexpected error occurred'],
       [],
     ])

@@ -3,8 +3,8 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { findCredential } from '../../../../src/plugins/kit/auth/authorization.ts'
 import { ldapAuth } from '../../../../src/plugins/shipped/ldap-auth/ldap-auth.ts'
-import { BarePlugin, bareRequest } from '../../../support/plugins/bare-plugin.ts'
 import { MockDirectory } from '../../../support/plugins/mock-directory.ts'
+import { requestWith, SocketlessPlugin } from '../../../support/plugins/socketless-plugin.ts'
 import { until } from '../../../support/wait.ts'
 
 const refused = '401 Unauthorized'
@@ -15,7 +15,7 @@ const header = (pair: string, scheme = 'ldap') => ['Authorization', `${scheme} $
 describe('the access phase of ldap-auth', () => {
   let resources: AsyncDisposableStack
   let directory: MockDirectory
-  let plugin: BarePlugin
+  let plugin: SocketlessPlugin
 
   beforeEach(async () => {
     resources = new AsyncDisposableStack()
@@ -27,7 +27,7 @@ describe('the access phase of ldap-auth', () => {
   const startDirectory = async (hasTls = false) =>
     resources.adopt(await new MockDirectory(hasTls).start(), (made) => made.stop())
   const open = () => {
-    plugin = resources.adopt(new BarePlugin(ldapAuth), (made) => made.stop())
+    plugin = resources.adopt(new SocketlessPlugin(ldapAuth), (made) => made.stop())
     return configure()
   }
   const configure = (config: JsonObject = {}) =>
@@ -38,11 +38,11 @@ describe('the access phase of ldap-auth', () => {
       attribute: 'uid',
       ...config,
     })
-  const logIn = (pair = 'ann:right') => plugin.send(...header(pair))
+  const logIn = (pair = 'ann:right') => plugin.outcomeWith(...header(pair))
   const logInMany = (count: number) => Array.from({ length: count }, (_, i) => logIn(`user${i}:right`))
 
   it('binds as the entry of the user, and passes the name to the service', async () => {
-    const request = bareRequest(header('a,b:right'))
+    const request = requestWith(header('a,b:right'))
     expect(await plugin.outcomeOf(request)).equal('passed')
     expect(request.headers.toObject())
       .include({ 'x-credential-identifier': 'a,b' })
@@ -64,14 +64,14 @@ describe('the access phase of ldap-auth', () => {
       `ldap ${pair}!`,
       'ldap',
     ])
-      expect(await plugin.send('Authorization', value), value).equal(refused)
-    expect([await logIn('ann:'), await logIn(':right'), await plugin.send()]).deep.equal([
+      expect(await plugin.outcomeWith('Authorization', value), value).equal(refused)
+    expect([await logIn('ann:'), await logIn(':right'), await plugin.outcomeWith()]).deep.equal([
       refused,
       refused,
       refused,
     ])
     expect(directory.binds).deep.equal([])
-    expect(await plugin.send('Proxy-Authorization', `  LDAP \t ${pair}  `)).equal('passed')
+    expect(await plugin.outcomeWith('Proxy-Authorization', `  LDAP \t ${pair}  `)).equal('passed')
   })
 
   it('challenges with header_type, and with LDAP by default', async () => {
@@ -81,9 +81,9 @@ describe('the access phase of ldap-auth', () => {
       ['Basic', 'Basic'],
     ] as const) {
       await configure({ header_type })
-      expect(await plugin.send()).equal(refused)
+      expect(await plugin.outcomeWith()).equal(refused)
       expect(plugin.refusal?.answer.headers).deep.equal({ 'WWW-Authenticate': challenge })
-      expect(await plugin.send(...header('ann:right', challenge.toLowerCase()))).equal('passed')
+      expect(await plugin.outcomeWith(...header('ann:right', challenge.toLowerCase()))).equal('passed')
     }
     expect(await logIn()).equal(refused)
   })
@@ -92,7 +92,7 @@ describe('the access phase of ldap-auth', () => {
     plugin.add('consumers', { username: 'guest' })
     await configure({ hide_credentials: true, anonymous: 'guest', header_type: 'Basic' })
     const value = ` BASIC\t${base64('ann:wrong')}`
-    const request = bareRequest([
+    const request = requestWith([
       'Proxy-Authorization',
       value,
       'Authorization',
@@ -111,13 +111,13 @@ describe('the access phase of ldap-auth', () => {
       return null
     })
     expect(seen).deep.equal([value])
-    const right = bareRequest(header('ann:right', 'basic'))
+    const right = requestWith(header('ann:right', 'basic'))
     expect([await plugin.outcomeOf(right), right.headers.has('authorization')]).deep.equal(['passed', false])
   })
 
   it('gives one id to all spellings of a name that directories treat as equal', async () => {
     const idOf = async (name: string) => {
-      const request = bareRequest(header(`${name}:right`))
+      const request = requestWith(header(`${name}:right`))
       await plugin.outcomeOf(request)
       return request.credential?.id
     }
@@ -282,7 +282,7 @@ describe('the access phase of ldap-auth', () => {
       directory.held = []
       const others = logInMany(16)
       const client = new AbortController()
-      const left = plugin.outcomeOf(bareRequest(header('ann:right'), { abortSignal: client.signal }))
+      const left = plugin.outcomeOf(requestWith(header('ann:right'), { abortSignal: client.signal }))
       client.abort()
       const next = logIn()
       expect(await left).equal('503 The client has left')

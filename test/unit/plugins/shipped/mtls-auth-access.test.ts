@@ -18,7 +18,7 @@ import {
   respondersAt,
   statement,
 } from '../../../support/network/built-certificates.ts'
-import { BarePlugin, bareRequest } from '../../../support/plugins/bare-plugin.ts'
+import { requestWith, SocketlessPlugin } from '../../../support/plugins/socketless-plugin.ts'
 
 const missing = '401 No required TLS certificate was sent'
 const failed = '401 TLS certificate failed verification'
@@ -33,12 +33,12 @@ function connectionOf(...presented: Built[]) {
 }
 
 const requestOn = (connection: object, more = {}, fields: string[] = []) =>
-  bareRequest(fields, more, { connection, encrypted: true })
+  requestWith(fields, more, { connection, encrypted: true })
 
 describe('the access phase of mtls-auth', () => {
   let root: Built
   let alice: Built
-  let plugin: BarePlugin
+  let plugin: SocketlessPlugin
   let authorities: Map<string, Row>
   let aliceId: string
 
@@ -49,7 +49,7 @@ describe('the access phase of mtls-auth', () => {
   beforeEach(async () => {
     authorities = new Map()
     trust(rootId, root)
-    plugin = new BarePlugin(mtlsAuth, { caCertificate: (id) => authorities.get(id) ?? null })
+    plugin = new SocketlessPlugin(mtlsAuth, { caCertificate: (id) => authorities.get(id) ?? null })
     plugin.clock.advance(builtAtMs)
     aliceId = plugin.add('consumers', { username: 'alice' }).id
     await configure()
@@ -199,7 +199,7 @@ describe('the access phase of mtls-auth', () => {
     const closed = () => requestOn({ destroyed: true })
     expect(await plugin.explain(closed())).deep.equal(['passed', 'the connection has closed: unknown'])
     expect(await plugin.outcomeOf(closed())).equal(missing)
-    for (const request of [requestOn(connectionOf()), bareRequest()])
+    for (const request of [requestOn(connectionOf()), requestWith()])
       expect(String(await plugin.explain(request))).include(
         `${missing},this request has no client certificate`,
       )

@@ -53,6 +53,7 @@ describe('a request to oauth2', () => {
 
   beforeEach(async () => {
     plugin = new SocketlessPlugin(oauth2)
+    plugin.clock.advance(2_000_000)
     addClient(app)
     addClient({ client_id: 'phone', client_type: 'public' })
     await configure()

@@ -33,6 +33,7 @@ describe('a request to an OpenID plugin', () => {
     beforeEach(async () => {
       issuer = await new ScriptedIssuer().start()
       plugin = new SocketlessPlugin(shipped)
+      plugin.clock.advance(2_000_000)
     })
     afterEach(async () => {
       await plugin.stop()

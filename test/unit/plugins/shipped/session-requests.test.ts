@@ -374,6 +374,7 @@ describe('the rows of the session plugin', () => {
 
   beforeEach(() => {
     host = new MemoryHost()
+    host.clock.advance(2_000_000)
     rows = new SessionRows(host.forPlugins)
   })
 

@@ -10,7 +10,7 @@ import {
 } from '../../../../src/plugins/api/shipped.ts'
 import { PluginFailed } from '../../../../src/proxy/http/errors.ts'
 import { PluginChains } from '../../../../src/proxy/pipeline/plugin-chains.ts'
-import { bareHost } from '../../../support/plugins/bare-plugin.ts'
+import { MemoryHost } from '../../../support/plugins/socketless-plugin.ts'
 
 const nothing = () => undefined
 
@@ -29,7 +29,7 @@ function shipped(
 
 const rowOf = (name: string, config: JsonObject = {}): Row => ({ id: 'id', name, config })
 const open = (plugins: ShippedPlugin[], host: Partial<NodeHost> = {}) =>
-  new PluginChains(plugins, { ...bareHost(), ...host })
+  new PluginChains(plugins, { ...new MemoryHost().forPlugins, ...host })
 const stepsOf = (...plugins: ShippedPlugin[]) =>
   open(plugins).makeChain(plugins.map(({ name }) => rowOf(name)).toReversed()).steps
 const orderOf = (...plugins: ShippedPlugin[]) =>
@@ -181,7 +181,12 @@ describe('PluginChains', () => {
       const [kept, replacement] = [noting('kept'), noting('changed')]
       const shared = open([kept, noting('changed')])
       calls = []
-      const chains = new PluginChains([kept, replacement, noting('new')], bareHost(), undefined, shared)
+      const chains = new PluginChains(
+        [kept, replacement, noting('new')],
+        new MemoryHost().forPlugins,
+        undefined,
+        shared,
+      )
       await chains.stop()
       expect(calls).deep.equal(['open changed', 'open new', 'stop changed', 'stop new'])
       expect([chains.pluginNamed('changed'), chains.pluginNamed('absent')]).ordered.members([

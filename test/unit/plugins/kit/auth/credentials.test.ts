@@ -29,7 +29,7 @@ import { headerValue, identifyOwner } from '../../../../../src/plugins/kit/auth/
 import { KeyedDigest } from '../../../../../src/plugins/kit/auth/keyed-digest.ts'
 import { withSharedSecret } from '../../../../../src/plugins/kit/auth/shared-secret.ts'
 import { ScriptedCatalog } from '../../../../../src/testing/scripted-catalog.ts'
-import { bareRequest } from '../../../../support/plugins/bare-plugin.ts'
+import { requestWith } from '../../../../support/plugins/socketless-plugin.ts'
 
 describe('credentials in a request', () => {
   it('are found after Basic, beside a repeated header name or a bearer token', () => {
@@ -93,7 +93,7 @@ describe('credentials in a request', () => {
       ['Bearer u, Bearer t', false, false],
     ]
     for (const [value, ...isFound] of cases) {
-      const request = bareRequest(['Authorization', value])
+      const request = requestWith(['Authorization', value])
       const found = [bearerTokens(request), bearerTokens(request, 'authorization', afterOtherText)]
       expect(found, value).deep.equal(isFound.map((is) => (is ? ['t'] : [])))
     }
@@ -101,7 +101,7 @@ describe('credentials in a request', () => {
 
   it('come from Proxy-Authorization first, where a wrong password is final', () => {
     const find = (proxy: string, own: string) =>
-      findCredential(bareRequest(['Authorization', own, 'Proxy-Authorization', proxy]), false, (id) =>
+      findCredential(requestWith(['Authorization', own, 'Proxy-Authorization', proxy]), false, (id) =>
         id === 'unknown' ? null : id !== 'wrong' && { id },
       )
     expect([find('a', 'b'), find('unknown', 'b'), find('wrong', 'b'), find('unknown', 'unknown')]).deep.equal(
@@ -110,7 +110,7 @@ describe('credentials in a request', () => {
   })
 
   it('are hidden with their whole header if one of its values is a credential', () => {
-    const request = bareRequest([
+    const request = requestWith([
       'Authorization',
       'other',
       'Authorization',
@@ -128,7 +128,7 @@ describe('credentials in a request', () => {
 
   it('are needed in a preflight whose method a plugin has changed, or has made', () => {
     const isExempt = (sent: string, method: string) =>
-      staysPreflight(bareRequest([], { method }, { method: sent }))
+      staysPreflight(requestWith([], { method }, { method: sent }))
     expect([
       isExempt('OPTIONS', 'OPTIONS'),
       isExempt('OPTIONS', 'GET'),
@@ -176,7 +176,7 @@ describe('the identity of a caller', () => {
     catalog.put('gateway_consumers', { id, username: 'of routes', custom_id: '7' })
     catalog.put('consumers', { id, username: 'of APIs' })
     const headersFor = (credential: JsonObject) => {
-      const request = bareRequest(['X-Consumer-Custom-ID', 'forged'])
+      const request = requestWith(['X-Consumer-Custom-ID', 'forged'])
       identifyOwner(
         request,
         { id: 'c', username: 'u', ...credential },
@@ -201,7 +201,7 @@ describe('the identity of a caller', () => {
   })
 
   it('has the stored row of a credential only until a plugin replaces that credential', () => {
-    const request = bareRequest([], { credential: { id: 'a' } })
+    const request = requestWith([], { credential: { id: 'a' } })
     const origin = { credential: { id: 'a', key: 'k' }, table: aclTable }
     expect(originOfCredential(request)).equal(undefined)
     noteAccepted(request, origin)
@@ -236,7 +236,7 @@ describe('the identity of a caller', () => {
   })
 
   it("replaces the client's claim headers, except Authorization", () => {
-    const { headers } = bareRequest(['Authorization', 'a', 'X_User', 'b', 'XUser', 'c'])
+    const { headers } = requestWith(['Authorization', 'a', 'X_User', 'b', 'XUser', 'c'])
     removeForgeries(headers, ['AUTHORIZATION', 'X-User'])
     expect(Object.keys(headers.toObject())).deep.equal(['authorization', 'xuser'])
   })
