@@ -281,11 +281,11 @@ export class CountSender {
     }
     const requests = batch.map(requestOf)
     void count(requests, onLate)
-      .catch((error) =>
-        batch.map((): CountOutcome => ({ message: describeError(error), isRepeatable: false })),
+      .catch((error): readonly CountOutcome[] =>
+        batch.map(() => ({ message: describeError(error), isRepeatable: false })),
       )
       .then((outcomes) => {
-        const failures = outcomes.filter((outcome): outcome is CountFailure => 'message' in outcome)
+        const failures = outcomes.filter((outcome) => 'message' in outcome)
         this.#isFailing = failures.some(({ isRepeatable, isNumbered }) => isRepeatable || isNumbered)
         if (failures.every(({ isRepeatable }) => isRepeatable)) this.#serials.release(sender)
         for (const [i, entry] of batch.entries()) {
