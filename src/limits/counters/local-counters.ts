@@ -58,8 +58,8 @@ const sized = {
 } as const
 
 /**
- * An entry for a `KnownRecord` has these words; the times and the epoch take two each. Its counts fill the annex
- * and continue at `counts`, and its weight is in `sized.sum`.
+ * An entry for a `KnownRecord` has these words; the times and the epoch take two each. Its counts fill the
+ * annex and continue at `counts`, and its weight is in `sized.sum`.
  */
 const known = { ended: 3, at: 4, correctedAt: 6, epoch: 8, counts: 10 } as const
 const knownCounts = 3 * periods.length

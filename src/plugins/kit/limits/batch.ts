@@ -55,7 +55,8 @@ export interface Floor {
   readonly epoch: number
   /**
    * The last correction that the counts include, in ms since 1970, or 0. If the store has the same time, it
-   * raises the counter to them. If it has an earlier one, they replace the counter. Otherwise they are outdated.
+   * raises the counter to them. If it has an earlier one, they replace the counter. Otherwise they are
+   * outdated.
    */
   readonly correctedAt: number
 }
