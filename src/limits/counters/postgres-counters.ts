@@ -8,7 +8,7 @@ import { type CountRequest, type CountResult, floorFor } from '../../plugins/kit
 import { windowsTable } from '../../plugins/kit/limits/window-batch.ts'
 import type { CountAll } from './counter-queue.ts'
 import { correctionMarkerOf, restoreCounts } from './postgres-floors.ts'
-import { PostgresMarker, withoutRepeats } from './postgres-marker.ts'
+import { PostgresMarker, withoutCopies, withoutRepeats } from './postgres-marker.ts'
 
 /** Result for each request, see migrations/gateway/0030_dated_counts.ts. */
 interface CountedRow {
@@ -32,7 +32,7 @@ export function postgresCounters(database: Database): CountAll {
     // Behind a pooler, a connection can outlast its server. So the statement itself checks the markers.
     for (let attempts = 0; attempts < attemptsMax; attempts++) {
       const epoch = marker.epoch ?? (await marker.readEpoch(connection))
-      const requests = attempts === 0 ? asked : await withoutRepeats(connection, asked)
+      const requests = attempts === 0 ? withoutCopies(asked) : await withoutRepeats(connection, asked)
       const lost = requests.filter((request) => floorFor(request, epoch))
       await restoreCounts(connection, lost)
       const results = await count(connection, requests, marker, epoch).catch((error) => {

@@ -55,11 +55,25 @@ export async function withoutRepeats(
   const names = requests.flatMap(({ serial }) => (serial ? senderMarkerOf(serial.sender) : []))
   const { rows } = await sql<{ name: string; number: number }>`
     select name, number from counter_markers where name = any(${names})`.execute(db)
-  const last = new Map(rows.map(({ name, number }) => [name, number]))
+  return withoutCopies(requests, new Map(rows.map(({ name, number }) => [name, number])))
+}
+
+/**
+ * Turns a request into a read if it repeats an earlier one of `requests`. That happens if a data plane
+ * reconnects while its first call still waits on the control plane.
+ * @param last  the last counted number by marker; it is updated
+ */
+export function withoutCopies(
+  requests: readonly CountRequest[],
+  last = new Map<string, number>(),
+): CountRequest[] {
   return requests.map((request) => {
     const { serial } = request
-    const isRepeated = serial && serial.number <= (last.get(senderMarkerOf(serial.sender)) ?? 0)
-    return isRepeated ? { ...request, wanted: 0, forced: 0, serial: undefined } : request
+    if (!serial) return request
+    const name = senderMarkerOf(serial.sender)
+    if (serial.number <= (last.get(name) ?? 0)) return { ...request, wanted: 0, forced: 0, serial: undefined }
+    last.set(name, serial.number)
+    return request
   })
 }
 

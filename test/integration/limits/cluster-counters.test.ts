@@ -114,6 +114,16 @@ describe('cluster counters on Postgres', () => {
       return expectRaising(async (request) => (await count([request]))[0] as CountResult, shape)
     })
 
+  it('counts a request once if its repetition joins the same statement', async () => {
+    const counter = { ...askFor({}), limits: [null, null, null, null, null, 9] }
+    const serial = { sender: 'data plane', number: 1 }
+    const results = await postgresCounters(database)([
+      { ...counter, serial, wanted: 2, forced: 0 },
+      { ...counter, serial, wanted: 0, forced: 2 },
+    ])
+    expect(results.map(({ used }) => used[5])).deep.equal([2, 2])
+  })
+
   describe('the epoch', () => {
     const read = { ...askFor({}), limits: [null, null, null, null, null, 9], wanted: 0, forced: 0 }
     const epochOf = async (count: CountAll) => (await count([read]))[0]?.epoch
