@@ -36,8 +36,9 @@ const epochFunction = `
   $create$, current_schema()); end $do$`
 
 /**
- * Sets each marker to `next`, if the epoch is `known` and each marker lies between `lowest` and `highest`.
- * Otherwise it changes no number and returns false. A missing marker is 0.
+ * Raises each marker to `next`, if the epoch is `known` and each marker lies between `lowest` and `highest`.
+ * Otherwise it changes no number and returns false. A missing marker is 0. A statement that its node has
+ * abandoned can arrive after later ones, and a lower marker would look like a loss.
  */
 const advanceFunction = `
   do $do$ begin execute format($create$
@@ -53,9 +54,10 @@ const advanceFunction = `
       select from jsonb_to_recordset(markers) as body (name text, lowest bigint, highest bigint)
       where (select number not between lowest and highest from counter_markers held where held.name = body.name)
     ) then return false; end if;
-    insert into counter_markers select name, next, now() + seconds * interval '1 second'
+    insert into counter_markers as held select name, next, now() + seconds * interval '1 second'
     from jsonb_to_recordset(markers) as body (name text, next bigint, seconds int)
-    on conflict (name) do update set number = excluded.number, expires_at = excluded.expires_at;
+    on conflict (name) do update
+    set number = greatest(held.number, excluded.number), expires_at = excluded.expires_at;
     return true;
   end $advance$
   $create$, current_schema()); end $do$`

@@ -9,7 +9,7 @@ import { type CountRequest, correctionSeconds, serialSeconds } from '../../plugi
 const statementsPerRead = 100_000
 
 export class PostgresMarker {
-  readonly #name = `node ${systemRandom.hex(8)}`
+  readonly #id = systemRandom.hex(8)
   #epoch: number | undefined
   /** The last number that Postgres has confirmed in that epoch. */
   #written = 0
@@ -17,6 +17,11 @@ export class PostgresMarker {
   /** Changes when Postgres has lost data. Undefined if it must be read. */
   get epoch(): number | undefined {
     return this.#written % statementsPerRead === 0 ? undefined : this.#epoch
+  }
+
+  /** A marker never falls, so each epoch has its own. */
+  get #name(): string {
+    return `node ${this.#id} ${this.#epoch}`
   }
 
   async readEpoch(db: Kysely<Tables>): Promise<number> {

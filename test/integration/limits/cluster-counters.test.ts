@@ -11,6 +11,7 @@ import { Sweeper } from '../../../src/features/upkeep/sweeper.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { type CountAll, CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
 import { postgresCounters } from '../../../src/limits/counters/postgres-counters.ts'
+import { PostgresMarker } from '../../../src/limits/counters/postgres-marker.ts'
 import { entitiesOf } from '../../../src/node/host/plugins.ts'
 import { type AgentClient, createAgentClient } from '../../../src/node/workers/agent-client.ts'
 import type { Tally } from '../../../src/plugins/api/host.ts'
@@ -133,6 +134,19 @@ describe('cluster counters on Postgres', () => {
       const first = await epochOf(count)
       await test.query('truncate ratelimiting_metrics')
       expect([await epochOf(count), await epochOf(postgresCounters(database))]).deep.equal([first, first])
+    })
+
+    it('stays after an abandoned statement has arrived late', async () => {
+      const marker = new PostgresMarker()
+      const first = await marker.readEpoch(database.primary)
+      const statement = () => sql`select ${marker.advance([])}`
+      const abandoned = statement()
+      for (let i = 0; i < 3; i++) {
+        await statement().execute(database.primary)
+        marker.confirm()
+      }
+      await abandoned.execute(database.primary)
+      expect(await marker.readEpoch(database.primary)).equal(first)
     })
 
     for (const [loss, statement] of [
