@@ -35,6 +35,12 @@ import type { StoreClock } from './store-clock.ts'
 /** Requests per batch. Further ones wait for the next batch. */
 const batchSizeMax = 200
 
+/**
+ * While the store fails, each call has a batch of its own. It takes along at most this many unconfirmed
+ * requests, at about 20 µs each. More wait for the next attempt to pay, or until a batch has succeeded.
+ */
+const outageResendsMax = 10
+
 /** Time between attempts to pay a store that fails. Until one succeeds, other nodes grant too much. */
 const retryMs = 1000
 
@@ -189,7 +195,8 @@ export class CountSender {
       for (const call of calls) call.state = 'sent'
       this.#awaited += calls.size
     }
-    this.#send([...this.#takeUnconfirmed(), ...batch], () => this.#sendCalls())
+    const resends = !this.#isFailing || this.#serials.size <= outageResendsMax
+    this.#send([...(resends ? this.#takeUnconfirmed() : []), ...batch], () => this.#sendCalls())
   }
 
   #pay(): void {

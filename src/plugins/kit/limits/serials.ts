@@ -6,7 +6,7 @@
 import { systemRandom } from '../../../base/random.ts'
 import { type Serial, serialSeconds } from './batch.ts'
 
-/** Requests that wait to be sent again. They all join the next batch. */
+/** Requests that wait to be sent again. They all join one batch. */
 const unconfirmedMax = 1000
 
 /** The store must still have the sender's number when a request arrives again. */

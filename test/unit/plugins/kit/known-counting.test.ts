@@ -10,6 +10,7 @@ import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-coun
 import { withKnownCounts } from '../../../../src/plugins/kit/limits/known-counting.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { ModelStore } from '../../../support/limits/model-store.ts'
+import { until } from '../../../support/wait.ts'
 
 describe("a node's known counts", () => {
   const ask = { table: 'table', api: 'api', identifier: 'ada', limits: { second: 2 } }
@@ -84,6 +85,26 @@ describe("a node's known counts", () => {
         expect(await passedOf(2, () => take(workerOf(buffer)))).equal(0)
       })
     })
+
+  it('do not resend many counts with each request of an outage', async () => {
+    const sizes: number[] = []
+    let hasRecovered = false
+    const { counting } = workerOf(undefined, async (requests, onLate) => {
+      const isFirst = sizes.push(requests.length) === 1
+      if (hasRecovered) return count(requests, onLate)
+      return requests.map(() => ({ message: 'away', isRepeatable: !isFirst, isNumbered: isFirst }))
+    })
+    for (let i = 0; i < 20; i++) counting.add({ ...quota, identifier: `${i}` }, 1)
+    await until(() => sizes.length > 0)
+    await counting.read(quota)
+    await counting.read(quota)
+    expect(sizes.at(-1)).equal(1)
+
+    hasRecovered = true
+    await counting.read(quota)
+    await counting.read(quota)
+    expect(await worker.counting.read({ ...quota, identifier: '19' })).include({ hour: 1 })
+  })
 
   it('stay apart from the count of policy local', () => {
     worker.counting.add(ask, 1)
