@@ -330,6 +330,20 @@ describe('policy redis', () => {
     await expectRaising((request) => countWindowsInRedis('ratelimit')(run, request, true), 'sizes')
   })
 
+  it('passes numbers to commands as text, since Redis 7.2.4 turns round ones into exponents', async () => {
+    const strict = `local real = redis
+      local redis = {pcall = function(...)
+        for _, value in ipairs({...}) do assert(type(value) == 'string', 'got a number') end
+        return real.pcall(...)
+      end}`
+    const run: RunScript = (script, keys, ask) =>
+      redis.eval(strict + script, keys.length, ...keys, JSON.stringify(ask)) as never
+    const limits = [null, null, null, null, 1e10, null]
+    const request = { table: 'table', api: 'api', identifier: 'ada', limits, wanted: 0, forced: 5e9 }
+    await countPeriodsInRedis('quota', () => 'quota:ada', clock)(run, request, true)
+    expect(await redis.get('quota:ada')).equal('5000000000')
+  })
+
   it('counts the usage that upstreams report to response-ratelimiting, in the keys of Kong', async () => {
     const [row] = await add('response-ratelimiting', { limits: { video: { hour: 5 } } })
     const key = `response-ratelimit:${row?.route}:${nowhere}:127.0.0.1:${hourStart}:video:hour`

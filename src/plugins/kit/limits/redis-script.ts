@@ -16,11 +16,19 @@ export type CountInRedis = (
   hasMarkers: boolean,
 ) => Promise<CountResult>
 
-/** Redis does not roll back a script that fails, so the error tells whether it has written anything. */
+/**
+ * Redis does not roll back a script that fails, so the error tells whether it has written anything. Numbers
+ * are formatted here, since Redis 7.2.0 to 7.2.4 would pass 100000000 as 1e+8, which INCRBY rejects
+ * (https://github.com/redis/redis/pull/13115).
+ */
 const basics = `
 local ask, stage = cjson.decode(ARGV[1]), 'before'
 local function call(command, ...)
-  local reply = redis.pcall(command, ...)
+  local values = {...}
+  for i, value in ipairs(values) do
+    if type(value) == 'number' then values[i] = string.format('%.17g', value) end
+  end
+  local reply = redis.pcall(command, unpack(values))
   if type(reply) == 'table' and reply.err then
     error(command .. ' failed ' .. stage .. ' the first write: ' .. reply.err, 0)
   end
