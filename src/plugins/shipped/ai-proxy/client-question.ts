@@ -62,18 +62,32 @@ export async function readQuestion(
     : await request.readBody()
   if (Buffer.isBuffer(body) && hasCredentialPart(body, key, credentials))
     throw badPrompt('the API key must not be a part of an upload: send it in a header')
-  const isRenamedCredential = (pair: Pair) =>
-    request.edits?.headers.rename.some(([, to]) => to.toLowerCase() === pair[0]) &&
-    credentials.isCredential(pair)
   return {
     routeType,
     body,
     path: clientPath(request),
     query: queryOf(request).filter(([name]) => passedParameters.test(name)),
     headers: Object.fromEntries(
-      headersOf(request).filter((pair) => passedHeaders.test(pair[0]) && !isRenamedCredential(pair)),
+      headersOf(request).filter(
+        (pair) => passedHeaders.test(pair[0]) && !isRenamedCredential(request, pair, credentials),
+      ),
     ),
   }
+}
+
+/** True if request-transformer has moved a possible credential into this header. */
+function isRenamedCredential(
+  { edits, incoming }: TypedRequest,
+  pair: Pair,
+  credentials: GatewayCredentials,
+): boolean {
+  const rename = edits?.headers.rename ?? []
+  if (!rename.some(([, to]) => to.toLowerCase() === pair[0])) return false
+  const isMovedFrom = (name: string) =>
+    incoming.headers
+      .all(name)
+      .some((value) => pair[1].includes(value) && !credentials.isUnchecked([name, value]))
+  return credentials.isCredential(pair) || rename.some(([name]) => isMovedFrom(name))
 }
 
 function hasCredentialPart(
@@ -96,8 +110,12 @@ export async function forFirstProvider(
   // A client can send its gateway key under the wrong name, so an authenticated route needs `allow_override`.
   const takesOwnKey = !credentials.hasCustomCode && (auth?.allow_override || !credentials.hasAuthentication)
   const isOwnKey = (pair: Pair) => takesOwnKey && isKey(pair[0]) && credentials.isClientsOwn(pair)
+  const namesAccount = (pair: Pair) =>
+    accountHeaders.test(pair[0]) &&
+    !credentials.isCredential(pair) &&
+    !isRenamedCredential(request, pair, credentials)
   const headers = [
-    ...headersOf(request).filter((pair) => accountHeaders.test(pair[0]) && !credentials.isCredential(pair)),
+    ...headersOf(request).filter(namesAccount),
     ...headersOf(request).filter(isOwnKey),
     ...transformedHeaders(request, credentials),
     ...credentials.setByCustomCode(headersOf, isKey).filter(([name]) => isKey(name)),

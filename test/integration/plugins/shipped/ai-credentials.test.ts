@@ -454,9 +454,11 @@ describe('the credentials of a request to ai-proxy @slow', () => {
     })
 
     it('stay in the gateway if custom code could have checked them', async () => {
-      const renames = renaming('authorization:x-api-key', 'x_token:x-moved')
-      await use({ 'pre-function': { access: [luaCheck] }, ...renames })
-      await expectNoExtras({ headers: { authorization: 'Bearer gateway-key', x_token: 'other-key' } })
+      for (const to of ['x-moved', 'idempotency-key', 'openai-project']) {
+        const renames = renaming('authorization:x-api-key', `x_token:${to}`)
+        await use({ 'pre-function': { access: [luaCheck] }, ...renames })
+        await expectNoExtras({ headers: { authorization: 'Bearer gateway-key', x_token: 'other-key' } })
+      }
     })
   })
 
