@@ -26,6 +26,7 @@ export const countRequest = z.object({
   forced: z.number(),
   floor: floor.optional(),
   serial: z.object({ sender: z.string().max(64), number: z.int().positive() }).optional(),
+  marker: z.object({ name: z.string().max(255), epoch: z.int(), number: z.int() }).optional(),
 })
 
 type WireRequest = z.output<typeof countRequest>

@@ -18,6 +18,7 @@ import type { EventPages } from '../event-log/event-pages.ts'
 import type { PrunableLog } from '../event-log/log-pruner.ts'
 import type { CountAll } from '../limits/counters/counter-queue.ts'
 import type { Table } from '../model/tables/define.ts'
+import type { NodeMarker } from '../plugins/kit/limits/batch.ts'
 import type { Arguments } from './calls.ts'
 import { decodeResult, encodeRequest } from './count-call.ts'
 import type { RemoteCalls } from './remote-calls.ts'
@@ -185,8 +186,15 @@ export function remoteNotes(calls: Calls): Notes {
   }
 }
 
+/** The first request of each call shows the control plane up to where Postgres must have the counts. */
 export function remoteCounters(calls: Calls): CountAll {
-  return async (requests) => (await calls.call('count', [requests.map(encodeRequest)])).map(decodeResult)
+  let marker: NodeMarker = { name: '', epoch: 0, number: 0 }
+  return async (requests) => {
+    const sent = requests.map((request, i) => encodeRequest(i === 0 ? { ...request, marker } : request))
+    const results = (await calls.call('count', [sent])).map(decodeResult)
+    marker = results[0]?.marker ?? marker
+    return results
+  }
 }
 
 /**

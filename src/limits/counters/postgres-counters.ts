@@ -29,6 +29,7 @@ const attemptsMax = 3
 export function postgresCounters(database: Database): CountAll {
   const marker = new PostgresMarker()
   const countOn = async (connection: Kysely<Tables>, asked: readonly CountRequest[]) => {
+    await marker.checkOthers(connection, asked)
     // Behind a pooler, a connection can outlast its server. So the statement itself checks the markers.
     for (let attempts = 0; attempts < attemptsMax; attempts++) {
       const epoch = marker.epoch ?? (await marker.readEpoch(connection))
@@ -79,7 +80,8 @@ async function count(
   const results = new Array<CountResult>(requests.length)
   for (const { part, place, granted, used_now: used, left_ms: leftMs, now_ms: now, corrected_at } of rows) {
     const number = groups[part]?.[1][place]?.number as number
-    results[number] = { granted, used, leftMs, now, epoch, correctedAt: corrected_at ?? 0 }
+    const result = { granted, used, leftMs, now, epoch, correctedAt: corrected_at ?? 0 }
+    results[number] = requests[number]?.marker ? { ...result, marker: marker.current } : result
   }
   return results
 }

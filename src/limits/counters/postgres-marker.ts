@@ -3,7 +3,12 @@
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import { systemRandom } from '../../base/random.ts'
 import type { Tables } from '../../datastore/postgres/tables.ts'
-import { type CountRequest, correctionSeconds, serialSeconds } from '../../plugins/kit/limits/batch.ts'
+import {
+  type CountRequest,
+  correctionSeconds,
+  type NodeMarker,
+  serialSeconds,
+} from '../../plugins/kit/limits/batch.ts'
 
 /** Reading the epoch also deletes expired markers, so it is repeated after this many statements. */
 const statementsPerRead = 100_000
@@ -20,23 +25,27 @@ export class PostgresMarker {
   }
 
   /** A marker never falls, so each epoch has its own. */
-  get #name(): string {
-    return `node ${this.#id} ${this.#epoch}`
+  get current(): NodeMarker {
+    return { name: `node ${this.#id} ${this.#epoch}`, epoch: this.#epoch ?? 0, number: this.#written }
   }
 
   async readEpoch(db: Kysely<Tables>): Promise<number> {
-    const { rows } = await sql<{ epoch: number }>`
-      select counter_epoch(${this.#epoch ?? null}, ${this.#name}, ${this.#written}) as epoch`.execute(db)
-    const epoch = rows[0]?.epoch as number
+    const epoch = await epochAfter(db, this.current)
     if (epoch !== this.#epoch) this.#written = 0
     this.#epoch = epoch
     return epoch
   }
 
+  /** Begins a new epoch if Postgres has lost what another control plane has written for a data plane. */
+  async checkOthers(db: Kysely<Tables>, requests: readonly CountRequest[]): Promise<void> {
+    for (const { marker } of requests)
+      if (marker?.number && marker.name !== this.current.name) await epochAfter(db, marker)
+  }
+
   /** Returns an expression that is true if the markers were as expected. Call `confirm` after that. */
   advance(requests: readonly CountRequest[]): RawBuilder<boolean> {
     const written = this.#written
-    const own = { name: this.#name, lowest: written, next: written + 1 }
+    const own = { name: this.current.name, lowest: written, next: written + 1 }
     const serials = requests.flatMap(({ serial }) => serial ?? [])
     const senders = [...Map.groupBy(serials, ({ sender }) => sender)].map(([sender, same]) => {
       const numbers = same.map(({ number }) => number)
@@ -50,6 +59,12 @@ export class PostgresMarker {
   confirm(): void {
     this.#written++
   }
+}
+
+/** Returns the epoch, which is a new one if `marker` shows a loss. */
+async function epochAfter(db: Kysely<Tables>, { name, epoch, number }: NodeMarker): Promise<number> {
+  const query = sql<{ epoch: number }>`select counter_epoch(${epoch || null}, ${name}, ${number}) as epoch`
+  return (await query.execute(db)).rows[0]?.epoch as number
 }
 
 /** Turns the requests that Postgres has already counted into reads. */

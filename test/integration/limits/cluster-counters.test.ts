@@ -8,6 +8,8 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { ThreadRpc } from '../../../src/base/threads/thread-rpc.ts'
 import type { Database } from '../../../src/datastore/postgres/database.ts'
 import { Sweeper } from '../../../src/features/upkeep/sweeper.ts'
+import { decodeRequest, encodeResult } from '../../../src/hybrid/count-call.ts'
+import { remoteCounters } from '../../../src/hybrid/remote-datastore.ts'
 import { kong08Plugins } from '../../../src/kong08/plugins/plugins.ts'
 import { type CountAll, CounterQueue } from '../../../src/limits/counters/counter-queue.ts'
 import { postgresCounters } from '../../../src/limits/counters/postgres-counters.ts'
@@ -147,6 +149,19 @@ describe('cluster counters on Postgres', () => {
       }
       await abandoned.execute(database.primary)
       expect(await marker.readEpoch(database.primary)).equal(first)
+    })
+
+    it('changes if a data plane shows that the writes of a stopped control plane are lost', async () => {
+      let controlPlane = postgresCounters(database)
+      const call = async (_: string, [requests]: [never[]]) =>
+        (await controlPlane(requests.map(decodeRequest))).map(encodeResult)
+      const dataPlane = remoteCounters({ call } as never)
+      const first = await epochOf(dataPlane)
+      controlPlane = postgresCounters(database)
+      expect([await epochOf(dataPlane), await epochOf(dataPlane)]).deep.equal([first, first])
+      await test.query("update counter_markers set number = 1 where name like 'node %'")
+      controlPlane = postgresCounters(database)
+      expect(await epochOf(dataPlane)).not.equal(first)
     })
 
     for (const [loss, statement] of [

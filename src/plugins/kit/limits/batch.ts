@@ -31,6 +31,15 @@ export interface CountRequest extends Counter {
   readonly floor?: Floor | undefined
   /** The store counts nothing if it has seen this number, or a higher one of the same sender. */
   readonly serial?: Serial | undefined
+  /** From a data plane: the marker of its last result. The control plane that wrote it may have stopped. */
+  readonly marker?: NodeMarker | undefined
+}
+
+/** The number that a node has written to its marker in Postgres. */
+export interface NodeMarker {
+  readonly name: string
+  readonly epoch: number
+  readonly number: number
 }
 
 /** See serials.ts. */
@@ -80,6 +89,8 @@ export interface CountResult {
   readonly epoch?: number
   /** When the counter was last corrected, or 0. It is missing if a control plane is older than 0.9.0. */
   readonly correctedAt?: number
+  /** Only for a request with a `marker`. */
+  readonly marker?: NodeMarker
 }
 
 /** Plain data, since it passes between threads. */
