@@ -9,10 +9,10 @@ import { type Logger, silentLogger } from '../base/logs/logger.ts'
 import type { Deadline } from '../base/threads/deadline.ts'
 import { unlimitedMemory } from '../base/threads/memory-budget.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import type { PeriodUsages, UsageRequest } from '../model/limit-usage.ts'
 import { tableOf } from '../model/stored.ts'
 import type { Plugin } from '../plugins/api/plugin.ts'
 import type { CompressionRule, NodeHost, ShippedPhases } from '../plugins/api/shipped.ts'
-import type { PeriodUsages, UsageQuestion } from '../plugins/api/token-usage.ts'
 import type { EndedCounts, RequestOwner } from '../reports/ended-requests.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
 import type { AccessLog } from './access-log/access-log.ts'
@@ -138,8 +138,8 @@ export interface Gateway {
   readonly needsHellos: () => boolean
   /** Says what would be done with a request, without doing it. */
   readonly explain: (request: ExplainedRequest) => Promise<RequestExplanation>
-  /** Asks the plugin of an ai-budget row. Returns null if it cannot run, or cannot reach its counters. */
-  tokenUsage(plugin: Row, question: UsageQuestion): Promise<PeriodUsages | null>
+  /** Asks the plugin of a limit's row. Returns null if it cannot run, or cannot reach its counters. */
+  callerUsage(plugin: Row, request: UsageRequest): Promise<PeriodUsages | null>
   /** Replaces the shadow run; undefined only ends it. */
   setShadow(order: ShadowOrder | undefined): void
   /** See `ShadowRun.take`. Without a run, as after a reload, it returns `failed`. */
@@ -309,10 +309,10 @@ export function createProxy(options: ProxyOptions): Gateway {
     clientAuthoritiesFor: (serverName) => certificateRequests.authoritiesFor(serverName),
     needsHellos: () => options.routes.needsHellos || certificateRequests.isUsed,
     explain: (request) => explainRequest({ ...forecastDeps, fairShare }, request),
-    async tokenUsage(row, question) {
+    async callerUsage(row, request) {
       const [step] = routeChains.makeChain([row], options.routes.vaults).steps
       if (!step) return null
-      return (await (step.phases as ShippedPhases).tokenUsage?.(question, step.config, row)) ?? null
+      return (await (step.phases as ShippedPhases).callerUsage?.(request, step.config, row)) ?? null
     },
     setShadow(order) {
       shadow?.stop()

@@ -34,6 +34,7 @@ describe('quotas on real nodes', () => {
   const resources = new AsyncDisposableStack()
   let postgres: TestServer
   let planes: Planes
+  let controlPlane: NodeProcess
   let node: NodeProcess
   let dataPlane: NodeProcess
   let startRedis: (port?: number) => Promise<ServerProcess>
@@ -47,7 +48,7 @@ describe('quotas on real nodes', () => {
     resources.defer(() => redis.stop())
     postgres = resources.adopt(await testServer(), (made) => made.remove())
     planes = resources.adopt(await Planes.make(await postgres.database()), (made) => made.remove())
-    const controlPlane = await planes.startControlPlane()
+    controlPlane = await planes.startControlPlane()
     node = await planes.group.start({ workers: 2 })
     dataPlane = await planes.startDataPlane([controlPlane], { workers: 1 })
     const usage = { prompt_tokens: 20, completion_tokens: 80, total_tokens: 100 }
@@ -158,4 +159,51 @@ describe('quotas on real nodes', () => {
       await use(dataPlane, 4, 6)
       await expectRefused(dataPlane)
     })
+
+  for (const policy of Object.keys(stores))
+    for (const [name, configOf] of Object.entries(plugins))
+      it(`are reset at once through a control plane, for ${name} with ${policy}`, async () => {
+        const route = `api-${policy}-${name}`
+        const config = {
+          ...configOf(policy),
+          ...(name !== 'response-ratelimiting' && { sync_rate: 60 }),
+          redis: { host: '127.0.0.1', port: redis.port, timeout: 20_000 },
+        }
+        await node.askGateway('POST', '/services/shop/routes', { name: route, paths: [`/${route}/`] })
+        await node.askGateway('POST', `/routes/${route}/plugins`, { name, instance_name: route, config })
+        const path = `/plugins/${route}/usage/127.0.0.1`
+        // New connections spread the requests over the workers, so that each has cached and unsent counts.
+        const init = { method: 'POST', body: JSON.stringify(chat), headers: { connection: 'close' } }
+        const statusAt = async (at: NodeProcess) => (await at.call(`/${route}/v1/completions`, init)).status
+        const statusesAt = (...nodes: NodeProcess[]) => Promise.all(nodes.map(statusAt))
+        const correct = async (spent: number) => {
+          const { headers, text } = await controlPlane.askGateway('PATCH', path, { spent })
+          expect(headers.get('x-troop-applied'), text).equal('3/3')
+          return (await controlPlane.askGateway('GET', path)).text
+        }
+
+        await statusesAt(node, node, node, node, dataPlane)
+        const raised = await correct(9000)
+        // ai-budget may charge a request after the correction, since it does so after the response.
+        if (name !== 'ai-budget') expect(raised).include('"spent":9000,')
+        expect(await statusesAt(...Array(8).fill(node), dataPlane)).not.include(200)
+        expect(await correct(0)).include('"spent":0,')
+        for (const at of [node, node, node, dataPlane]) expect(await statusAt(at)).equal(200)
+      })
+
+  it('are not estimated for the Admin API while the store is unreachable', async () => {
+    for (const [name, configOf] of Object.entries(plugins)) {
+      const config = { ...configOf('redis'), redis: { host: '127.0.0.1', port: redis.port } }
+      await node.askGateway('POST', '/services/shop/plugins', { name, instance_name: name, config })
+    }
+    await redis.stop()
+    try {
+      for (const path of names.map((name) => `/plugins/${name}/usage/127.0.0.1`)) {
+        expect((await node.askGateway('GET', path)).status, path).equal(503)
+        expect((await controlPlane.askGateway('PATCH', path, { spent: 0 })).status, path).equal(503)
+      }
+    } finally {
+      redis = await startRedis(redis.port)
+    }
+  })
 })

@@ -118,7 +118,7 @@ export interface WorkerActivity {
 }
 
 /** Methods of a worker that the agent calls, one after the other except for `close`. */
-export interface WorkerMethods extends Pick<Gateway, 'setShadow' | 'takeShadow' | 'tokenUsage'> {
+export interface WorkerMethods extends Pick<Gateway, 'setShadow' | 'takeShadow' | 'callerUsage'> {
   /** Resolves once it can serve requests, with the thread's name (base/os/process.ts). */
   prepare(): Promise<string | undefined>
   /** Listens, and returns the listeners with their bound ports. */

@@ -320,8 +320,8 @@ class ProxyWorker implements WorkerMethods {
     return (this.#gateway as Gateway).explain(request)
   }
 
-  tokenUsage(...args: Parameters<Gateway['tokenUsage']>): ReturnType<Gateway['tokenUsage']> {
-    return (this.#gateway as Gateway).tokenUsage(...args)
+  callerUsage(...args: Parameters<Gateway['callerUsage']>): ReturnType<Gateway['callerUsage']> {
+    return (this.#gateway as Gateway).callerUsage(...args)
   }
 
   setShadow(order: ShadowOrder | undefined): void {

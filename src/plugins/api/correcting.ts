@@ -1,6 +1,6 @@
 // Lets an operator replace a caller's counts.
-import type { Ask } from './host.ts'
-import type { WindowAsk } from './shipped.ts'
+import type { Ask, Counting } from './host.ts'
+import type { WindowAsk, WindowCounting } from './shipped.ts'
 
 /**
  * Returns the new counts for the present ones. There is one for each calendar period, shortest first, or for
@@ -14,3 +14,6 @@ export interface Correcting {
   /** The new count of a sliding window belongs entirely to the current window. */
   correctWindows(ask: WindowAsk, correction: Correction): void | Promise<void>
 }
+
+/** Every store of a node implements all of these. */
+export type CounterStore = Counting & WindowCounting & Correcting

@@ -5,7 +5,7 @@ import type { ShippedPhases } from '../api/shipped.ts'
 /** The loaded `headers` and `log` must have nothing to do for a request whose `access` has not run. */
 export function lazyPhases<Config, Request, Tools>(
   load: () => Promise<Phases<Config, Request, Tools>>,
-): Phases<Config, Request, Tools> & Pick<ShippedPhases, 'tokenUsage'> {
+): Phases<Config, Request, Tools> & Pick<ShippedPhases, 'callerUsage'> {
   let phases: Phases<Config, Request, Tools> | undefined
   let loading: ReturnType<typeof load> | undefined
   return {
@@ -17,10 +17,10 @@ export function lazyPhases<Config, Request, Tools>(
     headers: (response, config, request) => phases?.headers?.(response, config, request),
     logs: (config, request) => phases?.log !== undefined && phases.logs?.(config, request) !== false,
     log: (record, config, request, times) => phases?.log?.(record, config, request, times),
-    async tokenUsage(...args) {
+    async callerUsage(...args) {
       loading ??= load()
       phases = await loading
-      return (phases as ShippedPhases).tokenUsage?.(...args)
+      return (phases as ShippedPhases).callerUsage?.(...args)
     },
     stop: () => phases?.stop?.(),
   }

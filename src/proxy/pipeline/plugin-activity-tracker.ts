@@ -108,7 +108,7 @@ export class PluginActivityTracker {
       logs: logs?.bind(untracked),
       noteVariant: untracked.noteVariant,
       start: untracked.start,
-      tokenUsage: untracked.tokenUsage?.bind(untracked),
+      callerUsage: untracked.callerUsage?.bind(untracked),
       certificate:
         certificate &&
         ((name, config, tools) =>

@@ -213,6 +213,7 @@ describe('the reports in /openapi.json', () => {
       await ask('POST /consumers/team/plugins', { name: 'ai-budget', instance_name: 'tokens', config })
       const usage = '/plugins/{plugin=tokens}/usage/{caller=team}'
       await check(`PATCH ${usage}`, { spent: 10, period: 'day' })
+      await check(`PATCH ${usage}`, { periods: { day: { spent: 5 } } })
       await check(`GET ${usage}`)
       await ask('DELETE /plugins/tokens')
     }

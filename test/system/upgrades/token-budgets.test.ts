@@ -1,12 +1,14 @@
-// A budget of 0.7.0 keeps its count through a rolling upgrade and a rollback.
+// A budget of 0.7.0 keeps its count through a rolling upgrade and a rollback. Usage can be corrected
+// beside a node on 0.8.0.
 import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
 import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
 import { chat, ScriptedModel } from '../../support/plugins/scripted-model.ts'
 import { requireProgram } from '../../support/programs/program.ts'
 import { ServerProcess } from '../../support/programs/server-process.ts'
-import { eventually } from '../../support/wait.ts'
+import { eventually, until } from '../../support/wait.ts'
 
 const policies = ['cluster', 'redis']
 
@@ -68,5 +70,35 @@ describe('token budgets beside 0.7.0 @slow', () => {
     expect(new Set(model.prompts.map(({ max_tokens }) => max_tokens)), 'the stored cap').deep.equal(
       new Set([1024]),
     )
+  })
+})
+
+describe("a caller's usage beside 0.8.0 @slow", () => {
+  it('is corrected through either node, and the old node is named', async function () {
+    await using resources = new AsyncDisposableStack()
+    const release = resources.adopt(await checkOutRelease(this, releases['0.8.0']), (made) => made.remove())
+    const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
+    await group.database.query('drop schema public cascade; create schema public')
+    const settings = { cluster: patientCluster }
+    const old = await group.start(settings, { checkout: release.dir })
+    const current = await group.start(settings)
+    for (const node of [old, current])
+      await until(async () => (await node.ask('GET', '/cluster?status=alive')).body.total === 2)
+    for (const name of ['ai-budget', 'rate-limiting']) {
+      const config = { year: 5000, policy: 'cluster' }
+      await current.askGateway('POST', '/plugins', { name, instance_name: name, config })
+    }
+    const correct = async (node: NodeProcess, plugin: string, body: JsonObject) => {
+      const { headers, text } = await node.askGateway('PATCH', `/plugins/${plugin}/usage/10.0.0.1`, body)
+      return [headers.get('x-troop-applied'), ...text.matchAll(/(?<="spent":)\d+/g)].join(' ')
+    }
+
+    expect(await correct(old, 'ai-budget', { spent: 30 })).equal('2/2 30')
+    expect(await correct(current, 'ai-budget', { spent: 20 })).equal('1/2 20')
+    expect(await correct(current, 'rate-limiting', { spent: 10 })).equal('1/2 10')
+    await current.askGateway('PATCH', '/plugins/ai-budget', { config: { policy: 'local' } })
+    expect(await correct(old, 'ai-budget', { spent: 7 })).equal('2/2 7 7')
+    expect(await correct(current, 'ai-budget', { spent: 6 })).equal('2/2 6 6')
+    expect(await correct(current, 'ai-budget', { periods: { year: { spent: 5 } } })).equal('1/2 5')
   })
 })

@@ -1,12 +1,17 @@
 import { expect } from 'chai'
-import { correctSharedUsage } from '../../../src/features/token-usage/correction.ts'
+import { chooseCorrector, correctSharedUsage } from '../../../src/features/limit-usage/correction.ts'
 
-describe('the correction of a shared token count', () => {
+describe('the correction of a shared count', () => {
   /** @param reads  the nodes that answer each read */
   function correctWith(...reads: string[][]) {
     const read = async () => {
       const answering = reads.shift()
-      return new Map(['a', 'b'].map((node) => [node, answering?.includes(node) ? {} : undefined]))
+      return new Map(
+        ['a', 'b'].map((node) => [
+          node,
+          answering?.includes(node) ? { periods: {}, isOutdated: false } : undefined,
+        ]),
+      )
     }
     return correctSharedUsage(async () => ({}), read)
   }
@@ -24,5 +29,17 @@ describe('the correction of a shared token count', () => {
   it('names a node that has failed between the reads', async () => {
     const result = await correctWith(['a', 'b'], ['b'])
     expect(result?.delivery).to.deep.equal({ applied: 1, of: 2, lagging: ['a'] })
+  })
+
+  it('is left to a node on 0.8.0 only if it understands it, and no newer node has the counts', () => {
+    const periods = { day: { limit: 1, spent: 0, reserved: 0, remaining: 1, resets_at: 0 } }
+    const usages = new Map([
+      ['silent', undefined],
+      ['control plane', { periods: {}, isOutdated: false }],
+      ['old', { periods, isOutdated: true }],
+    ])
+    expect(chooseCorrector(usages, { spent: 0 })).to.equal('old')
+    expect(chooseCorrector(usages, { periods: { day: { spent: 0 } } })).to.equal(undefined)
+    expect(chooseCorrector(usages.set('new', { periods, isOutdated: false }), { spent: 0 })).to.equal('new')
   })
 })

@@ -86,7 +86,12 @@ export function identifierOf(
   }
 }
 
+/** Like `identifierOf`, for a caller that an operator names. */
+export function identifierOfCaller(caller: string, { limit_by, policy }: KeyConfig): string {
+  return limit_by === 'header' ? identifierOfHeader(caller, policy) : caller
+}
+
 /** A header's value may be a secret, and too long for an index. Kong writes it to Redis as it is. */
-export function identifierOfHeader(value: string, policy: KeyConfig['policy']): string {
+function identifierOfHeader(value: string, policy: KeyConfig['policy']): string {
   return policy === 'redis' ? value : hash('sha256', value)
 }

@@ -1,6 +1,7 @@
 // Chooses the counters that a configuration for a route names: of this node, in Postgres or in Redis.
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
+import type { CounterStore } from '../../api/correcting.ts'
 import type { Counting } from '../../api/host.ts'
 import type { NodeHost, WindowCounting } from '../../api/shipped.ts'
 import { withKnownCounts } from './known-counting.ts'
@@ -49,6 +50,11 @@ export class PolicyCounters {
     if (!store) throw new TypeError('windows are counted only in a node')
     return withKnownCounts(this.#host, store, config.fault_tolerant)
   })
+
+  /** Returns the same store as `of`, but it fails instead of estimating. */
+  exactOf(config: PolicyConfig): CounterStore {
+    return this.windowsOf({ ...config, fault_tolerant: false }) as CounterStore
+  }
 
   /**
    * Returns `Ask.api` for a plugin's row. A configuration that is for all routes of a service, or for all

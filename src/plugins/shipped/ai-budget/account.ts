@@ -35,8 +35,9 @@ export class Account {
   readonly id: string
   /** True if the configuration lets a worker decide by its cached counts. */
   readonly isAhead: boolean
+  /** The counter of the spent tokens. */
+  readonly ask: Ask
   readonly #periods: readonly Period[]
-  readonly #ask: Ask
   readonly #spent: Counting
   readonly #reserved: WindowCounting
 
@@ -44,7 +45,7 @@ export class Account {
     const limits = limitsOf(config)
     this.isAhead = config.sync_rate > 0
     this.#periods = periods.filter((period) => limits[period] !== undefined)
-    this.#ask = {
+    this.ask = {
       table: periodCountsTable,
       api: counters.placeOf(plugin, config),
       identifier: `tokens:${caller}`,
@@ -52,7 +53,7 @@ export class Account {
       ahead: this.isAhead,
       failsClosed: !config.fault_tolerant,
     }
-    this.id = JSON.stringify([this.#ask, config.policy, redisNameOf(config)])
+    this.id = JSON.stringify([this.ask, config.policy, redisNameOf(config)])
     this.#spent = counters.of(config)
     this.#reserved = counters.windowsOf(config)
   }
@@ -63,10 +64,10 @@ export class Account {
    * @param reserved  by period, in the order of the result
    */
   async balances(ahead: boolean, reserved: readonly number[] = []): Promise<Balance[]> {
-    const spent: PerPeriod<number> = await this.#spent.read({ ...this.#ask, ahead })
+    const spent: PerPeriod<number> = await this.#spent.read({ ...this.ask, ahead })
     return this.#periods.map((period, i) => ({
       period,
-      limit: Math.ceil(this.#ask.limits[period] as number),
+      limit: Math.ceil(this.ask.limits[period] as number),
       spent: spent[period],
       reserved: Math.max(0, reserved[i] ?? 0),
     }))
@@ -74,12 +75,12 @@ export class Account {
 
   /** Adds to the windows of `at`, which defaults to the present. */
   spend(tokens: number, at?: number): void {
-    if (tokens !== 0) this.#spent.add(this.#ask, tokens, at)
+    if (tokens !== 0) this.#spent.add(this.ask, tokens, at)
   }
 
   /** Returns the counters of the reservations that begin at the time `at`. */
   reservationsAt(at: number): ReservedTokens[] {
-    const { api, identifier, failsClosed = false } = this.#ask
+    const { api, identifier, failsClosed = false } = this.ask
     return this.#periods.map((period) => {
       const key = hash('sha256', `${api} ${identifier} ${period} ${windowStartsAt(period, at)}`, 'base64url')
       return new ReservedTokens(this.#reserved, {

@@ -1,11 +1,11 @@
 // Reserves the tokens that a request can use before it is sent, and settles at its end. Counting only
 // afterwards would let any number of simultaneous requests pass.
 import type { PluginRow } from '../../../model/entity-rows.ts'
+import type { PeriodUsages, UsageRequest } from '../../../model/limit-usage.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { LogRecord, RequestTimes } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { abortSignalOf, type NodeHost, type TypedRequest, type TypedTools } from '../../api/shipped.ts'
-import type { PeriodUsages, UsageQuestion } from '../../api/token-usage.ts'
 import { meterOf, type UsageMeter } from '../../kit/ai/usage-meter.ts'
 import { identifierOf } from '../../kit/limits/period-limit.ts'
 import { PolicyCounters } from '../../kit/limits/policy-counters.ts'
@@ -15,7 +15,7 @@ import type { BudgetConfig } from './budget-fields.ts'
 import { type Demand, demandOf } from './demand.ts'
 import { budgetTokens } from './metrics.ts'
 import { Reservation, type Verdict } from './reservation.ts'
-import { answerUsage } from './usage.ts'
+import { answerBudgetUsage } from './usage.ts'
 import { refusalOf, setBudgetHeaders } from './verdict-messages.ts'
 
 interface Decision {
@@ -104,12 +104,12 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     this.#settle(reservation, tokens)
   }
 
-  tokenUsage(
-    question: UsageQuestion,
+  callerUsage(
+    request: UsageRequest,
     config: BudgetConfig,
     plugin: PluginRow,
   ): Promise<PeriodUsages | undefined> {
-    return answerUsage(question, config, plugin, this.#counters, this.#host.clock)
+    return answerBudgetUsage(request, config, plugin, this.#counters, this.#host.clock)
   }
 
   async stop(): Promise<void> {

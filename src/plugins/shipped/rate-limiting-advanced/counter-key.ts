@@ -1,7 +1,9 @@
 // Decides which requests share a count.
 import { hash } from 'node:crypto'
+import { isIP } from 'node:net'
 import type { Json } from '../../../base/json.ts'
 import type { PluginRow } from '../../../model/entity-rows.ts'
+import type { UsageRequest } from '../../../model/limit-usage.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { addressOr } from '../../kit/limits/limit-key.ts'
@@ -15,22 +17,41 @@ export function counterKey(request: TypedRequest, config: WindowConfig, plugin: 
   const subjects = identifiersOf(config).map(
     (identifier) => subjectOf(identifier, request, config, plugin) ?? request.clientAddress,
   )
-  const namespace = config.namespace ?? namespaceOf(plugin, request, subjects)
-  return hash('sha256', JSON.stringify([namespace, subjects]), 'base64url')
+  return keyOf(subjects, [request.consumer?.id, request.credential?.id], config, plugin)
+}
+
+/** Like `counterKey`, for a caller that an operator names. */
+export function callerKey(
+  { caller, subjects }: UsageRequest,
+  config: WindowConfig,
+  plugin: PluginRow,
+): string {
+  const nameOf = (identifier: Identifier) => subjects?.[identifier] ?? caller
+  const identifiers = identifiersOf(config)
+  const values = identifiers.map((one) => (one === 'header' ? headerSubject(nameOf(one)) : nameOf(one)))
+  const callers = identifiers.filter((one) => one === 'consumer' || one === 'credential').map(nameOf)
+  return keyOf(
+    values,
+    callers.filter((id) => !isIP(id)),
+    config,
+    plugin,
+  )
 }
 
 /**
  * The plugins of all groups in one place share a namespace, so that a consumer keeps its count in another
  * group. A count that members of several groups could reach, such as that of an address, is not shared.
+ * @param callerIds  the ids of the consumer and the credential
  */
-function namespaceOf(
-  { id, route, service, consumer_group }: PluginRow,
-  { consumer, credential }: TypedRequest,
+function keyOf(
   subjects: readonly unknown[],
-): unknown {
-  if (!consumer_group) return [id]
-  const isOwn = [consumer?.id, credential?.id, consumer_group].some((owner) => subjects.includes(owner))
-  return isOwn ? [route, service] : [id]
+  callerIds: readonly unknown[],
+  config: WindowConfig,
+  { id, route, service, consumer_group }: PluginRow,
+): string {
+  const isShared = consumer_group && [...callerIds, consumer_group].some((own) => subjects.includes(own))
+  const namespace = config.namespace ?? (isShared ? [route, service] : [id])
+  return hash('sha256', JSON.stringify([namespace, subjects]), 'base64url')
 }
 
 function subjectOf(
@@ -49,10 +70,14 @@ function subjectOf(
       return request.matchedPath === path ? path : undefined
     case 'header': {
       const value = request.headers.get(spellingIn(request.headers, header_name ?? ''))
-      // The prefix keeps the sender from using up the limit of an address or a consumer.
-      return value ? `header ${value}` : undefined
+      return value ? headerSubject(value) : undefined
     }
     default:
       return addressOr(request, identifier)
   }
+}
+
+/** The prefix keeps the sender from using up the limit of an address or a consumer. */
+function headerSubject(value: string): string {
+  return `header ${value}`
 }

@@ -3,11 +3,12 @@ import { memoize } from '../../../base/memoize.ts'
 import { roomOf, usedOf, type WindowCount } from '../../../base/window-count.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
 import { defineShippedPlugin, type WindowAsk, type WindowTally } from '../../api/shipped.ts'
+import { answerUsage, windowCounter } from '../../kit/limits/caller-usage.ts'
 import { limitRefusal } from '../../kit/limits/limit-refusal.ts'
 import { allowanceOf } from '../../kit/limits/limits.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
-import { counterKey } from './counter-key.ts'
+import { callerKey, counterKey } from './counter-key.ts'
 import { groupCheck, strategyOf, type WindowConfig, windowConfig } from './window-fields.ts'
 import { type Decision, setWindowHeaders } from './window-headers.ts'
 import { hasPassed, WindowStores } from './window-stores.ts'
@@ -62,6 +63,10 @@ export const rateLimitingAdvanced = defineShippedPlugin({
           decision,
           decision.isRefused ? Math.floor(host.random.fraction() * choices) : 0,
         )
+      },
+      callerUsage(request, config, plugin) {
+        const ask = { key: callerKey(request, config, plugin), ...rulesOf(config) }
+        return answerUsage([windowCounter(stores.exactOf(config), ask, host.clock)], request.correction)
       },
       stop: () => stores.stop(),
     }

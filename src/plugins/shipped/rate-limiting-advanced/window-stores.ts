@@ -1,6 +1,7 @@
 // Counts in the store that a configuration names, and charges the penalties of refused requests.
 import { memoize } from '../../../base/memoize.ts'
 import { roomOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
+import type { CounterStore } from '../../api/correcting.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
 import { withKnownCounts } from '../../kit/limits/known-counting.ts'
@@ -48,17 +49,24 @@ export class WindowStores {
     return this.#countingOf(config).readWindows(ask)
   }
 
+  /** Returns the store that requests use, but it fails instead of estimating. */
+  exactOf(config: WindowConfig): CounterStore {
+    return this.#storeOf(config, false) as CounterStore
+  }
+
   stop(): Promise<void> {
     return this.#redis.stop()
   }
 
-  readonly #countingOf = memoize((config: WindowConfig): WindowCounting => {
+  readonly #countingOf = memoize((config: WindowConfig) => this.#storeOf(config, true))
+
+  #storeOf(config: WindowConfig, isTolerant: boolean): WindowCounting {
     const { windowCounters } = this.#host
     if (!windowCounters) throw new TypeError('rate-limiting-advanced runs only in a node')
     const strategy = strategyOf(config)
     const store = strategy === 'redis' ? this.#redis.of(config) : windowCounters[strategy]
-    return withKnownCounts(this.#host, store, true)
-  })
+    return withKnownCounts(this.#host, store, isTolerant)
+  }
 }
 
 export function hasPassed({ counted, counts }: WindowTally, { windows }: WindowAsk): boolean {

@@ -8,7 +8,8 @@ import { Refusal } from '../../api/plugin.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { isFieldName } from '../../kit/header-field.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
-import { addressOr } from '../../kit/limits/limit-key.ts'
+import { answerUsage, periodCounter } from '../../kit/limits/caller-usage.ts'
+import { addressOr, type Subject } from '../../kit/limits/limit-key.ts'
 import {
   faultTolerant,
   hideClientHeaders,
@@ -16,11 +17,16 @@ import {
   periodFields,
   policyField,
 } from '../../kit/limits/limits.ts'
-import { PolicyCounters } from '../../kit/limits/policy-counters.ts'
+import { type PolicyConfig, PolicyCounters } from '../../kit/limits/policy-counters.ts'
 import { formerRedisFields, redis, redisChecks, usesRedis } from '../../kit/limits/redis-fields.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
 import { metrics } from './metrics.ts'
-import { limitUsage, setLimitHeaders } from './usage-limiter.ts'
+import { asksOf, limitUsage, setLimitHeaders, type UsageConfig } from './usage-limiter.ts'
+
+interface Config extends UsageConfig, PolicyConfig {
+  readonly limit_by: Subject | null
+  readonly hide_client_headers: boolean
+}
 
 export const responseRatelimiting = defineShippedPlugin({
   name: 'response-ratelimiting',
@@ -88,7 +94,8 @@ export const responseRatelimiting = defineShippedPlugin({
         return `response-ratelimit:${api}:${who}:${startsAt}:${name}:${period}`
       },
     )
-    return limitUsage(host, metrics.entity.name, {
+    const table = metrics.entity.name
+    const phases = limitUsage<Config>(host, table, {
       spellingIn,
       countingOf: (config) => counters.of(config),
       subjectOf: (request, config, { plugin }) => ({
@@ -105,6 +112,15 @@ export const responseRatelimiting = defineShippedPlugin({
       },
       stop: () => counters.stop(),
     })
+    return {
+      ...phases,
+      callerUsage({ caller, correction }, config, plugin) {
+        const store = counters.exactOf(config)
+        const asks = asksOf(table, { api: counters.placeOf(plugin, config), identifier: caller }, config)
+        const limits = asks.map(({ name, ask }) => periodCounter(store, ask, host.clock, name))
+        return answerUsage(limits, correction)
+      },
+    }
   },
 })
 

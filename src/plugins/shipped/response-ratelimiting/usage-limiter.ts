@@ -43,12 +43,7 @@ export function limitUsage<Config extends UsageConfig>(
   const quotasByRequest = new PerRequest<readonly Quota[]>()
   return {
     access(request, config, tools) {
-      const { api, identifier } = rules.subjectOf(request, config, tools)
-      // Identifiers contain no blank, so the combination is unique.
-      const asks = namedLimits(config.limits ?? {}).map(([name, limits]) => ({
-        name,
-        ask: { table, api, identifier: `${name} ${identifier}`, limits },
-      }))
+      const asks = asksOf(table, rules.subjectOf(request, config, tools), config)
       const decide = (used: readonly PerPeriod<number>[]): undefined => {
         const quotas = asks.map(({ name, ask }, i) => quotaOf(name, ask, used[i] as PerPeriod<number>))
         quotasByRequest.set(request, quotas)
@@ -89,6 +84,19 @@ export function limitUsage<Config extends UsageConfig>(
     },
     stop: () => rules.stop?.(),
   }
+}
+
+/** Returns the counter of each named limit. */
+export function asksOf(
+  table: string,
+  { api, identifier }: Pick<Ask, 'api' | 'identifier'>,
+  config: UsageConfig,
+): { name: string; ask: Ask }[] {
+  // Names contain no space, so the combination is unique.
+  return namedLimits(config.limits ?? {}).map(([name, limits]) => ({
+    name,
+    ask: { table, api, identifier: `${name} ${identifier}`, limits },
+  }))
 }
 
 const namedLimits = memoize((limits: JsonObject): readonly (readonly [name: string, Limits])[] =>

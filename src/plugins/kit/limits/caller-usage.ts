@@ -1,0 +1,109 @@
+// Reads and corrects a caller's counters for the Admin API.
+import { periods, windowEndsAt } from '../../../base/calendar.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { usedOf, type WindowCount } from '../../../base/window-count.ts'
+import {
+  type PeriodUsage,
+  type PeriodUsages,
+  periodName,
+  type UsageCorrection,
+  windowName,
+} from '../../../model/limit-usage.ts'
+import type { Correction, CounterStore } from '../../api/correcting.ts'
+import type { Ask } from '../../api/host.ts'
+import type { WindowAsk } from '../../api/shipped.ts'
+import { CountersAway } from './errors.ts'
+
+/** One caller's counts for one limit. */
+export interface UsageCounter {
+  /** In the order of a `Correction`. Only a period with a limit has a name. `size` orders them by length. */
+  readonly periods: readonly { readonly name: string | undefined; readonly size: number }[]
+  read(): Promise<PeriodUsages>
+  correct(correction: Correction): void | Promise<void>
+}
+
+/**
+ * Returns undefined if the store cannot be reached.
+ * @param counters  must not be fault tolerant, so that an operator never gets a node's estimate
+ */
+export async function answerUsage(
+  counters: readonly UsageCounter[],
+  requested: UsageCorrection | undefined,
+): Promise<PeriodUsages | undefined> {
+  const answer = async (counter: UsageCounter) => {
+    const correction = requested && correctionOf(counter, requested)
+    if (correction) await counter.correct(correction)
+    return counter.read()
+  }
+  try {
+    return Object.assign({}, ...(await Promise.all(counters.map(answer))))
+  } catch (error) {
+    if (error instanceof CountersAway) return undefined
+    throw error
+  }
+}
+
+/** Returns undefined if the request is only for other counters. */
+function correctionOf({ periods }: UsageCounter, requested: UsageCorrection): Correction | undefined {
+  const { spent, period } = requested
+  if (spent === undefined) {
+    const given = periods.map(({ name }) => (name ? requested.periods?.[name]?.spent : undefined))
+    if (given.every((count) => count === undefined)) return undefined
+    return (used) => used.map((count, i) => given[i] ?? count)
+  }
+  const chosen = periods
+    .filter(({ name }) => name && name === (period ?? name))
+    .sort((a, b) => a.size - b.size)
+    .at(-1)
+  if (!chosen) return undefined
+  return (used) => {
+    const change = spent - (used[periods.indexOf(chosen)] as number)
+    // Penalties can leave more in a short window than in a long one, and a reset must clear both.
+    return periods.map(({ size }, i) =>
+      Math.min((used[i] as number) + change, size < chosen.size ? spent : Number.POSITIVE_INFINITY),
+    )
+  }
+}
+
+/** @param limitName  for a plugin with several limits */
+export function periodCounter(store: CounterStore, ask: Ask, clock: Clock, limitName?: string): UsageCounter {
+  const exact = { ...ask, ahead: false }
+  return {
+    periods: periods.map((period, size) => ({
+      name: ask.limits[period] === undefined ? undefined : periodName(period, limitName),
+      size,
+    })),
+    correct: (correction) => store.correct(exact, correction),
+    async read() {
+      const used = await store.read(exact)
+      const entries = periods.flatMap((period) => {
+        const limit = ask.limits[period]
+        const endsAt = windowEndsAt(period, clock.now())
+        return limit === undefined
+          ? []
+          : [[periodName(period, limitName), usageOf(limit, used[period], endsAt)]]
+      })
+      return Object.fromEntries(entries)
+    },
+  }
+}
+
+export function windowCounter(store: CounterStore, ask: WindowAsk, clock: Clock): UsageCounter {
+  const exact = { ...ask, ahead: false }
+  return {
+    periods: ask.windows.map(({ seconds }) => ({ name: windowName(seconds), size: seconds })),
+    correct: (correction) => store.correctWindows(exact, correction),
+    async read() {
+      const counts = await store.readWindows(exact)
+      const entries = ask.windows.map(({ seconds, limit }, i) => {
+        const endsAt = (Math.floor(clock.now() / (seconds * 1000)) + 1) * seconds * 1000
+        return [windowName(seconds), usageOf(limit, usedOf(counts[i] as WindowCount), endsAt)]
+      })
+      return Object.fromEntries(entries)
+    },
+  }
+}
+
+function usageOf(limit: number, spent: number, endsAt: number): PeriodUsage {
+  return { limit, spent, reserved: 0, remaining: Math.max(0, limit - spent), resets_at: endsAt / 1000 }
+}
