@@ -14,6 +14,7 @@ import {
   signIn,
   tokens,
 } from '../support/admin/page.ts'
+import { freePort } from '../support/network/free-port.ts'
 import { requireProgram } from '../support/programs/program.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: types of the DOM would be there for all of the repository
@@ -109,6 +110,59 @@ describe('page with users', () => {
     await field(page, 'Name').fill('taken')
     await page.keyboard.press('Control+s')
     await page.getByText('× A user with this name already exists').waitFor()
+  })
+
+  it("shows a consumer's quotas, which only an administrator can reset", async () => {
+    await cluster.ask('POST /consumers', { username: 'metered' })
+    await cluster.ask('POST /consumers/metered/consumer_groups', { group: 'gold' })
+    const limits: Readonly<Record<string, readonly [owner: string, name: string, JsonObject]>> = {
+      own: ['/consumers/metered', 'rate-limiting', { year: 9, policy: 'cluster' }],
+      overridden: ['', 'rate-limiting', { year: 5 }],
+      tokens: ['/consumer_groups/gold', 'ai-budget', { year: 5000, policy: 'local' }],
+      'by-address': [
+        '/routes/orders',
+        'response-ratelimiting',
+        { limit_by: 'ip', limits: { a: { year: 1 } } },
+      ],
+      unreachable: [
+        '/routes/orders',
+        'rate-limiting-advanced',
+        { limit: [1], window_size: [60], strategy: 'redis', redis: { port: await freePort() } },
+      ],
+    }
+    for (const [instance_name, [owner, name, config]] of Object.entries(limits))
+      await cluster.ask(`POST ${owner}/plugins`, { name, instance_name, config })
+    await cluster.ask('PATCH /plugins/own/usage/metered', { spent: 9 })
+    const quotasOf = (page: Page) => page.getByRole('region', { name: 'Quotas' })
+
+    const ofReader = quotasOf(await cluster.open('/consumers/metered', readToken))
+    await ofReader.getByText('year: 0 of 9 left').waitFor()
+    await ofReader.getByText('year: 5,000 of 5,000 left').waitFor()
+    await ofReader.getByText('× The counters for this plugin cannot be reached.').waitFor()
+    expect(await ofReader.getByRole('link').allInnerTexts()).to.deep.equal(['own', 'tokens', 'unreachable'])
+    expect(await button(ofReader, 'Reset').count()).to.equal(0)
+
+    const page = await cluster.open('/consumers/metered')
+    const own = quotasOf(page).getByRole('listitem').first()
+    const reset = async () => {
+      await button(own, /^Reset$/).click()
+      await button(own, 'Reset quota').click()
+    }
+    await own.getByText('year: 0 of 9 left').waitFor()
+    await reset()
+    await own.getByText('year: 9 of 9 left').waitFor()
+    await own.getByText('The quota was reset.').waitFor()
+    await page.route('**/usage/*', async (route) => {
+      const response = await route.fetch()
+      const lagging = { 'x-troop-applied': '2/3', 'x-troop-lagging': 'gw-3' }
+      await route.fulfill({ response, headers: { ...response.headers(), ...lagging } })
+    })
+    await reset()
+    await own.getByText('× The reset was not confirmed by gw-3').waitFor()
+    await inspect(page, 'quotas')
+    await page.unrouteAll({ behavior: 'ignoreErrors' })
+    for (const name of Object.keys(limits)) await cluster.ask(`DELETE /plugins/${name}`)
+    await cluster.ask('DELETE /consumers/metered')
   })
 
   /** By view: a text that shows that it has loaded, and the actions of `consumer-admin` and of `admin`. */

@@ -179,7 +179,7 @@ function addressOf({ protocol, host, port, path, enabled }: Row): string {
   return `${protocol}://${host}${isUsual ? '' : `:${port}`}${path ?? ''}${enabled ? '' : ', disabled'}`
 }
 
-function pluginScope(row: Row): string {
+export function pluginScope(row: Row): string {
   const owners = pluginOwners
     .filter((kind) => row[fieldOf(kind)])
     .map((kind) => `${kind.noun} ${nameOf(kind, row[fieldOf(kind)])}`)

@@ -43,6 +43,7 @@ import { momentOf } from '../words/numbers.ts'
 import { explainLinkOf } from './columns.tsx'
 import { LiveRequests } from './live-requests.tsx'
 import { PluginChoice } from './plugin-choice.tsx'
+import { Quotas } from './quotas.tsx'
 import { Credentials, KeyToTry, RouteTraffic, RowId, ServiceTraffic } from './row-details.tsx'
 import { RowHistory } from './row-history.tsx'
 import { GroupMembers, KeysOfSet } from './row-parts.tsx'
@@ -156,6 +157,7 @@ function RowView(props: EditProps) {
         {choices && <PluginFields editor={editor} choices={choices} />}
       </Form>
       {row && kind === consumers && <Credentials consumer={row} />}
+      {row && kind === consumers && <Quotas consumer={row} />}
       {row && kind === consumerGroups && <GroupMembers group={row} />}
       {row && kind === keySets && <KeysOfSet set={row} />}
       {row && canWriteKind(kind) && (
