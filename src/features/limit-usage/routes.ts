@@ -47,6 +47,9 @@ const namedRows: Readonly<Record<string, readonly [Table, column: string]>> = {
   'consumer-group': [gatewayTables.consumer_groups, 'name'],
 }
 
+/** A longer value may not fit into the index in Postgres. Header values are hashed there. */
+const subjectBytesMax = 2000
+
 const operation = {
   path: '/plugins/:plugin/usage/:caller',
   parameters: [
@@ -160,7 +163,10 @@ async function findCounter(
 /** An unknown id or an address can have a count too, since a request may lack a consumer. */
 async function findSubject(store: UsageOptions['store'], identifier: string, name: string): Promise<string> {
   if (!isStorable(name)) throw notFound()
-  if (identifier === 'header' || identifier === 'path' || identifier === 'credential') return name
+  if (identifier === 'header') return name
+  if (Buffer.byteLength(name) > subjectBytesMax)
+    throw badRequest(`${identifier}: expected at most ${subjectBytesMax} bytes`)
+  if (identifier === 'path' || identifier === 'credential') return name
   const named = namedRows[identifier]
   const row = named && (await findRow(store, ...named, name))
   if (row) return String(row.id)

@@ -230,6 +230,7 @@ describe("a caller's usage of a rate limit", () => {
       ['unclear/usage/metered', { spent: 0 }, 'the query parameter header is required'],
       [path, { spent: 0, period: 'day' }, `no limit per day; expected one of: ${decade}s`],
       [path, { periods: { day: { spent: 0 } } }, 'no limit per day'],
+      [`unclear/usage/${'a'.repeat(2001)}?header=a`, { spent: 0 }, 'at most 2000 bytes'],
       [path, { periods: {} }, 'expected either spent'],
       [path, { periods, spent: 0 }, 'expected either spent'],
     ]
