@@ -1,13 +1,14 @@
 // Three real nodes hold one budget of tokens, in Postgres and in Redis.
+import { randomUUID } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
-import { type NodeProcess, patientCluster } from '../support/node/node-process.ts'
+import { type NodeProcess, patientCluster, patientPostgres } from '../support/node/node-process.ts'
 import { chat, ScriptedModel } from '../support/plugins/scripted-model.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
-import { eventually, until } from '../support/wait.ts'
+import { askUntil, eventually, until } from '../support/wait.ts'
 
 describe('ai-budget on three nodes', () => {
   const resources = new AsyncDisposableStack()
@@ -28,7 +29,8 @@ describe('ai-budget on three nodes', () => {
     resources.defer(() => server.stop())
     redis = { host: '127.0.0.1', port: server.port, timeout: 20_000 }
     group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
-    for (const workers of [2, 1, 1]) await group.start({ cluster: patientCluster, workers })
+    for (const workers of [2, 1, 1])
+      await group.start({ cluster: patientCluster, postgres: patientPostgres, workers })
     await nodeAt(0).askGateway('POST', '/services', { name: 'model', url: group.upstream.url })
   })
   after(() => resources.disposeAsync())
@@ -72,20 +74,30 @@ describe('ai-budget on three nodes', () => {
     it(`lets only those of 200 simultaneous requests pass that fit, with policy ${policy}`, async () => {
       await nodeAt(0).askGateway('POST', '/services/model/routes', { name: policy, paths: [`/${policy}`] })
       // With the prompt's estimate of 16, each request reserves 100 tokens. It uses 104.
-      const config = { year: 1050, max_tokens: 84, policy, redis }
-      const { headers } = await nodeAt(0).askGateway('POST', `/routes/${policy}/plugins`, {
-        name: 'ai-budget',
-        config,
+      // With `fault_tolerant`, each node would decide alone if Postgres took two seconds on a busy machine.
+      const config = { year: 1050, max_tokens: 84, policy, redis, fault_tolerant: false }
+      const path = `/routes/${policy}/plugins/${randomUUID()}`
+      // A node that lags would let its requests pass without a budget.
+      await eventually(async () => {
+        const { headers } = await nodeAt(0).askGateway('PUT', path, { name: 'ai-budget', config })
+        expect(headers.get('x-troop-applied')).equal('3/3')
       })
-      expect(headers.get('x-troop-applied')).equal('3/3')
       const { promise: pause, resolve } = Promise.withResolvers<void>()
       const model = Object.assign(new ScriptedModel(group.upstream), {
         promptTokens: 20,
         answerTokens: 84,
         pause,
       })
+      // A 500 means that the store was too slow to decide.
       const post = (i: number, prompt: JsonObject) =>
-        nodeAt(i).call(`/${policy}/v1/chat/completions`, { method: 'POST', body: JSON.stringify(prompt) })
+        askUntil(
+          () =>
+            nodeAt(i).call(`/${policy}/v1/chat/completions`, {
+              method: 'POST',
+              body: JSON.stringify(prompt),
+            }),
+          ({ status }) => status !== 500,
+        )
 
       const statuses: number[] = []
       const calls = Array.from({ length: 200 }, async (_, i) => statuses.push((await post(i, chat)).status))

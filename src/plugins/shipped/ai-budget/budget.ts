@@ -17,6 +17,7 @@ import { budgetTokens } from './metrics.ts'
 import { Reservation, type Verdict } from './reservation.ts'
 import { answerBudgetUsage } from './usage.ts'
 import { refusalOf, setBudgetHeaders } from './verdict-messages.ts'
+import { WaitingRequests } from './waiting-requests.ts'
 
 interface Decision {
   readonly reservation: Reservation
@@ -29,6 +30,7 @@ interface Decision {
 export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   readonly #host: NodeHost
   readonly #counters: PolicyCounters
+  readonly #waiting = new WaitingRequests()
   readonly #decisions = new PerRequest<Decision>()
   /** The reservations of ended requests whose usage is still being read. */
   readonly #charges = new Map<Reservation, Promise<void>>()
@@ -44,9 +46,10 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     const demand = await demandOf(request, config)
     if (!demand) return
     // If the client has left, the cleanups have run, and nothing would end a reservation.
-    if (abortSignalOf(request).aborted) throw new Refusal(429, 'The request has ended')
+    const signal = abortSignalOf(request)
+    if (signal.aborted) throw new Refusal(429, 'The request has ended')
     const account = new Account(this.#counters, tools.plugin, config, identifierOf(request, config))
-    const reservation = this.#reserveOnce(account, demand, tools)
+    const reservation = this.#reserveOnce(account, demand, signal, tools)
     request.cleanups = [...(request.cleanups ?? []), () => this.#settle(reservation, 0)]
     const verdict = await reservation.verdict
     if (!verdict) throw new Refusal(500, 'An unexpected error occurred')
@@ -55,13 +58,17 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   }
 
   /** A change of the configuration can make `access` run again. An equal demand keeps its reservation. */
-  #reserveOnce(account: Account, demand: Demand, { once }: TypedTools): Reservation {
+  #reserveOnce(account: Account, demand: Demand, signal: AbortSignal, { once }: TypedTools): Reservation {
     const held = once('reservation', (): { key?: string; reservation?: Reservation } => ({}))
     const key = `${account.id} ${demand.least} ${demand.most}`
     if (held.reservation && held.key === key) return held.reservation
     if (held.reservation) this.#settle(held.reservation, 0)
     held.key = key
-    held.reservation = new Reservation(account, demand, this.#host.clock)
+    held.reservation = new Reservation(account, demand, {
+      clock: this.#host.clock,
+      waiting: this.#waiting,
+      signal,
+    })
     return held.reservation
   }
 

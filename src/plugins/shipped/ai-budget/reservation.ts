@@ -2,9 +2,26 @@
 import type { Clock, Timer } from '../../../base/clock.ts'
 import { type Account, type Balance, type ReservedTokens, remainingOf } from './account.ts'
 import type { Demand } from './demand.ts'
+import type { WaitingRequests } from './waiting-requests.ts'
 
 /** A third of the shortest life of a reservation; see account.ts. */
 const renewMs = 10_000
+
+/**
+ * A blocked request reads the counters again after each of these pauses. The caller's previous request
+ * releases its tokens two round trips after its response. Longer pauses would delay every justified 429.
+ */
+const pausesMs = [10, 25, 50, 100, 150, 165]
+
+/** With `sync_rate`, a reservation above this share of the unspent tokens is released without delay. */
+const largeShare = 0.05
+
+interface ReservationOptions {
+  readonly clock: Clock
+  readonly waiting: WaitingRequests
+  /** Aborts when the client leaves. */
+  readonly signal: AbortSignal
+}
 
 export interface Verdict {
   /** `spent`: the spent tokens leave too little. `reserved`: only other requests' reservations do. */
@@ -15,29 +32,28 @@ export interface Verdict {
 
 export class Reservation {
   readonly demand: Demand
-  /** In milliseconds since 1970. */
-  readonly takenAt: number
+  /** The start of the latest attempt to reserve, in milliseconds since 1970. */
+  takenAt = 0
   /** Resolves with undefined if the tokens could not be counted. */
   readonly verdict: Promise<Verdict | undefined>
   readonly #account: Account
   readonly #clock: Clock
   /** The counters that have `#tokens` in their window of `#renewedAt`. */
-  readonly #held: ReservedTokens[] = []
+  #held: ReservedTokens[] = []
   #tokens = 0
   #renewedAt = 0
   #renewal: Timer | undefined
   #settlement: Promise<void> | undefined
 
-  constructor(account: Account, demand: Demand, clock: Clock) {
+  constructor(account: Account, demand: Demand, { clock, waiting, signal }: ReservationOptions) {
     this.#account = account
     this.demand = demand
     this.#clock = clock
-    this.takenAt = clock.now()
-    this.verdict = this.#decide()
+    this.verdict = this.#decide(waiting, signal)
       .catch(() => undefined)
       .then((verdict) => {
         if (verdict?.outcome === 'granted') this.#renewLater()
-        else this.#shrinkTo(0)
+        else this.#release()
         return verdict
       })
   }
@@ -57,16 +73,48 @@ export class Reservation {
       const covered = Math.min(usedTokens, this.#tokens)
       this.#account.spend(covered, this.takenAt)
       this.#account.spend(usedTokens - covered)
-      // The store has the charge once it has answered a later read.
-      if (usedTokens > 0) await this.#account.balances(this.#account.isAhead).catch(() => undefined)
-      this.#renewal?.cancel()
-      this.#shrinkTo(0)
+      const isLarge = verdict.balances.some(({ limit, spent }) => this.#tokens > largeShare * (limit - spent))
+      const mayLag = this.#account.isAhead && !isLarge
+      // The store has a change once it has answered a later read.
+      if (usedTokens > 0) await this.#account.balances(mayLag).catch(() => undefined)
+      const counters = this.#held
+      this.#release()
+      if (this.#account.isAhead && isLarge) await Promise.allSettled(counters.map((one) => one.read()))
     })
     return this.#settlement
   }
 
-  async #decide(): Promise<Verdict> {
+  /**
+   * A failed attempt holds its tokens for a moment, and can block a request that fits. So a waiting request
+   * holds nothing, and reserves again only after a read has shown enough free tokens.
+   */
+  async #decide(waiting: WaitingRequests, signal: AbortSignal): Promise<Verdict> {
+    let verdict = await this.#reserve()
+    if (verdict.outcome !== 'reserved') return verdict
+    using entry = waiting.enter(this.#account.id)
+    if (!entry) return verdict
+    for (const pauseMs of pausesMs) {
+      this.#release()
+      await this.#clock.sleep(pauseMs, signal)
+      if (signal.aborted) break
+      verdict = await this.#read()
+      if (verdict.outcome === 'granted') verdict = await this.#reserve()
+      if (verdict.outcome !== 'reserved') break
+    }
+    return verdict
+  }
+
+  /** Returns the verdict that an attempt would get now, and reserves nothing. */
+  async #read(): Promise<Verdict> {
+    this.takenAt = this.#clock.now()
+    const reserved = await Promise.all(this.#account.reservationsAt(this.takenAt).map((one) => one.read()))
+    const balances = await this.#account.balances(false, reserved)
+    return { outcome: this.#outcomeOf(balances), balances }
+  }
+
+  async #reserve(): Promise<Verdict> {
     const account = this.#account
+    this.takenAt = this.#clock.now()
     // A request that cannot fit must not block others, even for a moment. Cached counts never refuse one.
     let balances = await account.balances(true)
     if (this.#outcomeOf(balances) !== 'granted') balances = await account.balances(false)
@@ -111,6 +159,12 @@ export class Reservation {
   #shrinkTo(tokens: number): void {
     for (const counter of this.#held) counter.add(tokens - this.#tokens, this.#renewedAt)
     this.#tokens = tokens
+  }
+
+  #release(): void {
+    this.#renewal?.cancel()
+    this.#shrinkTo(0)
+    this.#held = []
   }
 
   /** Moves the tokens to the present window of their counters. */

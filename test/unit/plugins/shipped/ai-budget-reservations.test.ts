@@ -6,6 +6,7 @@ import { PolicyCounters } from '../../../../src/plugins/kit/limits/policy-counte
 import { Account, redisKey } from '../../../../src/plugins/shipped/ai-budget/account.ts'
 import { Reservation } from '../../../../src/plugins/shipped/ai-budget/reservation.ts'
 import { refusalOf } from '../../../../src/plugins/shipped/ai-budget/verdict-messages.ts'
+import { WaitingRequests } from '../../../../src/plugins/shipped/ai-budget/waiting-requests.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 describe('the reservations of ai-budget', () => {
@@ -34,7 +35,9 @@ describe('the reservations of ai-budget', () => {
     { most = least, limits = { year: 1000 } as object, holder = clock } = {},
   ) {
     const config = configOf(limits)
-    const reservation = new Reservation(new Account(counters, {}, config, 'team'), { least, most }, holder)
+    // A request whose client has left does not wait.
+    const options = { clock: holder, waiting: new WaitingRequests(), signal: AbortSignal.abort() }
+    const reservation = new Reservation(new Account(counters, {}, config, 'team'), { least, most }, options)
     const verdict = (await reservation.verdict) ?? expect.fail('no verdict')
     const refusal = () => refusalOf(verdict, reservation, config).answer
     return { reservation, outcome: verdict.outcome, reserved: verdict.balances[0]?.reserved, refusal }
@@ -50,6 +53,29 @@ describe('the reservations of ai-budget', () => {
     await reservation.settle(801)
     expect((await reserve(200)).refusal().headers).include({ 'X-Should-Retry': 'false' })
     expect((await reserve(199)).outcome).equal('granted')
+  })
+
+  it('let a limited number of requests wait, and leave room for other callers', async () => {
+    const options = { clock, waiting: new WaitingRequests(), signal: new AbortController().signal }
+    const outcomes: unknown[] = []
+    async function send(caller: string, requests: number): Promise<void> {
+      const account = new Account(counters, {}, configOf({ year: 1000 }), caller)
+      for (let i = 0; i < requests; i++)
+        void new Reservation(account, { least: 900, most: 900 }, options).verdict.then((verdict) =>
+          outcomes.push(verdict?.outcome),
+        )
+      await new Promise(setImmediate)
+    }
+    await send('flood', 1 + 400 + 2)
+    await send('other', 1 + 1)
+    expect(outcomes.splice(0)).deep.equal(['granted', 'reserved', 'reserved', 'granted'])
+    while (clock.now() < 500) {
+      clock.advance(clock.idleMs)
+      await new Promise(setImmediate)
+    }
+    expect(outcomes.splice(0)).deep.equal(Array(401).fill('reserved'))
+    await send('flood', 1)
+    expect(outcomes).deep.equal([])
   })
 
   it('take only what is left for a request without a limit', async () => {
