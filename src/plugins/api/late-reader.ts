@@ -18,6 +18,11 @@ export interface LateReader extends ResponseObserver {
    * each response with status 200.
    */
   readonly pendingId: string | undefined
+  /**
+   * Called if the attempt exceeds its read timeout after the client has left, or if the upstream stops
+   * reporting on its job. The reading goes on.
+   */
+  onTimeout(): void
   /** Called exactly once, however the reading has ended. */
   onClose(): void
 }

@@ -210,9 +210,10 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   abort(): void {
     const isAwaited = this.#awaitsResponse
     const isUnsent = this.#isUnsent
+    const waitedMs = this.#since === undefined ? 0 : this.#context.clock.monotonic() - this.#since
     if (!this.#settle()) return
     if (isUnsent) this.#request.origin?.lateReader?.('unsent')
-    if (!isAwaited || !this.#readLate('abort', this.#connection)) this.#connection?.destroy()
+    if (!isAwaited || !this.#readLate('abort', this.#connection, waitedMs)) this.#connection?.destroy()
     this.#tunnel?.close()
   }
 
@@ -226,10 +227,12 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   /** Returns true if a plugin takes over the response, and with it the connection. */
-  #readLate(cause: 'timeout' | 'abort' | 'end', connection?: UpstreamConnection): boolean {
+  #readLate(cause: 'timeout' | 'abort' | 'end', connection?: UpstreamConnection, waitedMs = 0): boolean {
     const reader = this.#request.origin?.lateReader?.(cause)
-    if (reader) this.#context.lateResponses.adopt(this.#request, reader, connection)
-    return reader !== undefined
+    if (!reader) return false
+    const rest = connection && { connection, readMs: this.#owner.timeouts.readMs, waitedMs }
+    this.#context.lateResponses.adopt(this.#request, reader, rest)
+    return true
   }
 
   /** Fails if the current wait exceeds its timeout. Sweeps are rare, so this can be late, but never early. */

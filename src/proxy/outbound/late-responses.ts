@@ -18,6 +18,20 @@ const openMax = 1000
 /** The pause between two polls doubles from the first value to the second. */
 const pollMs = { first: 500, most: 30_000 }
 
+/** A job can run for hours. This limit only ends the polls of one that is stuck. */
+const pollingMsMax = 24 * 3600_000
+
+/** A job times out if no poll succeeds for this long, which allows for two failures in a row. */
+const reportMsMax = 4 * pollMs.most
+
+/** The part of a response that has yet to arrive. */
+interface ResponseRest {
+  readonly connection: UpstreamConnection
+  /** The attempt's read timeout, and the part of it that has passed. */
+  readonly readMs: number
+  readonly waitedMs: number
+}
+
 interface LateResponsesDeps {
   readonly outbound: Pick<Outbound, 'send'>
   readonly clock: Clock
@@ -32,10 +46,10 @@ export class LateResponses {
     this.#deps = deps
   }
 
-  /** @param connection  carries the rest of the response; undefined if the response is complete */
-  adopt(request: OutboundRequest, reader: LateReader, connection?: UpstreamConnection): void {
+  /** @param rest  undefined if the response is complete */
+  adopt(request: OutboundRequest, reader: LateReader, rest?: ResponseRest): void {
     const late = new LateResponse(this.#deps, request, reader, this.#open)
-    late.start(connection)
+    late.start(rest)
     if (this.#open.size > openMax || this.#deps.memory.pressure >= Pressure.moderate) late.close()
   }
 
@@ -50,8 +64,9 @@ class LateResponse {
   readonly #open: Set<LateResponse>
   /** Only these parts are kept, so that the request and its body can be collected. */
   readonly #request: Pick<OutboundRequest, 'upstream' | 'target' | 'headers' | 'tlsHost'>
-  readonly #deadline: Timer
   readonly #stopWatchingMemory: () => void
+  #deadline: Timer
+  #timeout: Timer | undefined
   #connection: UpstreamConnection | undefined
   #poll: Exchange | undefined
   #pollTimer: Timer | undefined
@@ -72,19 +87,32 @@ class LateResponse {
     this.#stopWatchingMemory = deps.memory.onPressure(() => this.close())
   }
 
-  start(connection: UpstreamConnection | undefined): void {
-    this.#connection = connection
-    connection?.handOver(this.#connectionUser())
-    if (!connection || !this.#reader.needsRest) this.#pollOrClose()
+  start(rest: ResponseRest | undefined): void {
+    if (rest) {
+      this.#connection = rest.connection
+      this.#timeOutAfter(Math.max(0, rest.readMs - rest.waitedMs))
+      rest.connection.handOver(this.#connectionUser(rest.readMs))
+    }
+    if (!rest || !this.#reader.needsRest) this.#pollOrClose()
   }
 
-  #connectionUser(): ConnectionUser {
+  #timeOutAfter(ms: number): void {
+    this.#timeout?.cancel()
+    this.#timeout = this.#deps.clock.after(ms, () => this.#reader.onTimeout())
+  }
+
+  #connectionUser(readMs: number): ConnectionUser {
     const reader = this.#reader
     const ignore = () => {}
+    const onProgress = () => this.#timeOutAfter(readMs)
     const stop = () => this.#pollOrClose()
     return {
-      onHead: (status, _reason, headers) => reader.onHead(status, headers),
+      onHead(status, _reason, headers) {
+        onProgress()
+        reader.onHead(status, headers)
+      },
       onData(bytes, from, to) {
+        onProgress()
         reader.onData(bytes.subarray(from, to))
         if (!reader.needsRest) stop()
       },
@@ -95,7 +123,7 @@ class LateResponse {
       onUpgrade: stop,
       onMalformed: stop,
       onClose: stop,
-      onInformational: ignore,
+      onInformational: onProgress,
       onConnect: ignore,
       onDrain: ignore,
       onWriteError: ignore,
@@ -107,8 +135,18 @@ class LateResponse {
     this.#connection?.destroy()
     this.#connection = undefined
     const id = this.#reader.pendingId
-    if (id === undefined) this.close()
-    else this.#pollTimer = this.#deps.clock.after(this.#pauseMs, () => this.#sendPoll(id))
+    if (id === undefined || !this.#open.has(this)) {
+      this.close()
+      return
+    }
+    const { clock } = this.#deps
+    if (!this.#pollTimer) {
+      this.#deadline.cancel()
+      this.#deadline = clock.after(pollingMsMax, () => this.close())
+      this.#timeOutAfter(reportMsMax)
+    }
+    this.#pollTimer?.cancel()
+    this.#pollTimer = clock.after(this.#pauseMs, () => this.#sendPoll(id))
     this.#pauseMs = Math.min(2 * this.#pauseMs, pollMs.most)
   }
 
@@ -125,7 +163,10 @@ class LateResponse {
         return true
       },
       onEnd: (trailers) => {
-        if (status === 200) reader.onEnd(trailers)
+        if (status === 200) {
+          reader.onEnd(trailers)
+          this.#timeOutAfter(reportMsMax)
+        }
         if (status === 200 || status === 429 || status >= 500) this.#pollOrClose()
         else this.close()
       },
@@ -146,6 +187,7 @@ class LateResponse {
   close(): void {
     if (!this.#open.delete(this)) return
     this.#deadline.cancel()
+    this.#timeout?.cancel()
     this.#pollTimer?.cancel()
     this.#stopWatchingMemory()
     this.#connection?.destroy()

@@ -31,8 +31,11 @@ export class AnswerMeter implements LateReader {
   isStream = false
   readonly #expected: ExpectedUsage
   readonly #closing = Promise.withResolvers<Usage>()
+  readonly #timeout = Promise.withResolvers<void>()
   #reader = new UsageReader(false)
   #isComplete = false
+  /** Set until the response to a poll is complete, since one that breaks off must not end the polling. */
+  #polledId: string | undefined
 
   constructor(expected: ExpectedUsage) {
     this.#expected = expected
@@ -43,6 +46,11 @@ export class AnswerMeter implements LateReader {
     return this.#closing.promise
   }
 
+  /** Resolves at `onTimeout`, if that is ever called. */
+  get timedOut(): Promise<void> {
+    return this.#timeout.promise
+  }
+
   /** The model that the response names. */
   get model(): string | undefined {
     return this.#reader.model
@@ -50,7 +58,7 @@ export class AnswerMeter implements LateReader {
 
   /** The id of a background response that is not finished yet. */
   get pendingId(): string | undefined {
-    return this.#expected.runsInBackground ? this.#reader.pendingId : undefined
+    return this.#expected.runsInBackground ? (this.#reader.pendingId ?? this.#polledId) : undefined
   }
 
   /**
@@ -92,12 +100,10 @@ export class AnswerMeter implements LateReader {
   }
 
   onHead(status: number, headers: PluginHeaders): void {
-    const { pendingId } = this.#reader
+    this.#polledId = this.pendingId
     this.status = status
     this.isStream = /^\s*text\/event-stream/i.test(headers.get('content-type') ?? '')
-    this.#reader = new UsageReader(this.isStream)
-    // A poll that breaks off must not end the polling.
-    this.#reader.pendingId = pendingId
+    this.#reader = new UsageReader(this.isStream, this.#expected.runsInBackground)
   }
 
   onData(chunk: Uint8Array): void {
@@ -106,7 +112,12 @@ export class AnswerMeter implements LateReader {
 
   onEnd(): void {
     this.#isComplete = true
+    this.#polledId = undefined
     this.#reader.flush()
+  }
+
+  onTimeout(): void {
+    this.#timeout.resolve()
   }
 
   onClose(): void {

@@ -2,12 +2,12 @@
 // sends each prompt as `prepare` returns it. It calls `hideUsageEvent` in `headers`, and reads the usage
 // in `log`.
 import type { JsonObject } from '../../../base/json.ts'
-import type { LateReader, LateReaderSource } from '../../api/late-reader.ts'
+import type { LateReaderSource } from '../../api/late-reader.ts'
 import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { PerRequest } from '../per-request.ts'
 import { withAnswerLimit } from './answer-limit.ts'
-import { AnswerMeter, type ExpectedUsage, type Usage } from './answer-meter.ts'
+import { AnswerMeter, type ExpectedUsage } from './answer-meter.ts'
 import type { Endpoint, ProviderAddress } from './endpoints.ts'
 import { estimatePrompt } from './token-estimates.ts'
 import { dropUsageEvent, withUsageEvent } from './usage-event.ts'
@@ -48,8 +48,8 @@ export class UsageMeter implements ResponseObserver {
   /** The newest attempt. */
   answer = new AnswerMeter({ promptTokens: 0 })
   #expected: ExpectedUsage = { promptTokens: 0 }
-  /** The attempts that were given up or run in the background. The gateway closes these later. */
-  readonly #late = new Set<AnswerMeter>()
+  /** The last attempt that was given up or runs in the background. The gateway closes it later. */
+  #late: AnswerMeter | undefined
   #hidesUsageEvent = false
 
   /**
@@ -80,7 +80,7 @@ export class UsageMeter implements ResponseObserver {
   }
 
   /** An attempt that has timed out is charged even if nothing more is read, since a fallback can follow. */
-  lateReader(cause: Parameters<LateReaderSource>[0]): LateReader | undefined {
+  lateReader(cause: Parameters<LateReaderSource>[0]): AnswerMeter | undefined {
     const answer = this.#openAnswer()
     if (cause === 'unsent') {
       if (answer.status === undefined) this.answer = new AnswerMeter({ promptTokens: 0 })
@@ -88,22 +88,20 @@ export class UsageMeter implements ResponseObserver {
     }
     if (cause === 'end') answer.onEnd()
     if (cause !== 'timeout' && !answer.needsRest && answer.pendingId === undefined) return undefined
-    this.#late.add(answer)
+    // The provider may still report a background response as running.
+    if (cause === 'timeout' && answer.pendingId === undefined) answer.onTimeout()
+    this.#late = answer
     return answer
   }
 
-  /**
-   * Returns the usage of all attempts, once the gateway has stopped reading them.
-   * @param isUnreached  true if the newest attempt has failed without a response or a timeout
-   */
-  finalUsages(isUnreached: boolean): Promise<Usage[]> {
-    const late = [...this.#late].map(({ finalUsage }) => finalUsage)
-    return Promise.all(isUnreached || this.#late.has(this.answer) ? late : [...late, this.answer.usage])
+  /** True if `lateReader` has returned the newest attempt. */
+  get isLate(): boolean {
+    return this.#late === this.answer
   }
 
   /** The service's `retries` can repeat a request without another `prepare`. */
   #openAnswer(): AnswerMeter {
-    if (this.#late.has(this.answer)) this.answer = new AnswerMeter(this.#expected)
+    if (this.isLate) this.answer = new AnswerMeter(this.#expected)
     return this.answer
   }
 
@@ -120,6 +118,6 @@ export class UsageMeter implements ResponseObserver {
   }
 
   onClose(): void {
-    if (!this.#late.has(this.answer)) this.answer.onClose()
+    if (!this.isLate) this.answer.onClose()
   }
 }

@@ -1,6 +1,7 @@
 // Reads the token usage from a JSON response or from server-sent events. It knows the `usage` formats of
 // OpenAI's Chat Completions and Responses APIs, Anthropic and Cohere, and Gemini's `usageMetadata`.
 import { isObject, type Json, type JsonObject, tryParseJson, tryParseObject } from '../../../base/json.ts'
+import { JsonOutline } from './json-outline.ts'
 import { estimateAnswer } from './token-estimates.ts'
 import { dataOf, eventEnd, splitEvents } from './usage-event.ts'
 
@@ -46,13 +47,18 @@ export class UsageReader {
   /** The id of one of OpenAI's responses, while it is queued or in progress. */
   pendingId: string | undefined
   readonly #isStream: boolean
+  readonly #needsStatus: boolean
   /** The latest value of each count, since a stream can report them in different events. */
   readonly #counts: Record<string, number> = {}
   /** One character stands for one byte, so that a chunk may end anywhere. */
   #held = ''
+  /** Has the bytes that were dropped from `#held`. */
+  #outline: JsonOutline | undefined
 
-  constructor(isStream: boolean) {
+  /** @param needsStatus  true to find `pendingId` even in a response that is too long to hold */
+  constructor(isStream: boolean, needsStatus = false) {
     this.#isStream = isStream
+    this.#needsStatus = needsStatus
   }
 
   get promptTokens(): number | undefined {
@@ -69,14 +75,26 @@ export class UsageReader {
     const bytes = this.#held + Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length).toString('latin1')
     for (const part of this.#isStream ? splitEvents(bytes) : [bytes]) {
       this.#held = part.length > heldBytesMax ? part.slice(-heldBytesMax / 4) : part
+      if (this.#needsStatus && part.length > heldBytesMax) {
+        this.#outline ??= new JsonOutline()
+        this.#outline.write(part.slice(0, -this.#held.length))
+      }
       if (this.#isStream && eventEnd.test(part.slice(-3))) this.flush()
     }
   }
 
   /** Reads the held bytes, at the end of an event or of the response. */
   flush(): void {
-    const text = Buffer.from(this.#held, 'latin1').toString()
+    const [held, outline] = [this.#held, this.#outline]
     this.#held = ''
+    this.#outline = undefined
+    outline?.write(held)
+    if (outline) this.#readText(outline.text)
+    this.#readText(held)
+  }
+
+  #readText(bytes: string): void {
+    const text = Buffer.from(bytes, 'latin1').toString()
     if (!text.includes('{')) return
     const value =
       tryParseJson(this.#isStream ? dataOf(text) : text) ??

@@ -1,11 +1,12 @@
-// Reserves the tokens that a request can use before it is sent, and settles at its end. Counting only
-// afterwards would let any number of simultaneous requests pass.
+// Reserves the tokens that a request can use before it is sent, and charges each attempt when its usage is
+// known. Counting only afterwards would let any number of simultaneous requests pass.
 import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { PeriodUsages, UsageRequest } from '../../../model/limit-usage.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { LogRecord, RequestTimes } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { abortSignalOf, type NodeHost, type TypedRequest, type TypedTools } from '../../api/shipped.ts'
+import type { AnswerMeter, Usage } from '../../kit/ai/answer-meter.ts'
 import { meterOf, type UsageMeter } from '../../kit/ai/usage-meter.ts'
 import { identifierOf } from '../../kit/limits/period-limit.ts'
 import { PolicyCounters } from '../../kit/limits/policy-counters.ts'
@@ -32,10 +33,8 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   readonly #counters: PolicyCounters
   readonly #waiting = new WaitingRequests()
   readonly #decisions = new PerRequest<Decision>()
-  /** The reservations of ended requests whose usage is still being read. */
-  readonly #charges = new Map<Reservation, Promise<void>>()
-  /** Resolve once the counters have the charge and the end of a reservation. */
-  readonly #settlements = new Set<Promise<void>>()
+  /** The charges and releases that `stop` has to wait for. */
+  readonly #pending = new Set<Promise<void>>()
 
   constructor(host: NodeHost) {
     this.#host = host
@@ -50,11 +49,17 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     if (signal.aborted) throw new Refusal(429, 'The request has ended')
     const account = new Account(this.#counters, tools.plugin, config, identifierOf(request, config))
     const reservation = this.#reserveOnce(account, demand, signal, tools)
-    request.cleanups = [...(request.cleanups ?? []), () => this.#settle(reservation, 0)]
+    request.cleanups = [...(request.cleanups ?? []), () => this.#track(reservation.end())]
     const verdict = await reservation.verdict
     if (!verdict) throw new Refusal(500, 'An unexpected error occurred')
-    this.#decisions.set(request, { reservation, verdict, meter: meterOf(request), isUnreached: false })
+    const meter = meterOf(request)
+    this.#decisions.set(request, { reservation, verdict, meter, isUnreached: false })
     if (verdict.outcome !== 'granted') throw refusalOf(verdict, reservation, config)
+    request.lateReader = (cause) => {
+      const answer = meter.lateReader(cause)
+      if (answer) this.#chargeLater(reservation, answer, labelsOf(request))
+      return answer
+    }
   }
 
   /** A change of the configuration can make `access` run again. An equal demand keeps its reservation. */
@@ -62,7 +67,7 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     const held = once('reservation', (): { key?: string; reservation?: Reservation } => ({}))
     const key = `${account.id} ${demand.least} ${demand.most}`
     if (held.reservation && held.key === key) return held.reservation
-    if (held.reservation) this.#settle(held.reservation, 0)
+    if (held.reservation) this.#track(held.reservation.end())
     held.key = key
     held.reservation = new Reservation(account, demand, {
       clock: this.#host.clock,
@@ -72,11 +77,9 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     return held.reservation
   }
 
-  #settle(reservation: Reservation, tokens: number): void {
-    if (this.#charges.has(reservation)) return
-    const settlement = reservation.settle(tokens)
-    this.#settlements.add(settlement)
-    void settlement.then(() => this.#settlements.delete(settlement))
+  #track(work: Promise<void>): void {
+    this.#pending.add(work)
+    void work.then(() => this.#pending.delete(work))
   }
 
   headers(response: PluginResponse, config: BudgetConfig, request: TypedRequest): void {
@@ -94,21 +97,21 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     // A request that a plugin has answered, such as proxy-cache, was not sent and costs nothing.
     if (!request || times?.sentAt === undefined) return
     const decision = this.#decisions.get(request)
-    if (!decision || decision.reservation.isSettled) return
-    const { route, consumer } = request
-    const labels = [route?.name ?? route?.id ?? '', String(consumer?.username ?? consumer?.id ?? '')]
-    this.#charges.set(decision.reservation, this.#charge(decision, labels))
+    if (!decision || decision.isUnreached || decision.meter.isLate) return
+    this.#charge(decision.reservation, decision.meter.answer.usage, labelsOf(request))
   }
 
-  /** The usage can come minutes after the request has ended, so this must not refer to the request. */
-  async #charge({ reservation, meter, isUnreached }: Decision, labels: readonly string[]): Promise<void> {
-    let tokens = 0
-    for (const { totalTokens, isEstimated } of await meter.finalUsages(isUnreached)) {
-      tokens += totalTokens
-      this.#host.series?.add(budgetTokens, [...labels, isEstimated ? 'estimate' : 'provider'], totalTokens)
-    }
-    this.#charges.delete(reservation)
-    this.#settle(reservation, tokens)
+  /** The usage can come hours after the request has ended, so this must not refer to the request. */
+  #chargeLater(reservation: Reservation, answer: AnswerMeter, labels: readonly string[]): void {
+    const charged = answer.finalUsage.then((usage) => this.#charge(reservation, usage, labels))
+    this.#track(charged)
+    // A provider that hangs must not block the caller for as long as the gateway keeps reading.
+    reservation.holdUntil(Promise.race([charged, answer.timedOut]))
+  }
+
+  #charge(reservation: Reservation, { totalTokens, isEstimated }: Usage, labels: readonly string[]): void {
+    reservation.charge(totalTokens)
+    this.#host.series?.add(budgetTokens, [...labels, isEstimated ? 'estimate' : 'provider'], totalTokens)
   }
 
   callerUsage(
@@ -120,8 +123,11 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#charges.values())
-    await Promise.all(this.#settlements)
+    await Promise.all(this.#pending)
     await this.#counters.stop()
   }
+}
+
+function labelsOf({ route, consumer }: TypedRequest): string[] {
+  return [route?.name ?? route?.id ?? '', String(consumer?.username ?? consumer?.id ?? '')]
 }

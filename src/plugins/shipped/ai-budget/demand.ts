@@ -40,7 +40,6 @@ export async function demandOf(request: TypedRequest, config: BudgetConfig): Pro
   const tokens = asked ?? configured ?? usualAnswerTokens
   meter.budget = { tokens, choices, limitsAnswer, fileTokens: config.file_tokens }
   meter.mayAskForUsage &&= config.include_usage
-  request.lateReader = (cause) => meter.lateReader(cause)
   const prepared = prepare(request, prompt, endpoint)
   // ai-proxy prepares each attempt for its own provider. Otherwise the prompt is encoded anew even if it is
   // unchanged, so that a provider cannot read another value of a member that the client has sent twice.

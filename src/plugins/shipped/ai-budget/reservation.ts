@@ -1,4 +1,4 @@
-// The tokens that one request holds, from before it is sent until its usage is known.
+// The tokens that one request holds, from before it is sent until its usage is known or it times out.
 import type { Clock, Timer } from '../../../base/clock.ts'
 import { type Account, type Balance, type ReservedTokens, remainingOf } from './account.ts'
 import type { Demand } from './demand.ts'
@@ -43,7 +43,10 @@ export class Reservation {
   #tokens = 0
   #renewedAt = 0
   #renewal: Timer | undefined
-  #settlement: Promise<void> | undefined
+  #grantedTokens = 0
+  #chargedTokens = 0
+  readonly #attemptEnds: Promise<void>[] = []
+  #ending: Promise<void> | undefined
 
   constructor(account: Account, demand: Demand, { clock, waiting, signal }: ReservationOptions) {
     this.#account = account
@@ -58,30 +61,34 @@ export class Reservation {
       })
   }
 
-  get isSettled(): boolean {
-    return this.#settlement !== undefined
+  /** Charges the tokens of one attempt. Call it only after a grant. The reservation may have ended since. */
+  charge(usedTokens: number): void {
+    // The reserved tokens belong to the windows that granted them, and further ones to the present windows.
+    const covered = Math.max(0, Math.min(usedTokens, this.#grantedTokens - this.#chargedTokens))
+    this.#account.spend(covered, this.takenAt)
+    this.#account.spend(usedTokens - covered)
+    this.#chargedTokens += usedTokens
   }
 
-  /**
-   * Charges the used tokens and ends the reservation. Only the first call counts. It may come before the
-   * verdict, if the client leaves. Never rejects.
-   */
-  settle(usedTokens: number): Promise<void> {
-    this.#settlement ??= this.verdict.then(async (verdict) => {
+  /** Delays the effect of `end` for an attempt that outlasts its request. */
+  holdUntil(attemptEnd: Promise<void>): void {
+    this.#attemptEnds.push(attemptEnd)
+  }
+
+  /** Releases the tokens. It may be called again, or before the verdict. Never rejects. */
+  end(): Promise<void> {
+    this.#ending ??= this.verdict.then(async (verdict) => {
       if (verdict?.outcome !== 'granted') return
-      // The reserved tokens belong to the windows that granted them, and further ones to the present windows.
-      const covered = Math.min(usedTokens, this.#tokens)
-      this.#account.spend(covered, this.takenAt)
-      this.#account.spend(usedTokens - covered)
+      await Promise.all(this.#attemptEnds)
       const isLarge = verdict.balances.some(({ limit, spent }) => this.#tokens > largeShare * (limit - spent))
       const mayLag = this.#account.isAhead && !isLarge
       // The store has a change once it has answered a later read.
-      if (usedTokens > 0) await this.#account.balances(mayLag).catch(() => undefined)
+      if (this.#chargedTokens > 0) await this.#account.balances(mayLag).catch(() => undefined)
       const counters = this.#held
       this.#release()
       if (this.#account.isAhead && isLarge) await Promise.allSettled(counters.map((one) => one.read()))
     })
-    return this.#settlement
+    return this.#ending
   }
 
   /**
@@ -128,7 +135,8 @@ export class Reservation {
     }
     const outcome = this.#outcomeOf(balances)
     if (outcome !== 'granted') return { outcome, balances }
-    this.#shrinkTo(Math.min(this.#tokens, this.#shareOf(balances)))
+    this.#grantedTokens = Math.min(this.#tokens, this.#shareOf(balances))
+    this.#shrinkTo(this.#grantedTokens)
     return { outcome, balances: balances.map((one) => ({ ...one, reserved: one.reserved + this.#tokens })) }
   }
 

@@ -3,6 +3,7 @@ import { request } from 'node:http'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
+import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
@@ -46,6 +47,40 @@ describe('ai-budget', () => {
     const { status, headers, body } = await post({ max_tokens: 990 })
     expect([status, JSON.parse(body).error.code]).deep.equal([429, 'insufficient_quota'])
     expect(headers).include({ 'x-should-retry': 'false', 'retry-after': '60' })
+  })
+
+  /** Returns once the provider holds one request, and the tokens that are left are too few for another. */
+  async function block(): Promise<() => Promise<unknown>> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    model.pause = promise
+    const open = post({ max_tokens: 900 })
+    await until(() => model.prompts.length > 0)
+    return () => {
+      resolve()
+      return open
+    }
+  }
+
+  it('sends a blocked request if the reservation ends during its wait', async () => {
+    const finish = await block()
+    const blocked = post({ max_tokens: 900 })
+    await until(() => clock.hasTimerIn(10))
+    await finish()
+    await expectUsed(15)
+    clock.advance(10)
+    expect((await blocked).status).equal(200)
+  })
+
+  it('ends the wait of a blocked request when its client leaves', async () => {
+    const finish = await block()
+    const to = { host: '127.0.0.1', port: plugin.gateway.port, path: '/v1/chat/completions' }
+    const call = request({ ...to, method: 'POST', headers: { host: 'test' } })
+    call.on('error', () => {}).end(JSON.stringify({ ...chat, max_tokens: 900 }))
+    await until(() => clock.hasTimerIn(10))
+    call.destroy()
+    await finish()
+    await until(() => new ProxyCounters(plugin.gateway.counters).get('open') === 0)
+    expect(model.prompts).length(1)
   })
 
   it('refuses a request whose answer it cannot bound', async () => {

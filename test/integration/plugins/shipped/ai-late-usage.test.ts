@@ -79,6 +79,41 @@ describe('the usage of an abandoned request', () => {
     await at.expectUsed(8025 + mockUsage.total_tokens)
   })
 
+  it('does not keep a team from its fallback while a provider hangs @slow', async () => {
+    await start(impatient)
+    await at.addProxy({ fallbacks: [at.second.fieldsFor('two')] })
+    at.first.reply = () => {}
+    const post = async () => (await at.post({ ...chat, max_tokens: 60_000 })).status
+    expect([await post(), await post(), await post()]).deep.equal([200, 200, 200])
+    await at.expectUsed(3 * mockUsage.total_tokens)
+  })
+
+  it('is charged after its reservation has ended with the 504', async () => {
+    await start(impatient)
+    const large = { ...chat, max_tokens: 60_000 }
+    const { client, provider } = await at.open(large)
+    await once(client, 'response')
+    at.first.reply = says('Yes')
+    expect((await at.post(large)).status).equal(200)
+    provider.end(answer)
+    await at.expectUsed(8025 + mockUsage.total_tokens)
+  })
+
+  it('keeps its reservation after the client has left', async () => {
+    await start()
+    await leave({ ...chat, max_tokens: 60_000 })
+    at.first.reply = says('Yes')
+    expect(Number((await at.post(chat)).headers['x-ai-budget-remaining-year'])).within(38_000, 39_000)
+  })
+
+  it('loses its reservation at the read timeout after the client has left @slow', async () => {
+    await start(impatient)
+    const large = { ...chat, max_tokens: 60_000 }
+    await leave(large)
+    at.first.reply = says('Yes')
+    await eventually(async () => expect((await at.post(large)).status).equal(200))
+  })
+
   it('is the prompt for a stream that times out before a fallback', async () => {
     await start(impatient)
     await at.addProxy({ fallbacks: [at.second.fieldsFor('two')] })

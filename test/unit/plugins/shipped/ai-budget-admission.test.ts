@@ -82,7 +82,8 @@ describe('the admission of requests by ai-budget', () => {
             const { reservation, outcome } = await at.reserve(32_000)
             outcomes.push(outcome)
             await at.clock.sleep(Math.floor(at.chance() * 200))
-            void reservation.settle(100)
+            reservation.charge(100)
+            void reservation.end()
           }
         }
         await at.run(send())

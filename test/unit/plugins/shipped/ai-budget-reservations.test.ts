@@ -50,7 +50,8 @@ describe('the reservations of ai-budget', () => {
       status: 429,
       headers: { 'X-Should-Retry': 'true', 'Retry-After': '2' },
     })
-    await reservation.settle(801)
+    reservation.charge(801)
+    await reservation.end()
     expect((await reserve(200)).refusal().headers).include({ 'X-Should-Retry': 'false' })
     expect((await reserve(199)).outcome).equal('granted')
   })
@@ -82,7 +83,7 @@ describe('the reservations of ai-budget', () => {
     expect(await reserve(10, { most: 600 })).include({ outcome: 'granted', reserved: 600 })
     const { reservation, reserved } = await reserve(10, { most: 600 })
     expect([reserved, (await reserve(10, { most: 600 })).outcome]).deep.equal([1000, 'reserved'])
-    await reservation.settle(0)
+    await reservation.end()
     expect(await reserve(400)).include({ outcome: 'granted', reserved: 1000 })
   })
 
@@ -92,7 +93,7 @@ describe('the reservations of ai-budget', () => {
       clock.advance(7000)
       expect(await reserve(101), `after ${seconds} s`).include({ outcome: 'reserved', reserved: 900 })
     }
-    await reservation.settle(0)
+    await reservation.end()
     expect((await reserve(1000)).outcome).equal('granted')
   })
 
@@ -111,7 +112,9 @@ describe('the reservations of ai-budget', () => {
 
   it('do not block the next window of a short period, for which SDKs may wait', async () => {
     const limits = { minute: 1000 }
-    await (await reserve(500, { limits })).reservation.settle(500)
+    const { reservation } = await reserve(500, { limits })
+    reservation.charge(500)
+    await reservation.end()
     await reserve(500, { limits })
     expect((await reserve(501, { limits })).refusal().headers).deep.equal({
       'X-Should-Retry': 'true',
