@@ -20,6 +20,7 @@ export interface ExpectedUsage {
   readonly answerTokens?: number | undefined
   readonly choices?: number | undefined
   readonly isFree?: boolean
+  readonly repeatsStored?: boolean | undefined
   readonly isStream?: boolean
   readonly runsInBackground?: boolean
 }
@@ -78,7 +79,8 @@ export class AnswerMeter implements LateReader {
     const { promptTokens: prompt, answerTokens: answer, unreportedTokens } = this.#reader
     const { promptTokens: estimate, answerTokens: reserved = 0, choices = 1 } = this.#expected
     // A server that routes by a prefix can generate an answer at a path that looks free.
-    const isFree = this.#expected.isFree && !answer && this.#reader.textTokens === 0
+    const hasAnswer = answer || this.#reader.textTokens > 0
+    const isFree = this.#expected.isFree && (!hasAnswer || this.#expected.repeatsStored)
     if (isFree || ((this.status ?? 0) >= 300 && prompt === undefined)) return noUsage
     const isPartial = this.#reader.coversOneChoice && choices > 1
     const promptTokens = prompt && !isPartial ? prompt : Math.max(prompt ?? 0, estimate)

@@ -16,6 +16,8 @@ export interface ProviderAddress {
 export interface Endpoint {
   /** What the provider bills: nothing, only the prompt, or an answer too. */
   readonly bills: 'nothing' | 'prompt' | 'answer'
+  /** True if the response repeats stored text or usage, which was charged before. */
+  readonly repeatsStored?: boolean
   /** The accepted names of the answer limit. Troop adds the first one. */
   readonly limitNames?: readonly string[]
   /** True if the limit is a member of `generationConfig`. */
@@ -110,6 +112,14 @@ const endpoints: readonly KnownEndpoint[] = [
   // https://platform.openai.com/docs/guides/moderation
   // https://platform.openai.com/docs/api-reference/responses
   { path: /\/(?:moderations|responses\/(?:input_tokens|[^/]+\/cancel))$/, when: isPlain, bills: 'nothing' },
+  // https://platform.openai.com/docs/api-reference/chat/update
+  // https://platform.openai.com/docs/api-reference/conversations
+  {
+    path: /\/(?:chat\/completions\/[\w-]+|conversations(?:\/[\w-]+(?:\/items)?)?)$/,
+    when: onlyStores,
+    bills: 'nothing',
+    repeatsStored: true,
+  },
   // https://platform.openai.com/docs/api-reference and https://docs.cohere.com/reference/rerank
   { path: /\/(?:embeddings|speech|generations|videos|rerank|threads)$/, when: isPlain, bills: 'prompt' },
 ]
@@ -135,6 +145,14 @@ export function rejectsNewFields(address: ProviderAddress): boolean {
 /** A server that cuts its path at `#` or `;`, or routes by a prefix, could generate an answer for free. */
 function isPlain({ path }: ProviderAddress): boolean {
   return /^[\w./:@-]+$/.test(path) && !/\/completions?\//i.test(path)
+}
+
+/** A body with any other member could be a prompt: Mistral's `/conversations` generates an answer. */
+function onlyStores(address: ProviderAddress, prompt: JsonObject): boolean {
+  const path = address.path.replace(/(?<=\/chat\/completions)\/[\w-]+$/, '')
+  return (
+    isPlain({ ...address, path }) && Object.keys(prompt).every((name) => /^(?:metadata|items)$/.test(name))
+  )
 }
 
 function isAzure({ provider, host, path }: ProviderAddress): boolean {

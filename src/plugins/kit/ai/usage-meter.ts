@@ -63,6 +63,7 @@ export class UsageMeter implements ResponseObserver {
       answerTokens: budget && budget.tokens * budget.choices,
       choices: budget?.choices,
       isFree: endpoint?.bills === 'nothing',
+      repeatsStored: endpoint?.repeatsStored,
       isStream: Boolean(prompt.stream || endpoint?.alwaysStreams),
       runsInBackground: prompt.background === true,
     }

@@ -61,14 +61,27 @@ export class UsageReader {
     this.#needsStatus = needsStatus
   }
 
+  /** If only the total is reported, as by Voyage, the prompt is the part that the answer does not explain. */
   get promptTokens(): number | undefined {
-    return this.#counts.prompt_tokens ?? this.#sumOf(promptNames)
+    const listed = this.#listedPromptTokens
+    const total = this.#counts.total_tokens
+    if (listed || !total) return listed
+    return Math.max(0, total - (this.#listedAnswerTokens ?? Math.min(this.textTokens, total - 1)))
   }
 
   /** The total also covers embeddings, which have no answer, and reasoning that is listed nowhere else. */
   get answerTokens(): number | undefined {
-    const { completion_tokens: listed = this.#sumOf(answerNames), total_tokens: total } = this.#counts
+    const listed = this.#listedAnswerTokens
+    const total = this.#counts.total_tokens
     return total === undefined ? listed : Math.max(listed ?? 0, total - (this.promptTokens ?? 0))
+  }
+
+  get #listedPromptTokens(): number | undefined {
+    return this.#counts.prompt_tokens ?? this.#sumOf(promptNames)
+  }
+
+  get #listedAnswerTokens(): number | undefined {
+    return this.#counts.completion_tokens ?? this.#sumOf(answerNames)
   }
 
   write(chunk: Uint8Array): void {
@@ -139,6 +152,11 @@ export class UsageReader {
       this.#counts[name] = count
       if (count > 0 && (name === 'completion_tokens' || answerNames.includes(name))) this.unreportedTokens = 0
     }
+    // A total covers the text so far, such as the documents that a reranker repeats. In a stream, a total
+    // that equals the prompt is only a first report.
+    const { total_tokens: total } = usage
+    const least = this.#isStream ? (this.#listedPromptTokens ?? 0) : 0
+    if (isCount(total) && total > least && this.#listedAnswerTokens === undefined) this.unreportedTokens = 0
   }
 
   #sumOf(names: readonly string[]): number | undefined {

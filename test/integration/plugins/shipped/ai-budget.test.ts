@@ -176,6 +176,22 @@ describe('ai-budget', () => {
       await expectUsed(15)
     })
 
+  it('charges nothing for storing metadata or a conversation, unless the body could be a prompt', async () => {
+    const store = (path: string, body: JsonObject) =>
+      plugin.send(path, [], { method: 'POST', body: JSON.stringify(body) })
+    const items = [{ role: 'user', content: 'word'.repeat(9000) }]
+    const replies = [
+      await store('/v1/chat/completions/chatcmpl-1', { metadata: { team: 'a' } }),
+      await store('/v1/conversations', { items }),
+      await store('/v1/conversations/conv_1/items', { items }),
+      await store('/v1/chat/completions/chatcmpl-1', { ...chat, metadata: {} }),
+      await store('/v1/conversations', { inputs: 'Hello' }),
+      await store('/completion/conversations', { metadata: {} }),
+    ]
+    expect(replies.map(({ status }) => status)).deep.equal(Array(6).fill(200))
+    await expectUsed(3 * 15)
+  })
+
   it('counts apart from rate-limiting', async () => {
     await plugin.setup.add('rate-limiting', { minute: 900 })
     await post()

@@ -125,6 +125,27 @@ describe('the meter of tokens', () => {
     expect(measure({ text: 'word', usage }).usage).include({ totalTokens: 17, isEstimated: true })
   })
 
+  it('charges a reported total, and no estimate on top of it', () => {
+    const results = [{ document: { text: 'word'.repeat(9000) } }]
+    const total = { total_tokens: 2500 }
+    const responses: (JsonObject | JsonObject[])[] = [
+      { usage: total },
+      { usage: { ...total, prompt_tokens: 0 } },
+      { usage: { ...total, completion_tokens: 7 } },
+      { results, usage: total },
+      { results, usage: { ...total, prompt_tokens: 2500 } },
+      [{ delta: 'word' }, { usage: total }],
+    ]
+    for (const one of responses)
+      expect(measure(one, 9000).usage).include({ totalTokens: 2500, isEstimated: false })
+    expect(measure({ usage: total }).usage).include({ promptTokens: 2500, completionTokens: 0 })
+  })
+
+  it('adds the text of a stream whose total covers only the prompt', () => {
+    const piece = { delta: 'word', usage: { prompt_tokens: 30, total_tokens: 30 } }
+    expect(measure([piece, piece]).usage).include({ totalTokens: 32, isEstimated: true })
+  })
+
   it('takes a usage of zeros for no report', () => {
     const usage = { prompt_tokens: 0, completion_tokens: 0, total_tokens: 0 }
     const piece = { choices: [{ delta: { content: 'Hi' } }], usage }
