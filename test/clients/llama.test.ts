@@ -95,7 +95,7 @@ describe('real SDKs and llama.cpp, with the file of the guide', function () {
 
   it('charges nothing for the list of models, counting and refusals, whose reasons the SDK shows', async () => {
     for (const kind of ['models', 'count_tokens']) expect(await ask(kind, 1)).length(1)
-    expect((await ask('too long', 1))[0]?.text).equal('insufficient_quota: Token budget exceeded')
+    expect((await ask('too long', 1))[0]?.text).include('insufficient_quota: Token budget exceeded: ')
     expect((await ask('wrong key', 1))[0]?.text).include('Unauthorized')
     await expectSpent(0)
   })

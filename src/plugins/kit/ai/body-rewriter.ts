@@ -89,7 +89,7 @@ export class BodyRewriter {
     const answer = result.body.toString()
     using _reservation = reserveToParse(this.#host.memory, answer, jsonCost)
     const response = keys.cleanIfError(answer)
-    const meter = new AnswerMeter({ promptTokens: estimatePrompt(body) })
+    const meter = new AnswerMeter({ promptTokens: estimatePrompt(body).tokens })
     meter.onData(Buffer.from(response))
     meter.onEnd()
     return {

@@ -27,20 +27,65 @@ const textNames = new Set([
 ])
 
 /**
+ * The members that hold encrypted reasoning, by the `type` of their part. Gemini's parts have no type.
+ * https://docs.claude.com/en/docs/build-with-claude/extended-thinking#thinking-encryption
+ * https://platform.openai.com/docs/guides/reasoning#encrypted-reasoning-items
+ * https://ai.google.dev/gemini-api/docs/thought-signatures
+ */
+const opaqueNames = new Map<unknown, string>([
+  ['thinking', 'signature'],
+  ['redacted_thinking', 'data'],
+  ['reasoning', 'encrypted_content'],
+  [undefined, 'thoughtSignature'],
+])
+
+export interface PromptEstimate {
+  readonly tokens: number
+  /** The part of `tokens` for encrypted reasoning, which a provider may not bill at all. */
+  readonly opaqueTokens: number
+}
+
+/**
  * Counts the whole body, since a model also reads tools and schemas. Nothing in a tool is a medium.
  * @param fileTokens  the price of a document, a sound or a video
  */
-export function estimatePrompt({ tools, ...prompt }: JsonObject, fileTokens = mediaTokens): number {
+export function estimatePrompt({ tools, ...prompt }: JsonObject, fileTokens = mediaTokens): PromptEstimate {
   let tokens = 0
+  let opaqueBytes = 0
+  for (const name of ['input', 'prompt']) {
+    const count = countTokenIds(prompt[name])
+    if (count === 0) continue
+    tokens += count
+    prompt = { ...prompt, [name]: null }
+  }
   const text = JSON.stringify(prompt, (name, value) => {
     const isPart = isObject(value) && name !== '' && (value.role ?? value.text) === undefined
     const medium = isPart ? mediumOf(value, name) : undefined
-    if (!medium) return value
+    if (!medium) {
+      if (isObject(value)) opaqueBytes += opaqueBytesOf(value)
+      return value
+    }
     tokens += medium === 'image' ? mediaTokens : fileTokens
     return null
   })
   const bytes = Buffer.byteLength(text + (JSON.stringify(tools) ?? ''))
-  return Math.ceil(bytes / bytesPerToken.prompt) + tokens
+  tokens += Math.ceil(bytes / bytesPerToken.prompt)
+  return { tokens, opaqueTokens: Math.floor(opaqueBytes / bytesPerToken.prompt) }
+}
+
+/** Returns the length of a prompt that is a list of token ids or a list of such lists, and otherwise 0. */
+function countTokenIds(input: Json | undefined): number {
+  if (!Array.isArray(input)) return 0
+  const lists = input.every(Array.isArray) ? input : [input]
+  return lists.every((ids) => ids.every(Number.isInteger))
+    ? lists.reduce((sum, ids) => sum + ids.length, 0)
+    : 0
+}
+
+function opaqueBytesOf(part: JsonObject): number {
+  const name = opaqueNames.get(part.type)
+  const member = name === undefined ? undefined : part[name]
+  return typeof member === 'string' ? member.length : 0
 }
 
 function mediumOf(part: JsonObject, name: string): 'image' | 'file' | undefined {

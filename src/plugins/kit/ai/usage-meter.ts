@@ -45,6 +45,8 @@ export class UsageMeter implements ResponseObserver {
   hasStatistics = false
   /** False if a plugin forbids asking for the usage of a stream. */
   mayAskForUsage = true
+  /** See `PromptEstimate`. Set by `prepare`. */
+  opaqueTokens = 0
   /** The newest attempt. */
   answer = new AnswerMeter({ promptTokens: 0 })
   #expected: ExpectedUsage = { promptTokens: 0 }
@@ -58,8 +60,10 @@ export class UsageMeter implements ResponseObserver {
    */
   prepare(prompt: JsonObject, endpoint: Endpoint | undefined): JsonObject {
     const { budget } = this
+    const { tokens, opaqueTokens } = estimatePrompt(prompt, budget?.fileTokens)
+    this.opaqueTokens = opaqueTokens
     this.#expected = {
-      promptTokens: estimatePrompt(prompt, budget?.fileTokens),
+      promptTokens: tokens,
       answerTokens: budget && budget.tokens * budget.choices,
       choices: budget?.choices,
       isFree: endpoint?.bills === 'nothing',

@@ -48,7 +48,8 @@ export async function demandOf(request: TypedRequest, config: BudgetConfig): Pro
 
   const { promptTokens } = meter.answer.usage
   const most = promptTokens + tokens * choices
-  return { least: asked !== undefined || limitsAnswer ? most : promptTokens, most }
+  const needed = asked !== undefined || limitsAnswer ? most : promptTokens
+  return { least: needed - meter.opaqueTokens, most }
 }
 
 /** Estimating the tokens writes the whole prompt. */

@@ -23,13 +23,22 @@ export function refusalOf(verdict: Verdict, reservation: Reservation, config: Bu
   const endsAt = Math.max(...full.map(({ period }) => windowEndsAt(period, takenAt)))
   const waitSeconds = Math.ceil((endsAt - takenAt) / 1000)
   const fitsSoon = waitSeconds <= obeyedWaitSeconds && full.every(({ limit }) => limit >= demand.least)
-  const message = config.error_message ?? budgetFields.error_message.default
+  const left = Math.max(0, Math.min(...full.map(({ limit, spent }) => limit - spent)))
+  const message = messageOf(demand.least, left, config)
   const error = { message, type: 'insufficient_quota', param: null, code: 'insufficient_quota' }
   const headers = {
     'X-Should-Retry': `${fitsSoon}`,
     ...(!config.hide_client_headers && { 'Retry-After': `${waitSeconds}` }),
   }
   return new Refusal(config.error_code ?? 429, { error }, headers)
+}
+
+/** Programs can compare an operator's own message, and `hide_client_headers` keeps the budget private. */
+function messageOf(needed: number, left: number, config: BudgetConfig): string {
+  const defaultMessage = budgetFields.error_message.default
+  const message = config.error_message ?? defaultMessage
+  if (message !== defaultMessage || config.hide_client_headers || left === 0) return message
+  return `${message}: the prompt and the output limit need ${needed} tokens, but the budget has ${left} left`
 }
 
 export function setBudgetHeaders(headers: PluginHeaders, { balances }: Verdict): void {

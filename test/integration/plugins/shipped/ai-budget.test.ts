@@ -49,6 +49,28 @@ describe('ai-budget', () => {
     expect(headers).include({ 'x-should-retry': 'false', 'retry-after': '60' })
   })
 
+  it('reports the needed and the remaining tokens, except in a configured message or a hidden budget', async () => {
+    const messageWith = async (more: JsonObject) => {
+      await plugin.configure({ ...config, ...more })
+      return JSON.parse((await post({ max_tokens: 990 })).body).error.message
+    }
+    await post()
+    await expectUsed(15)
+    expect(await messageWith({})).equal(
+      'Token budget exceeded: the prompt and the output limit need 1012 tokens, but the budget has 985 left',
+    )
+    expect(await messageWith({ error_message: 'No more' })).equal('No more')
+    expect(await messageWith({ hide_client_headers: true })).equal('Token budget exceeded')
+    await plugin.configure({ ...config, minute: 15, max_tokens: 1 })
+    expect(JSON.parse((await post()).body).error.message).equal('Token budget exceeded')
+  })
+
+  it('reserves tokens for encrypted reasoning only as far as they fit', async () => {
+    const content = [{ type: 'thinking', thinking: 'Hm', signature: 'x'.repeat(9000) }]
+    const { status, headers } = await post({ messages: [{ role: 'assistant', content }] }, '/v1/messages')
+    expect([status, headers['x-ai-budget-remaining-minute']]).deep.equal([200, '0'])
+  })
+
   /** Returns once the provider holds one request, and the tokens that are left are too few for another. */
   async function block(): Promise<() => Promise<unknown>> {
     const { promise, resolve } = Promise.withResolvers<void>()

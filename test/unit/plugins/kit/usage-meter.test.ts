@@ -25,7 +25,7 @@ function measure(
 ): AnswerMeter {
   const runsInBackground = prompt.background === true
   const meter = new AnswerMeter({
-    promptTokens: estimatePrompt(prompt),
+    promptTokens: estimatePrompt(prompt).tokens,
     answerTokens: 100,
     choices: 2,
     runsInBackground,
@@ -156,12 +156,31 @@ describe('the meter of tokens', () => {
   })
 
   it('takes no tool for an image', () => {
-    expect(estimatePrompt({ tools: [{ type: 'file', description: 'x'.repeat(9000) }] })).above(3000)
+    expect(estimatePrompt({ tools: [{ type: 'file', description: 'x'.repeat(9000) }] }).tokens).above(3000)
   })
 
   it('gives an image a fixed price', () => {
     const content = [{ type: 'image_url', image_url: { url: 'x'.repeat(99_000) } }]
-    expect(estimatePrompt({ messages: [{ role: 'user', content }] })).within(1000, 1020)
+    expect(estimatePrompt({ messages: [{ role: 'user', content }] }).tokens).within(1000, 1020)
+  })
+
+  it('counts a prompt of token ids by its length', () => {
+    const ids = Array(3000).fill(12_345)
+    for (const prompt of [{ input: [...ids, ...ids] }, { input: [ids, ids] }, { prompt: [ids, ids] }])
+      expect(estimatePrompt(prompt).tokens).within(6000, 6005)
+    expect(estimatePrompt({ prompt: [1, 'x'.repeat(9000)] }).tokens).above(3000)
+  })
+
+  it('tells encrypted reasoning from the rest of a prompt', () => {
+    const opaque = 'x'.repeat(300)
+    const content: JsonObject[] = [
+      { type: 'thinking', thinking: opaque, signature: opaque },
+      { type: 'redacted_thinking', data: opaque },
+      { type: 'reasoning', encrypted_content: opaque },
+      { text: opaque, thoughtSignature: opaque },
+      { type: 'text', signature: opaque },
+    ]
+    expect(estimatePrompt({ messages: [{ content }] }).opaqueTokens).equal(400)
   })
 
   it('drops the event with the usage, and no other byte', async () => {
