@@ -15,6 +15,8 @@ export interface Script {
   readonly delayMs: number
   /** True for a stream that goes on until it is cancelled. */
   readonly isEndless: boolean
+  /** The first attempt with this number gets no response until `recover`. */
+  readonly hangId?: number
 }
 
 export function promptTokensOf(body: string, { error }: Script): number {
@@ -24,11 +26,17 @@ export function promptTokensOf(body: string, { error }: Script): number {
 export class BillingProvider {
   /** The responses that have not ended. */
   open = 0
-  readonly #calls: { readonly team: string; readonly tokens: number; readonly error: number }[] = []
+  readonly #calls: (Script & { readonly tokens: number })[] = []
+  readonly #hangIds = new Set<number>()
+  readonly #recovery = Promise.withResolvers<void>()
+
+  recover(): void {
+    this.#recovery.resolve()
+  }
 
   /** A call is billed in full when it arrives. */
-  billOf(team: string, item: 'tokens' | 'error' = 'tokens'): number {
-    return this.#calls.reduce((sum, call) => sum + (call.team === team ? call[item] : 0), 0)
+  billOf(team: string, costOf = (call: Script & { readonly tokens: number }) => call.tokens): number {
+    return this.#calls.reduce((sum, call) => sum + (call.team === team ? costOf(call) : 0), 0)
   }
 
   readonly answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
@@ -46,6 +54,10 @@ export class BillingProvider {
     }
     this.#calls.push({ ...script, tokens: usage.prompt_tokens + usage.completion_tokens })
 
+    if (script.hangId !== undefined && !this.#hangIds.has(script.hangId)) {
+      this.#hangIds.add(script.hangId)
+      await this.#recovery.promise
+    }
     if (!prompt.stream) {
       await setTimeout(script.delayMs)
       const choices = [{ message: { content: ' word'.repeat(words) }, finish_reason: 'stop' }]

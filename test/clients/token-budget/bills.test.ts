@@ -16,6 +16,7 @@ import { requireProgram } from '../../support/programs/program.ts'
 import { ServerProcess } from '../../support/programs/server-process.ts'
 import { eventually, until } from '../../support/wait.ts'
 import { BillingProvider } from './billing-provider.ts'
+import { drawSerialCalls, makeSerialCalls } from './serial-client.ts'
 import { drawCall, makeCall, readTimeoutMs, teams } from './team-client.ts'
 
 const budget = 6000
@@ -74,6 +75,16 @@ describe("token budgets beside the provider's bill", () => {
     const service = { url: planes.group.upstream.url, retries: 0 }
     await put('/services/hasty', { ...service, read_timeout: readTimeoutMs })
     await put('/services/patient', service)
+    await put('/services/fallback', { ...service, read_timeout: readTimeoutMs })
+    const options = { upstream_url: `${service.url}/v1/chat/completions` }
+    const provider = {
+      auth: { header_name: 'Authorization', header_value: 'Bearer key' },
+      model: { provider: 'openai', name: 'small', options },
+    }
+    await put(`/services/fallback/plugins/${randomUUID()}`, {
+      name: 'ai-proxy',
+      config: { route_type: 'llm/v1/chat', ...provider, fallbacks: [provider] },
+    })
   })
   after(() => resources.disposeAsync())
 
@@ -96,7 +107,7 @@ describe("token budgets beside the provider's bill", () => {
       redis: { host: '127.0.0.1', port: redisLink.port, timeout: 2000 },
     }
     await put(`/plugins/${budgetId}`, { name: 'ai-budget', instance_name: 'budget', config })
-    for (const service of ['hasty', 'patient'])
+    for (const service of ['hasty', 'fallback', 'patient'])
       await put(`/services/${service}/routes/${name}-${service}`, { paths: [`/${name}/${service}/`] })
     for (const node of nodes)
       await eventually(async () => expect(await chargeOf(node, name, 'nobody')).equal(0))
@@ -180,6 +191,7 @@ describe("token budgets beside the provider's bill", () => {
         ),
       )
       const [victim, faultAtMs] = [anyNode(), random.fraction() * 400]
+      const serialCalls = drawSerialCalls(random, budget)
       const urls = new Map(used.map((node) => [node, `${node.proxy}/${name}`]))
 
       const wronglyRefused: string[] = []
@@ -191,19 +203,29 @@ describe("token budgets beside the provider's bill", () => {
             wronglyRefused.push(`${call.team} needed ${call.needs} tokens at a bill of ${bill}`)
         }
       })
+      const serial = makeSerialCalls(serialCalls, name, () => urls.get(anyNode()) as string)
+        // A dead node's reservations, or those in a store that is away, may cause a 429 that SDKs retry.
+        .then(
+          (refusal) => refusal && (fault === 'none' || refusal.isFinal) && wronglyRefused.push(refusal.text),
+        )
+        .finally(() => provider.recover())
       const disturbed = until(() => teams.every((team) => provider.billOf(team) > 0))
         .then(() => setTimeout(faultAtMs))
         .then(() => faults[fault](policy, victim))
-      const done = Promise.all([...clients, disturbed]).then(() => until(() => provider.open === 0))
+      const done = Promise.all([...clients, serial, disturbed]).then(() => until(() => provider.open === 0))
 
       expect({ falls: await fallsDuring(done), wronglyRefused }).deep.equal({ falls: [], wronglyRefused: [] })
-      for (const team of teams) {
+      for (const team of [...teams, 'serial']) {
         const bill = provider.billOf(team)
         expect(await chargeOf(anyNode(), name, team), `the charge of ${team}`).at.most(bill)
       }
       if (fault !== 'none') return
-      expect(provider.billOf('bounded')).at.most(budget + provider.billOf('bounded', 'error'))
-      for (const team of ['bounded', 'open'])
+      // A response that arrives after its timeout has no reservation.
+      const excess = provider.billOf('bounded', (call) =>
+        call.delayMs > readTimeoutMs ? call.tokens : call.error,
+      )
+      expect(provider.billOf('bounded')).at.most(budget + excess)
+      for (const team of ['bounded', 'open', 'serial'])
         await eventually(async () => {
           const { body } = await controlPlane.askGateway('GET', usageOf(name, team))
           const counts = Object.values<typeof body>(body.nodes ?? { all: body.periods }).map(
