@@ -25,7 +25,7 @@ function simulate(seed: number, startsAt: number, settings: object, faults: Faul
   const workers = [2, 1, 1]
     .flatMap((count) => cluster.addNode(syncMs ? 'redis' : (paths[seed % 3] as Path), count, syncMs))
     .map((host) => ({
-      account: new Account(new PolicyCounters(host, redisKey), {}, config, 'team'),
+      account: new Account(new PolicyCounters(host, 'ai-budget', 'ai-budget', redisKey), {}, config, 'team'),
       options: { clock, waiting: new WaitingRequests(), signal: new AbortController().signal },
     }))
   return {
