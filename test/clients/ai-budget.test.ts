@@ -1,10 +1,9 @@
 // Three real nodes hold one budget of tokens, in Postgres and in Redis.
-import { randomUUID } from 'node:crypto'
 import { expect } from 'chai'
 import type { JsonObject } from '../../src/base/json.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../support/node/node-group.ts'
-import { type NodeProcess, patientCluster, patientPostgres } from '../support/node/node-process.ts'
+import { type NodeProcess, patientCluster } from '../support/node/node-process.ts'
 import { chat, ScriptedModel } from '../support/plugins/scripted-model.ts'
 import { requireProgram } from '../support/programs/program.ts'
 import { ServerProcess } from '../support/programs/server-process.ts'
@@ -29,8 +28,7 @@ describe('ai-budget on three nodes', () => {
     resources.defer(() => server.stop())
     redis = { host: '127.0.0.1', port: server.port, timeout: 20_000 }
     group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
-    for (const workers of [2, 1, 1])
-      await group.start({ cluster: patientCluster, postgres: patientPostgres, workers })
+    for (const workers of [2, 1, 1]) await group.start({ cluster: patientCluster, workers })
     await nodeAt(0).askGateway('POST', '/services', { name: 'model', url: group.upstream.url })
   })
   after(() => resources.disposeAsync())
@@ -76,12 +74,11 @@ describe('ai-budget on three nodes', () => {
       // With the prompt's estimate of 16, each request reserves 100 tokens. It uses 104.
       // With `fault_tolerant`, each node would decide alone if Postgres took two seconds on a busy machine.
       const config = { year: 1050, max_tokens: 84, policy, redis, fault_tolerant: false }
-      const path = `/routes/${policy}/plugins/${randomUUID()}`
-      // A node that lags would let its requests pass without a budget.
-      await eventually(async () => {
-        const { headers } = await nodeAt(0).askGateway('PUT', path, { name: 'ai-budget', config })
-        expect(headers.get('x-troop-applied')).equal('3/3')
+      const { headers } = await nodeAt(0).askGateway('POST', `/routes/${policy}/plugins`, {
+        name: 'ai-budget',
+        config,
       })
+      expect(headers.get('x-troop-applied')).equal('3/3')
       const { promise: pause, resolve } = Promise.withResolvers<void>()
       const model = Object.assign(new ScriptedModel(group.upstream), {
         promptTokens: 20,
