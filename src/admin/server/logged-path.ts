@@ -3,7 +3,10 @@
 /** Matches the paths that address an item by a secret, such as `/key-auths/{key}`. */
 const secretInPath = /(\/(?:key-auths?|oauth2_tokens|sessions|cache)\/+)[^?]+?(?=\/consumer\/?(?:\?|$)|\?|$)/i
 
+/** The caller of a limit, or a parameter after it, can be the value of a header with an API key. */
+const callerInPath = /(\/plugins\/+[^/?]+\/+usage\/+).+/i
+
 /** @param target  a path, with or without a query */
 export function loggedPath(target: string): string {
-  return target.replace(secretInPath, '$1REDACTED')
+  return target.replace(callerInPath, '$1REDACTED').replace(secretInPath, '$1REDACTED')
 }

@@ -17,6 +17,13 @@ describe('the logged path of an Admin API request', () => {
         expect(loggedPath(path.replace('KEY', key))).to.equal(path.replace('KEY', 'REDACTED'))
   })
 
+  it("has no caller of a limit, which can be a header's value", () => {
+    for (const plugin of ['plan', 'cache'])
+      for (const caller of ['hush', 'a/hush', 'bob?route=orders&header=hush'])
+        expect(loggedPath(`/plugins/${plugin}/usage/${caller}`)).match(/\/REDACTED$/)
+    expect(loggedPath('/Plugins/plan/Usage/hush')).to.equal('/Plugins/plan/Usage/REDACTED')
+  })
+
   it('stays as it is otherwise', () => {
     for (const path of ['/key-auths', '/key-auths/?size=1', '/consumers/ann', '/my-cache/a'])
       expect(loggedPath(path)).to.equal(path)
