@@ -18,6 +18,7 @@ import { isReader, notBySecret } from '../../admin/server/rights.ts'
 import { nameOfActor } from '../../base/actor.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
+import { canonicalHost } from '../../base/net/address.ts'
 import { isStorable } from '../../base/text.ts'
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
 import type { Store } from '../../datastore/rows/store.ts'
@@ -163,14 +164,16 @@ async function findCounter(
 /** An unknown id or an address can have a count too, since a request may lack a consumer. */
 async function findSubject(store: UsageOptions['store'], identifier: string, name: string): Promise<string> {
   if (!isStorable(name)) throw notFound()
-  if (identifier === 'header') return name
+  // The proxy reads a header as one character for each byte.
+  if (identifier === 'header') return Buffer.from(name).toString('latin1')
   if (Buffer.byteLength(name) > subjectBytesMax)
     throw badRequest(`${identifier}: expected at most ${subjectBytesMax} bytes`)
   if (identifier === 'path' || identifier === 'credential') return name
   const named = namedRows[identifier]
   const row = named && (await findRow(store, ...named, name))
   if (row) return String(row.id)
-  if (isUuid(name.toLowerCase()) || isIP(name)) return name.toLowerCase()
+  if (isUuid(name.toLowerCase())) return name.toLowerCase()
+  if (isIP(name)) return canonicalHost(name)
   throw notFound()
 }
 

@@ -221,6 +221,15 @@ describe("a caller's usage of a rate limit", () => {
     expect(spentOf(await ask('GET', 'by-team/usage/blue'))).deep.equal({ year: 1 })
   })
 
+  it('finds a header in UTF-8, and an address in any spelling @slow', async () => {
+    const config = { ...windows, compound_identifier: ['header', 'ip'] }
+    await addLimit('spelt', 'rate-limiting-advanced', config)
+    const headers = { apikey: 'metered', 'x-team': Buffer.from('Köln').toString('latin1') }
+    await cluster.one.call('/spelt', { headers })
+    for (const ip of ['127.0.0.1', '0::FFFF:7f00:1'])
+      expect(spentOf(await ask('GET', `spelt/usage/Köln?ip=${ip}`)), ip).deep.equal({ [`${decade}s`]: 1 })
+  })
+
   it("explains wrong input, and keeps a header's value from readers and from the log", async () => {
     const config = { ...windows, compound_identifier: ['consumer', 'header'] }
     await addLimit('unclear', 'rate-limiting-advanced', config)
