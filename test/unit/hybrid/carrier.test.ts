@@ -552,11 +552,11 @@ describe('the bounds of a carrier', () => {
     const answer = 'x'.repeat(frameBytesMax / 2)
     let answers = 0
     const { stream, send, closed } = await (
-      await link({ countAll: async () => ++answers && [{ answer }] })
+      await link({ invalidate: async () => ++answers && answer })
     ).client()
     stream.pause()
     for (let id = 0; id < 100 && !stream.destroyed; id++) {
-      send({ id, method: 'count', params: { args: [[]] } })
+      send({ id, method: 'invalidate', params: { args: [{ hashes: [], hasGap: false }] } })
       await nextTurn()
     }
     await closed
