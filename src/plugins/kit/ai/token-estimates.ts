@@ -85,7 +85,8 @@ function countTokenIds(input: Json | undefined): number {
 function opaqueBytesOf(part: JsonObject): number {
   const name = opaqueNames.get(part.type)
   const member = name === undefined ? undefined : part[name]
-  return typeof member === 'string' ? member.length : 0
+  // A model would read and bill ordinary text under such a name, for example in a tool's arguments.
+  return typeof member === 'string' && !/[^\w+/=-]/.test(member) ? member.length : 0
 }
 
 function mediumOf(part: JsonObject, name: string): 'image' | 'file' | undefined {

@@ -179,6 +179,7 @@ describe('the meter of tokens', () => {
       { type: 'reasoning', encrypted_content: opaque },
       { text: opaque, thoughtSignature: opaque },
       { type: 'text', signature: opaque },
+      { type: 'tool_use', input: { thoughtSignature: 'Read this. '.repeat(30) } },
     ]
     expect(estimatePrompt({ messages: [{ content }] }).opaqueTokens).equal(400)
   })
