@@ -91,6 +91,7 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
   invalidation: [{ prints: [/write, `cluster` \| \d/, /hit, `cluster` \| \d/, /a second \| 100\.0 %/] }],
   jobs: [{ requires: requireMemoryLimits, prints: [/\| 1000 \| 512 MB \| \d.* \| [1-9]\d+ MB \|/] }],
   keyring: [{ prints: [/\| 100 \| [\d.]+ \| [\d.]+ \|/] }],
+  limits: [{ programs: ['redis-server'], prints: [/\| cluster \| 1 \| \d/, /\| redis \| 32 \| \d/] }],
   memory: [{ prints: [/ [1-9]\d+ +[1-9]\d+ +[01]\.\d{3}$/m] }],
   overload: [
     {

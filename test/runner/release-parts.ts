@@ -112,7 +112,7 @@ const parts: Readonly<Record<string, Part>> = {
   },
   mutation: { needs: [], files: ['mutation/{mutation,example/role-check}'] },
   benchmarks: {
-    needs: ['deck', 'go-guard', 'haproxy', 'nftables', 'nginx', 'python', 'strace', 'wrk'],
+    needs: ['deck', 'go-guard', 'haproxy', 'nftables', 'nginx', 'python', 'redis', 'strace', 'wrk'],
     files: ['bench/bench'],
   },
 }
