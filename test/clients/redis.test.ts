@@ -28,7 +28,7 @@ import { ServerProcess } from '../support/programs/server-process.ts'
 import { TestGateway } from '../support/proxy/gateway.ts'
 import { ModelSetup, route } from '../support/proxy/models.ts'
 import { ask, type RawResponse } from '../support/proxy/raw-http.ts'
-import { eventually, until } from '../support/wait.ts'
+import { askUntil, eventually, until } from '../support/wait.ts'
 
 const nowhere = '00000000-0000-0000-0000-000000000000'
 /** Monday, 12:34:56; the hour began at `hourStart`. */
@@ -41,6 +41,28 @@ async function counterKeysIn(client: Redis) {
 
 async function countsIn(client: Redis) {
   return Promise.all((await counterKeysIn(client)).map((key) => client.get(key)))
+}
+
+/** Leads each new connection to the present `target`, and leaves the others open. */
+class SwitchedAddress {
+  target = 0
+  readonly #server = createServer((socket) =>
+    pipeline(socket, connect(this.target, '127.0.0.1'), socket, () => {}),
+  )
+
+  static async to(target: number): Promise<SwitchedAddress> {
+    const address = Object.assign(new SwitchedAddress(), { target })
+    await once(address.#server.listen(0, '127.0.0.1'), 'listening')
+    return address
+  }
+
+  get port(): number {
+    return (this.#server.address() as AddressInfo).port
+  }
+
+  [Symbol.dispose](): void {
+    this.#server.close()
+  }
 }
 
 describe('policy redis', () => {
@@ -425,57 +447,62 @@ describe('policy redis', () => {
 
     it('counts on the new primary after a failover, from the first request', async () => {
       await start()
-      let primary = own.port
-      const address = createServer((socket) =>
-        pipeline(socket, connect(primary, '127.0.0.1'), socket, () => {}),
-      )
-      await once(address.listen(0, '127.0.0.1'), 'listening')
-      const { port } = address.address() as AddressInfo
-      try {
-        await add('rate-limiting', { hour: 5, redis: { port } })
-        expect(told(await get(0))).deep.equal([200, '4'])
-        await client.replicaof('127.0.0.1', server.port)
-        primary = server.port
-        expect((await get(0)).status).equal(200)
-        // The new primary lacks the first request, so the node restores it.
-        expect(await countsIn(redis)).deep.equal(['2'])
-      } finally {
-        address.close()
-      }
+      using address = await SwitchedAddress.to(own.port)
+      const { port } = address
+      await add('rate-limiting', { hour: 5, redis: { port } })
+      expect(told(await get(0))).deep.equal([200, '4'])
+      await client.replicaof('127.0.0.1', server.port)
+      address.target = server.port
+      expect((await get(0)).status).equal(200)
+      // The new primary lacks the first request, so the node restores it.
+      expect(await countsIn(redis)).deep.equal(['2'])
     })
 
     it('restores the counts of an older replica although the former primary keeps its connections', async () => {
       await start()
-      let primary = own.port
-      const address = createServer((socket) =>
-        pipeline(socket, connect(primary, '127.0.0.1'), socket, () => {}),
+      using address = await SwitchedAddress.to(own.port)
+      const { port } = address
+      await addTo(0, 'rate-limiting', { hour: 5, fault_tolerant: true, redis: { port } })
+      await get(0)
+      await client.migrate(
+        '127.0.0.1',
+        server.port,
+        '',
+        0,
+        20_000,
+        'COPY',
+        'KEYS',
+        ...(await client.keys('*')),
       )
-      await once(address.listen(0, '127.0.0.1'), 'listening')
-      const { port } = address.address() as AddressInfo
-      try {
-        await addTo(0, 'rate-limiting', { hour: 5, fault_tolerant: true, redis: { port } })
-        await get(0)
-        await client.migrate(
-          '127.0.0.1',
-          server.port,
-          '',
-          0,
-          20_000,
-          'COPY',
-          'KEYS',
-          ...(await client.keys('*')),
-        )
-        for (let i = 0; i < 4; i++) await get(0)
-        await redis.config('SET', 'repl-diskless-sync-delay', '0')
-        await client.replicaof('127.0.0.1', server.port)
-        await until(async () => (await client.info('replication')).includes('master_link_status:up'))
-        primary = server.port
-        clock.advance(1000)
-        expect(told(await get(0))).deep.equal([429, '0'])
-        expect(await countsIn(redis)).deep.equal(['5'])
-      } finally {
-        address.close()
-      }
+      for (let i = 0; i < 4; i++) await get(0)
+      await redis.config('SET', 'repl-diskless-sync-delay', '0')
+      await client.replicaof('127.0.0.1', server.port)
+      await until(async () => (await client.info('replication')).includes('master_link_status:up'))
+      address.target = server.port
+      clock.advance(1000)
+      expect(told(await get(0))).deep.equal([429, '0'])
+      expect(await countsIn(redis)).deep.equal(['5'])
+    })
+
+    it('keeps a reset although the address has led to an empty replica for a while', async () => {
+      await start('--replicaof', '127.0.0.1', `${await freePort()}`)
+      using address = await SwitchedAddress.to(server.port)
+      await addTo(0, 'rate-limiting', { hour: 5, redis: { port: address.port } })
+      await get(0)
+      await redis.del(await counterKeysIn(redis))
+      address.target = own.port
+      await redis.call('CLIENT', 'KILL', 'TYPE', 'normal')
+      await until(() => clock.hasTimerIn(100))
+      expect(told(await get(0))).deep.equal([500, undefined])
+      address.target = server.port
+      const response = await askUntil(
+        () => {
+          clock.advance(1000)
+          return get(0)
+        },
+        ({ status }) => status === 200,
+      )
+      expect(told(response)).deep.equal([200, '4'])
     })
 
     it('does not connect for each request while the address leads to a replica', async () => {

@@ -5,20 +5,22 @@ import { systemRandom } from '../../../base/random.ts'
 import type { KnownRecordTable } from '../../api/shipped.ts'
 import { deniesKey, type RunScript } from './redis-script.ts'
 
+/** The clocks of a node and of Redis may run at different speeds. */
+const graceSeconds = 60
+
 /**
  * Returns the marker's number before the script, and advances it unless it is below `written`. The server's
- * id follows if it is needed, and is 0 if the user may not run INFO.
+ * id follows if it is needed, and is 0 if the user may not run INFO. An outdated marker is written too, so
+ * that a replica that is merely behind fails instead of showing a loss.
  */
 const body = `
 local held = KEYS[1] and readMarker(KEYS[1]) or 0
-if KEYS[1] and held >= ask.written then writeMarker(KEYS[1], held, held + 1, ask.seconds) end
+if KEYS[1] and held >= ask.written then writeMarker(KEYS[1], held, held + 1, ask.seconds)
+elseif KEYS[1] then writeMarker(KEYS[1], held, held, ${graceSeconds}) end
 if held > 0 and not ask.isNewConnection then return {held} end
 local info = redis.pcall('INFO', 'server')
 local digits = type(info) == 'string' and string.match(info, 'run_id:(%x+)')
 return {held, digits and tonumber('0x' .. string.sub(digits, 1, 12)) or 0}`
-
-/** The clocks of a node and of Redis may run at different speeds. */
-const graceSeconds = 60
 
 export interface RedisMarkerOptions {
   /** See `preludes`. */
