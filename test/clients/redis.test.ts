@@ -505,6 +505,14 @@ describe('policy redis', () => {
       expect(told(response)).deep.equal([200, '4'])
     })
 
+    it('reads the usage from a server that is out of memory', async () => {
+      await start()
+      await addTo(0, 'response-ratelimiting', { limits: { video: { hour: 5 } }, redis: { port: own.port } })
+      await get(0)
+      await client.config('SET', 'maxmemory', '1')
+      expect([(await get(0)).status, (await get(0)).status]).deep.equal([200, 200])
+    })
+
     it('does not connect for each request while the address leads to a replica', async () => {
       await start('--replicaof', '127.0.0.1', `${server.port}`)
       const connections = async () =>

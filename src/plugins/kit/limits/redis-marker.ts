@@ -9,18 +9,24 @@ import { deniesKey, type RunScript } from './redis-script.ts'
 const graceSeconds = 60
 
 /**
- * Returns the marker's number before the script, and advances it unless it is below `written`. The server's
- * id follows if it is needed, and is 0 if the user may not run INFO. An outdated marker is written too, so
- * that a replica that is merely behind fails instead of showing a loss.
+ * Advances the marker unless it is below `written`, and returns its number before and after. The server's id
+ * follows if it is needed, and is 0 if the user may not run INFO. An outdated marker is written too, so that
+ * a replica that is merely behind fails instead of showing a loss. A server that is out of memory cannot
+ * write the marker, but still serves reads.
  */
 const body = `
 local held = KEYS[1] and readMarker(KEYS[1]) or 0
-if KEYS[1] and held >= ask.written then writeMarker(KEYS[1], held, held + 1, ask.seconds)
-elseif KEYS[1] then writeMarker(KEYS[1], held, held, ${graceSeconds}) end
-if held > 0 and not ask.isNewConnection then return {held} end
+local number, seconds = held + 1, ask.seconds
+if held < ask.written then number, seconds = held, ${graceSeconds} end
+if KEYS[1] then
+  local isWritten, failure = pcall(writeMarker, KEYS[1], held, number, seconds)
+  if not isWritten and not string.find(failure, 'OOM ') then error(failure, 0) end
+  if not isWritten then number = held end
+end
+if held > 0 and not ask.isNewConnection then return {held, number} end
 local info = redis.pcall('INFO', 'server')
 local digits = type(info) == 'string' and string.match(info, 'run_id:(%x+)')
-return {held, digits and tonumber('0x' .. string.sub(digits, 1, 12)) or 0}`
+return {held, number, digits and tonumber('0x' .. string.sub(digits, 1, 12)) or 0}`
 
 export interface RedisMarkerOptions {
   /** See `preludes`. */
@@ -73,7 +79,7 @@ export class RedisMarker {
         if (state.expiresAt < now) this.#renew(state)
         state.expiresAt = Math.max(state.expiresAt, now + seconds * 1000)
       })
-      const [held = 0, serverId] = await this.#run(run, sent.id, {
+      const [held = 0, number = 0, serverId] = await this.#run(run, sent.id, {
         written: sent.written,
         seconds: Math.ceil((sent.expiresAt - now) / 1000) + graceSeconds,
         isNewConnection,
@@ -83,7 +89,7 @@ export class RedisMarker {
         if (state.id !== sent.id) return
         // A server that has kept running lacks the marker only if an operator has deleted its keys.
         const isFlushed = held === 0 && (serverId ? serverId === state.serverId : !isNewConnection)
-        if (isIntact) state.written = Math.max(state.written, held + 1)
+        if (isIntact) state.written = Math.max(state.written, number)
         else this.#renew(state)
         if (!isIntact && !isFlushed) state.epoch++
         state.serverId = serverId ?? state.serverId
