@@ -27,7 +27,7 @@ export type PeriodUsages = Record<string, PeriodUsage>
 export interface LimitDescription {
   /** True if each node has its own counters. */
   readonly isLocal: boolean
-  /** What requests are counted by. The first is the identifier of `UsageRequest.caller`. */
+  /** The plugin's `limit_by` or `identifier` values. `UsageRequest.caller` belongs to the first one. */
   readonly identifiers: readonly [string, ...string[]]
   /** The keys of its `PeriodUsages`. */
   readonly periods: readonly string[]

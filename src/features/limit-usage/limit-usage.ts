@@ -1,4 +1,4 @@
-// Reads and corrects what a limit has counted for one caller. Workers answer, since they reach the counters.
+// Reads and resets a caller's usage of a rate limit or token budget. Worker threads query the counter store.
 import { z } from 'zod'
 import { deliveryOf, Question } from '../../cluster/question.ts'
 import { askTrafficNode } from '../../cluster/traffic-nodes.ts'

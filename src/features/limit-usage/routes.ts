@@ -40,7 +40,7 @@ interface UsageOptions {
   readonly ask: AskUsage
 }
 
-/** The identifiers whose values are ids of rows, and the column with a row's name. */
+/** The table and name column in which to look up a caller, for each `limit_by` value that is an entity. */
 const namedRows: Readonly<Record<string, readonly [Table, column: string]>> = {
   consumer: [gatewayTables.consumers, 'username'],
   service: [gatewayTables.services, 'name'],

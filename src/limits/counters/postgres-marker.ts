@@ -36,7 +36,7 @@ export class PostgresMarker {
     return epoch
   }
 
-  /** Begins a new epoch if Postgres has lost what another control plane has written for a data plane. */
+  /** Checks the markers that data planes got from other control planes. A lost marker begins a new epoch. */
   async checkOthers(db: Kysely<Tables>, requests: readonly CountRequest[]): Promise<void> {
     for (const { marker } of requests)
       if (marker?.number && marker.name !== this.current.name) await epochAfter(db, marker)

@@ -7,7 +7,7 @@ import { type RowList, read } from './admin-client.ts'
 import { idsAtOnce } from './names.ts'
 
 export interface ConsumerLimits {
-  /** The consumer's own come first, then those of its groups, the global ones, and the rest. */
+  /** The limit plugins, ordered by scope: consumer, consumer group, global, then route or service. */
   readonly plugins: readonly Row[]
   /** True if there were too many limits or groups to read them all. */
   readonly isPartial: boolean

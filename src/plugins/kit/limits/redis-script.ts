@@ -55,8 +55,8 @@ end`,
 /**
  * Returns a script that counts a request at most once. `KEYS` has one key for each of `ask.limits`, and then
  * those of `markerKeysOf`. The serial is written before the counts, so a failure never lets them rise twice.
- * @param read   may use `wanted`, `forced`, `floor` (nil if there is none) and `replaces`
- * @param write  sets `reply`, to which the time of the last correction is appended
+ * @param read   Lua code that reads the counters. It may use `wanted`, `forced`, `floor` and `replaces`.
+ * @param write  Lua code that writes them and sets `reply`. The last correction's time is appended.
  */
 export function countingScript(prelude: string, read: string, write: string): string {
   return `${prelude}
