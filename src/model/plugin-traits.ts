@@ -40,6 +40,8 @@ export interface PluginTraits extends EditionDefaults {
    * phase changes nothing but the response, and a shadow run calls it.
    */
   readonly editedResponseHeaders?: (config: JsonObject) => readonly string[]
+  /** True if `access` sets `NotedRequest.validation`. A shadow run that changes it copies request bodies. */
+  readonly validatesRequests?: boolean
   /** Lua can log and count, so a shadow run does not judge a configuration with it. */
   readonly runsLua?: (config: JsonObject) => boolean
 }

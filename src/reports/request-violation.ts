@@ -1,0 +1,19 @@
+// What request-validator and oas-validation report about a request. All texts come from the plugin's
+// configuration and none from the request, so they may leave the worker.
+
+/** `operation` stands for a path or method that the document lacks. */
+export type RequestPart = 'operation' | 'path' | 'query' | 'header' | 'cookie' | 'body'
+
+export interface RequestViolation {
+  readonly part: RequestPart
+  /** A sentence such as `body /amount must be an integer`, with `*` in place of each array index. */
+  readonly rule: string
+}
+
+export interface ValidationResult {
+  readonly plugin: string
+  /** Such as `POST /payments/{id}`. Null for request-validator, and if no operation matches. */
+  readonly operation: string | null
+  /** Undefined if the request is valid, or as long as the plugin waits for the body. */
+  readonly violation?: RequestViolation
+}
