@@ -1,0 +1,66 @@
+// Keywords for arrays, apart from a plain `items` and the length, which ajv checks.
+import { below, type Check, type Compile, violation } from './check.ts'
+import type { SchemaNode } from './schema-node.ts'
+
+export function arrayChecks(node: SchemaNode, compile: Compile) {
+  return [tuple(node, compile), contains(node, compile)]
+}
+
+/** Before 2020-12, `prefixItems` and `items` were spelled `items` and `additionalItems`. */
+export function isTuple({ keywords, document }: SchemaNode): boolean {
+  return document.draft < 2020 ? Array.isArray(keywords.items) : keywords.prefixItems !== undefined
+}
+
+export function unevaluatedItems(node: SchemaNode, compile: Compile): Check | undefined {
+  const schema = node.child('unevaluatedItems')
+  if (!schema) return undefined
+  const check = compile(schema)
+  return eachItem((index, evaluated) => (evaluated?.has(index) ? undefined : check))
+}
+
+function tuple(node: SchemaNode, compile: Compile): Check | undefined {
+  if (!isTuple(node)) return undefined
+  const isOld = node.document.draft < 2020
+  const leading = node.children(isOld ? 'items' : 'prefixItems').map(compile)
+  const restSchema = node.child(isOld ? 'additionalItems' : 'items')
+  const rest = restSchema && compile(restSchema)
+  return eachItem((index) => leading[index] ?? rest)
+}
+
+function contains(node: SchemaNode, compile: Compile): Check | undefined {
+  const schema = node.child('contains')
+  if (!schema) return undefined
+  const check = compile(schema)
+  const { minContains: min = 1, maxContains: max = Infinity } = node.keywords
+  const tooFew = violation('contains', `must have ${min} or more items that match "contains"`)
+  const tooMany = violation('maxContains', `must have ${max} or fewer items that match "contains"`)
+  const evaluatesItems = node.document.draft >= 2020
+
+  return (value, steps, evaluated) => {
+    if (!Array.isArray(value)) return undefined
+    let count = 0
+    for (const [index, item] of value.entries()) {
+      if (count >= min && max === Infinity && !evaluated) break
+      steps.spend(evaluated ? 1 : 1 / 4)
+      if (check(item, steps)) continue
+      count++
+      if (evaluatesItems) evaluated?.add(index)
+    }
+    if (count < min) return tooFew
+    return count > max ? tooMany : undefined
+  }
+}
+
+function eachItem(checkAt: (index: number, evaluated: Parameters<Check>[2]) => Check | undefined): Check {
+  return (value, steps, evaluated) => {
+    if (!Array.isArray(value)) return undefined
+    steps.spend(evaluated ? value.length : value.length / 8)
+    for (const [index, item] of value.entries()) {
+      const check = checkAt(index, evaluated)
+      const found = check?.(item, steps)
+      if (found) return below(`/${index}`, found, '/*')
+      if (check) evaluated?.add(index)
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,177 @@
+// Compiles JSON Schemas to functions whose work is counted in steps. ajv generates the code for types, limits,
+// `required`, `properties` and `items`. The other keywords are the functions in the `*-checks.ts` files, since
+// ajv cannot bound their work.
+import { isObject, type Json } from '../../../../base/json.ts'
+import { arrayChecks, isTuple, unevaluatedItems } from './array-checks.ts'
+import { attempt, type Check, type Compile, type SchemaViolation, sequence, violation } from './check.ts'
+import { type AjvSchema, CodeGenerator, isPlainName, typeAndLimits, withSteps } from './code-generator.ts'
+import { combinedChecks } from './combined-checks.ts'
+import { StepsExceeded, UnsupportedSchema } from './errors.ts'
+import type { Dialect } from './keywords.ts'
+import { objectChecks, unevaluatedProperties } from './object-checks.ts'
+import { namesAffecting, readOnlyNames, requiredNames } from './read-only.ts'
+import { checkReferenceChains } from './reference-chains.ts'
+import { SchemaDocument, SchemaNode } from './schema-node.ts'
+import type { StepBudget } from './step-budget.ts'
+import { valueChecks } from './value-checks.ts'
+
+export type { Dialect, SchemaViolation }
+
+/** @throws {StepsExceeded} */
+export type Validate = (value: Json, steps: StepBudget) => SchemaViolation | undefined
+
+export interface CompilerOptions {
+  readonly dialect: Dialect
+  /** Whether `minLength` and `maxLength` also limit arrays. */
+  readonly arrayLengthCompat?: boolean
+}
+
+/** A referenced schema. It is compiled after the schema that refers to it, so long chains need no stack. */
+interface Target {
+  readonly node: SchemaNode
+  readonly readOnly: readonly string[]
+  check?: Check
+}
+
+/** How many more subschemas fit into the function that ajv is about to generate. */
+interface Room {
+  schemas: number
+}
+
+/** ajv nests one block per subschema, and V8 does not optimize large functions. */
+const schemasPerFunction = 100
+
+const notAllowed = violation('false', 'must not be present')
+
+export class SchemaCompiler {
+  readonly #document: SchemaDocument
+  readonly #arrayLengthCompat: boolean
+  readonly #generator = new CodeGenerator()
+  readonly #compiled = new Map<string, Target>()
+  /** Targets move to `#compiled` only if the whole call succeeds, since they may refer to each other. */
+  readonly #pending = new Map<string, Target>()
+
+  /** @param document  the root that references resolve against: an OpenAPI document, or the schema itself */
+  constructor(document: Json, options: CompilerOptions) {
+    this.#document = new SchemaDocument(document, options.dialect)
+    this.#arrayLengthCompat = options.arrayLengthCompat ?? false
+  }
+
+  /**
+   * Compiles a schema, and the schemas that it can reach unless an earlier call compiled them.
+   *
+   * @param pointer  the location of the schema in the document, for errors
+   * @throws {UnsupportedSchema}
+   */
+  compile(schema: Json, pointer: string): Validate {
+    try {
+      const check = this.#check(new SchemaNode(this.#document, schema, pointer))
+      for (const target of this.#pending.values()) target.check = this.#check(target.node, target.readOnly)
+      for (const [key, target] of this.#pending) this.#compiled.set(key, target)
+      return withStackLimit(check)
+    } catch (error) {
+      throw error instanceof RangeError ? new UnsupportedSchema(pointer, 'is nested too deeply') : error
+    } finally {
+      this.#pending.clear()
+    }
+  }
+
+  /** @param inherited  the properties that an enclosing schema for the same value declares as read-only */
+  #check(node: SchemaNode, inherited: readonly string[] = []): Check {
+    if (node.isFalse) return sequence([() => notAllowed])
+    const { schema, checks } = this.#split(node, inherited, { schemas: schemasPerFunction })
+    const generated = Object.keys(schema).length > 0 ? [this.#generator.generate(schema)] : []
+    const unevaluated = [unevaluatedProperties(node, this.#nested), unevaluatedItems(node, this.#nested)]
+    const all = [...generated, ...checks, evaluatedMarker(node), ...unevaluated].filter((check) => !!check)
+    const check = unevaluated.some(Boolean) ? withOwnEvaluated(sequence(all)) : sequence(all)
+    if (!node.keywords.nullable) return check
+    return (value, steps, evaluated) => (value === null ? acceptNull(steps) : check(value, steps, evaluated))
+  }
+
+  readonly #nested: Compile = (node) => this.#check(node)
+
+  /** Divides the keywords of a schema into those for ajv and the rest. */
+  #split(node: SchemaNode, inherited: readonly string[], room: Room): { schema: AjvSchema; checks: Check[] } {
+    const readOnly = readOnlyNames(node, inherited)
+    const schema = typeAndLimits(node, this.#arrayLengthCompat)
+    const required = requiredNames(node, readOnly)
+    if (required.length > 0) schema.required = required
+
+    const named: [string, SchemaNode][] = []
+    for (const [name, property] of node.entries('properties')) {
+      if (room.schemas > 0 && isPlainName(name))
+        (schema.properties ??= {})[name] = this.#inline(property, room)
+      else named.push([name, property])
+    }
+    const items = isTuple(node) ? undefined : node.child('items')
+    if (items) schema.items = this.#inline(items, room)
+
+    const checks = [
+      this.#reference(node, readOnly),
+      ...valueChecks(node),
+      ...objectChecks(node, named, this.#nested),
+      ...arrayChecks(node, this.#nested),
+      ...combinedChecks(node, (part) => this.#check(part, readOnly), this.#nested),
+    ]
+    return { schema, checks: checks.filter((check) => !!check) }
+  }
+
+  /** Returns a subschema as a part of its parent's function. */
+  #inline(node: SchemaNode, room: Room): AjvSchema {
+    const { nullable, unevaluatedItems, unevaluatedProperties } = node.keywords
+    const needsOwnCheck =
+      node.isFalse || nullable || (unevaluatedItems ?? unevaluatedProperties) !== undefined
+    if (--room.schemas < 0 || needsOwnCheck) return { check: this.#check(node) }
+    const { schema, checks } = this.#split(node, [], room)
+    if (checks.length > 0) schema.check = checks.length === 1 ? (checks[0] as Check) : sequence(checks)
+    return withSteps(schema)
+  }
+
+  #reference(from: SchemaNode, inherited: readonly string[]): Check | undefined {
+    const node = from.target()
+    if (!node) return undefined
+    checkReferenceChains(node)
+    const readOnly = namesAffecting(node, inherited)
+    const key = JSON.stringify([node.pointer, readOnly])
+    const known = this.#compiled.get(key) ?? this.#pending.get(key)
+    const target = known ?? { node, readOnly }
+    if (!known) this.#pending.set(key, target)
+    return (value, steps, evaluated) => (target.check as Check)(value, steps, evaluated)
+  }
+}
+
+/** Returns a check that records what `properties` and a plain `items` cover, which ajv does not report. */
+function evaluatedMarker(node: SchemaNode): Check | undefined {
+  const names = Object.keys(node.keywords.properties ?? {})
+  const coversItems = node.keywords.items !== undefined && !isTuple(node)
+  if (node.document.draft < 2019 || (names.length === 0 && !coversItems)) return undefined
+  return (value, steps, evaluated) => {
+    if (!evaluated) return undefined
+    const keys = isObject(value) ? names : Array.isArray(value) && coversItems ? [...value.keys()] : []
+    steps.spend(keys.length / 2)
+    for (const key of keys) evaluated.add(key)
+    return undefined
+  }
+}
+
+/** `unevaluatedProperties` and `unevaluatedItems` see only what their own schema has evaluated. */
+function withOwnEvaluated(check: Check): Check {
+  return (value, steps, evaluated) => attempt(check, value, steps, evaluated ?? new Set())
+}
+
+function acceptNull(steps: StepBudget): undefined {
+  steps.spend(1 / 4)
+}
+
+/** A long chain of references at every level of a deep value can fill the stack before the budget ends. */
+function withStackLimit(check: Check): Validate {
+  return (value, steps) => {
+    try {
+      return check(value, steps)
+    } catch (error) {
+      throw error instanceof RangeError
+        ? new StepsExceeded('shorten the chains of $ref in the schema')
+        : error
+    }
+  }
+}

@@ -1,0 +1,130 @@
+// A schema at its place in a document, with the ways to its subschemas and to the target of its `$ref`.
+import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
+import { UnsupportedSchema } from './errors.ts'
+import { childAt, childPointer, referenceKeys, resolveReference } from './json-pointer.ts'
+import { type Dialect, drafts, type Keyword, type Keywords, readKeywords } from './keywords.ts'
+
+/** Compiling is recursive. Real schemas nest about 20 levels between references. */
+const nestingMax = 128
+
+export class SchemaDocument {
+  readonly draft: number
+  readonly isOpenApi: boolean
+  readonly #root: Json
+  readonly #targets = new Map<string, SchemaNode>()
+
+  constructor(root: Json, dialect: Dialect) {
+    this.#root = root
+    this.draft = drafts[dialect]
+    this.isOpenApi = dialect.startsWith('openapi')
+  }
+
+  /** Returns the same node for all references to one place. */
+  resolve(ref: string, from: string): SchemaNode {
+    const local = this.#withoutRootId(ref)
+    const keys = referenceKeys(local, from)
+    const pointer = childPointer('#', ...keys)
+    const target =
+      this.#targets.get(pointer) ??
+      new SchemaNode(this, resolveReference(this.#root, local, from), pointer, 0, this.#nestedIdAlong(keys))
+    this.#targets.set(pointer, target)
+    return target
+  }
+
+  /** Reports whether the schema has an `$id` that changes the meaning of the references inside it. */
+  hasNestedId(schema: Json | undefined): boolean {
+    if (schema === this.#root || (this.draft <= 7 && childAt(schema, '$ref') !== undefined)) return false
+    return this.#idOf(schema) !== ''
+  }
+
+  #nestedIdAlong(keys: readonly string[]): boolean {
+    let part: Json | undefined = this.#root
+    for (const key of keys) {
+      if (this.hasNestedId(part)) return true
+      part = childAt(part, key)
+    }
+    return false
+  }
+
+  /** A reference may address its own document by the `$id` of the root. */
+  #withoutRootId(ref: string): string {
+    if (ref.startsWith('#')) return ref
+    const [address = '', fragment = ''] = ref.split('#')
+    const rootUrl = URL.parse(this.#idOf(this.#root), 'schema://document/')?.href
+    return rootUrl && URL.parse(address, rootUrl)?.href === rootUrl ? `#${fragment}` : ref
+  }
+
+  #idOf(schema: Json | undefined): string {
+    if (this.draft === 4 && this.isOpenApi) return ''
+    const id = childAt(schema, this.draft === 4 ? 'id' : '$id')
+    return typeof id === 'string' ? id.replace(/#.*/s, '') : ''
+  }
+}
+
+export class SchemaNode {
+  readonly document: SchemaDocument
+  readonly pointer: string
+  /** The schema as written, including annotations. Empty for a boolean schema. */
+  readonly source: JsonObject
+  readonly keywords: Keywords
+  readonly isFalse: boolean
+  readonly #depth: number
+  readonly #inNestedId: boolean
+
+  /** @throws {UnsupportedSchema} */
+  constructor(document: SchemaDocument, schema: Json, pointer: string, depth = 0, inNestedId = false) {
+    if (!isObject(schema) && typeof schema !== 'boolean') {
+      throw new UnsupportedSchema(pointer, 'must be a schema, which is an object or a boolean')
+    }
+    if (depth > nestingMax)
+      throw new UnsupportedSchema(pointer, `is nested more than ${nestingMax} levels deep`)
+    this.document = document
+    this.pointer = pointer
+    this.source = isObject(schema) ? schema : {}
+    this.keywords = readKeywords(this.source, document.draft, pointer)
+    this.isFalse = schema === false
+    this.#depth = depth
+    this.#inNestedId = inNestedId || document.hasNestedId(schema)
+  }
+
+  /** Returns the target of `$ref`. */
+  target(): SchemaNode | undefined {
+    const { $ref } = this.keywords
+    if ($ref === undefined) return undefined
+    if (this.#inNestedId) {
+      throw new UnsupportedSchema(this.pointer, '$ref inside a schema with its own $id is not supported')
+    }
+    return this.document.resolve($ref, this.pointer)
+  }
+
+  /** Returns the schema that is the value of `keyword`, or its entry under `key`. */
+  child(keyword: Keyword, key?: string): SchemaNode | undefined {
+    const value = this.keywords[keyword]
+    const schema = key === undefined ? value : childAt(value, key)
+    if (schema === undefined) return undefined
+    const pointer =
+      key === undefined ? `${this.pointer}/${keyword}` : childPointer(this.pointer, keyword, key)
+    return new SchemaNode(this.document, schema, pointer, this.#depth + 1, this.#inNestedId)
+  }
+
+  /** Returns the schemas in an array or object, with their keys. */
+  entries(keyword: Keyword): [string, SchemaNode][] {
+    return Object.entries(this.keywords[keyword] ?? {})
+      .filter(([, entry]) => keyword !== 'dependencies' || !Array.isArray(entry))
+      .map(([key]) => [key, this.child(keyword, key) as SchemaNode])
+  }
+
+  children(keyword: Keyword): SchemaNode[] {
+    return this.entries(keyword).map(([, child]) => child)
+  }
+
+  /** Returns this schema and those that it includes through `$ref` and these keywords, at any depth. */
+  included(...keywords: Keyword[]): SchemaNode[] {
+    const nodes = new Set<SchemaNode>([this])
+    for (const node of nodes) {
+      nodes.add(node.target() ?? node)
+      for (const child of keywords.flatMap((keyword) => node.children(keyword))) nodes.add(child)
+    }
+    return [...nodes]
+  }
+}

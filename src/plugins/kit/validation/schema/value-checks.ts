@@ -1,0 +1,98 @@
+// Keywords that compare or scan values. ajv's versions take unbounded time, or round in binary.
+import { hash } from 'node:crypto'
+import { isObject, type Json } from '../../../../base/json.ts'
+import { type Check, violation } from './check.ts'
+import { namesOf } from './object-checks.ts'
+import { patternMatcher } from './pattern-matcher.ts'
+import type { SchemaNode } from './schema-node.ts'
+import { StepBudget } from './step-budget.ts'
+
+/** V8 hashes only the length of a very long string, so a set of such strings would take quadratic time. */
+const fingerprintCharsMax = 1000
+
+export function valueChecks({ keywords, pointer }: SchemaNode): (Check | undefined)[] {
+  const { const: constant, multipleOf, pattern } = keywords
+  return [
+    constant === undefined ? undefined : oneOfValues([constant], 'const', 'must be the allowed value'),
+    keywords.enum && oneOfValues(keywords.enum, 'enum', 'must be one of the allowed values'),
+    multipleOf === undefined ? undefined : multipleCheck(multipleOf),
+    pattern === undefined ? undefined : patternCheck(pattern, `${pointer}/pattern`),
+    keywords.uniqueItems ? uniqueItems : undefined,
+  ]
+}
+
+function oneOfValues(allowed: readonly Json[], keyword: string, rule: string): Check {
+  const unlimited = new StepBudget(Infinity)
+  const scalars = new Set(allowed.filter(isScalar))
+  const others = new Set(
+    allowed.filter((value) => !isScalar(value)).map((value) => fingerprint(value, unlimited)),
+  )
+  const different = violation(keyword, rule)
+  return (value, steps) => {
+    if (isScalar(value)) return scalars.has(value) ? undefined : different
+    return others.size > 0 && others.has(fingerprint(value, steps)) ? undefined : different
+  }
+}
+
+/** Reports whether a set can look up the value as it is, in constant time. */
+function isScalar(value: Json): boolean {
+  return typeof value === 'string'
+    ? value.length <= fingerprintCharsMax
+    : value === null || typeof value !== 'object'
+}
+
+const uniqueItems: Check = (value, steps) => {
+  if (!Array.isArray(value) || value.length < 2) return undefined
+  steps.spend(value.length)
+  const distinct = new Set(value.map((item) => fingerprint(item, steps)))
+  return distinct.size < value.length ? violation('uniqueItems', 'must not have duplicate items') : undefined
+}
+
+/** Returns a short text that is the same for two values only if they are equal as JSON. */
+function fingerprint(value: Json, steps: StepBudget): string {
+  const text = canonicalText(value, steps)
+  steps.spend(2 + text.length / 24)
+  return text.length > fingerprintCharsMax ? `#${hash('sha256', text, 'base64')}` : text
+}
+
+function canonicalText(value: Json, steps: StepBudget): string {
+  if (Array.isArray(value)) return `[${value.map((item) => fingerprint(item, steps))}]`
+  if (!isObject(value)) return typeof value === 'string' ? JSON.stringify(value) : `=${value}`
+  const names = namesOf(value, steps).sort()
+  return `{${names.map((name) => JSON.stringify(name) + fingerprint(value[name] as Json, steps))}}`
+}
+
+function multipleCheck(divisor: number): Check {
+  const indivisible = violation('multipleOf', `must be a multiple of ${divisor}`)
+  const unit = toDecimal(divisor)
+  return (value, steps) => {
+    if (typeof value !== 'number') return undefined
+    if (!Number.isFinite(value)) return indivisible
+    if (Number.isSafeInteger(value) && Number.isSafeInteger(divisor))
+      return value % divisor ? indivisible : undefined
+    const { digits, exponent } = toDecimal(value)
+    const shift = exponent - unit.exponent
+    steps.spend(3 + Math.abs(shift) / 16)
+    const scale = 10n ** BigInt(Math.abs(shift))
+    const remainder = shift >= 0 ? (digits * scale) % unit.digits : digits % (unit.digits * scale)
+    return remainder === 0n ? undefined : indivisible
+  }
+}
+
+/** Returns the shortest decimal that rounds to the number, as `digits × 10 ** exponent`. */
+function toDecimal(number: number): { digits: bigint; exponent: number } {
+  const text = number.toExponential()
+  const point = text.indexOf('.')
+  const end = text.indexOf('e')
+  const fractionDigits = point < 0 ? 0 : end - point - 1
+  return {
+    digits: BigInt(text.slice(0, end).replace('.', '')),
+    exponent: Number(text.slice(end + 1)) - fractionDigits,
+  }
+}
+
+function patternCheck(source: string, pointer: string): Check {
+  const matches = patternMatcher(source, pointer)
+  const mismatch = violation('pattern', 'must match the pattern')
+  return (value, steps) => (typeof value !== 'string' || matches(value, steps) ? undefined : mismatch)
+}
