@@ -1,4 +1,5 @@
 // Types of JSON data.
+import { withPlainNames } from './parsing/json-names.ts'
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
 
@@ -75,7 +76,7 @@ export function memberAt(value: Json | undefined, path: readonly string[]): Json
 /** Returns undefined for a text that is no JSON. The parser's error is dropped, as it can quote a secret. */
 export function tryParseJson(text: string): Json | undefined {
   try {
-    return JSON.parse(text)
+    return JSON.parse(withPlainNames(text))
   } catch {
     return undefined
   }

@@ -1,7 +1,8 @@
 // Estimates the memory for parsing JSON, in one pass that allocates nothing for the values. See DESIGN.md.
 import { mixBits } from '../mix-bits.ts'
 import { systemRandom } from '../random.ts'
-import { endOfString } from './json-syntax.ts'
+import { hasOptionalEscape } from './json-names.ts'
+import { endOfString, isBeforeColon } from './json-syntax.ts'
 import { stringBytesOf } from './text-cost.ts'
 
 export interface JsonCounts {
@@ -21,6 +22,8 @@ export interface JsonCounts {
   outerListStrings: number
   /** The memory for the names of members: hidden classes, hash tables and sparse elements. */
   nameBytes: number
+  /** True if `withPlainNames` has to copy the text. */
+  hasEscapedName: boolean
 }
 
 /** Peak resident bytes for each item in `JSON.parse`, including the parser's own stacks. */
@@ -37,7 +40,7 @@ const bytesPer = {
 /** The cost of `JSON.parse`, without `text` itself. */
 export function jsonCost(text: string, counts = countJson(text)): number {
   return (
-    writtenBytesOf(text) +
+    (counts.hasEscapedName ? 3 : 1) * writtenBytesOf(text) +
     (counts.values - counts.members) * bytesPer.element +
     counts.members * bytesPer.member +
     counts.containers * bytesPer.container +
@@ -70,7 +73,9 @@ export function countJson(text: string): JsonCounts {
     outerMembers: 0,
     outerListStrings: 0,
     nameBytes: 0,
+    hasEscapedName: false,
   }
+  const hasEscapes = hasOptionalEscape(text)
   const shapes = new Shapes()
   let isInOuterList = false
   for (let at = 0; at < text.length; at++) {
@@ -82,6 +87,7 @@ export function countJson(text: string): JsonCounts {
         counts.members++
         if (shapes.depth === 1) counts.outerMembers++
         counts.nameBytes += shapes.addName(text, start + 1, at)
+        counts.hasEscapedName ||= hasEscapes && hasOptionalEscape(text.slice(start, at))
         continue
       }
       counts.strings++
@@ -104,12 +110,6 @@ export function countJson(text: string): JsonCounts {
     counts.values++
   }
   return counts
-}
-
-function isBeforeColon(text: string, from: number): boolean {
-  let at = from
-  while (text.charCodeAt(at) <= 0x20) at++
-  return text[at] === ':'
 }
 
 function isInScalar(character = ' '): boolean {

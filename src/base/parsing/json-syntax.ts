@@ -45,6 +45,13 @@ export function endOfString(text: string, start: number): number {
   return text.length
 }
 
+/** True if the string that ends before `from` is the name of a member. */
+export function isBeforeColon(text: string, from: number): boolean {
+  let at = from
+  while (text.charCodeAt(at) <= 0x20) at++
+  return text[at] === ':'
+}
+
 /** Each method that returns false has consumed at most white space, unless the text is invalid. */
 class Reader {
   at = 0
