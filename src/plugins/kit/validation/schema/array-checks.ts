@@ -1,5 +1,5 @@
 // Keywords for arrays, apart from a plain `items` and the length, which ajv checks.
-import { below, type Check, type Compile, violation } from './check.ts'
+import { below, type Check, type Compile, type Evaluated, violation } from './check.ts'
 import type { SchemaNode } from './schema-node.ts'
 
 export function arrayChecks(node: SchemaNode, compile: Compile) {
@@ -39,10 +39,10 @@ function contains(node: SchemaNode, compile: Compile): Check | undefined {
   return (value, steps, evaluated) => {
     if (!Array.isArray(value)) return undefined
     let count = 0
-    for (const [index, item] of value.entries()) {
+    for (let index = 0; index < value.length; index++) {
       if (count >= min && max === Infinity && !evaluated) break
       steps.spend(evaluated ? 1 : 1 / 4)
-      if (check(item, steps)) continue
+      if (check(value[index], steps)) continue
       count++
       if (evaluatesItems) evaluated?.add(index)
     }
@@ -51,13 +51,13 @@ function contains(node: SchemaNode, compile: Compile): Check | undefined {
   }
 }
 
-function eachItem(checkAt: (index: number, evaluated: Parameters<Check>[2]) => Check | undefined): Check {
+function eachItem(checkAt: (index: number, evaluated?: Evaluated) => Check | undefined): Check {
   return (value, steps, evaluated) => {
     if (!Array.isArray(value)) return undefined
     steps.spend(evaluated ? value.length : value.length / 8)
-    for (const [index, item] of value.entries()) {
+    for (let index = 0; index < value.length; index++) {
       const check = checkAt(index, evaluated)
-      const found = check?.(item, steps)
+      const found = check?.(value[index], steps)
       if (found) return below(`/${index}`, found, '/*')
       if (check) evaluated?.add(index)
     }

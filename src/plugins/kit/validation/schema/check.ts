@@ -51,7 +51,7 @@ export function sequence(checks: readonly Check[]): Check {
   }
 }
 
-/** Runs a check with its own set of evaluated parts, which is added to `evaluated` only if the check passes. */
+/** Runs a check with its own set of evaluated parts, which joins `evaluated` only if the check passes. */
 export function attempt(check: Check, value: Json, steps: StepBudget, evaluated: Evaluated | undefined) {
   if (!evaluated) return check(value, steps)
   const own: Evaluated = new Set()

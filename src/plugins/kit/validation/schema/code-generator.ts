@@ -1,5 +1,6 @@
 // Has ajv generate code for the keywords that make up most of every schema. Nothing else reaches ajv.
 import { _, Ajv, type ErrorObject, type KeywordDefinition } from 'ajv'
+import { memoize } from '../../../../base/memoize.ts'
 import { below, type Check, quote, type SchemaViolation, violation } from './check.ts'
 import { typeNames } from './keywords.ts'
 import type { SchemaNode } from './schema-node.ts'
@@ -24,15 +25,11 @@ export interface AjvSchema {
   check?: Check
 }
 
-const lookupsPerStep = 8
-const charsPerStep = 24
+const lookupsPerStep = 10
+const charsPerStep = 20
 
 const rules: Record<string, (params: ErrorObject['params']) => string> = {
-  type: ({ type }) =>
-    `must be ${[type]
-      .flat()
-      .map((name: keyof typeof typeNames) => typeNames[name])
-      .join(' or ')}`,
+  type: ({ type }) => typeRule(type),
   minimum: ({ limit }) => `must be at least ${limit}`,
   maximum: ({ limit }) => `must be at most ${limit}`,
   exclusiveMinimum: ({ limit }) => `must be greater than ${limit}`,
@@ -43,6 +40,11 @@ const rules: Record<string, (params: ErrorObject['params']) => string> = {
   maxItems: ({ limit }) => `must have at most ${counted(limit, 'item')}`,
   required: ({ missingProperty }) => `must have the property ${quote(missingProperty)}`,
 }
+
+/** Unions fail on the type of most branches, so the text is built only once. */
+const typeRule = memoize(
+  (types: (keyof typeof typeNames)[]) => `must be ${types.map((type) => typeNames[type]).join(' or ')}`,
+)
 
 /** In generated code, `this` is the step budget. */
 const stepsKeyword: KeywordDefinition = {
@@ -66,6 +68,24 @@ const checkKeyword: KeywordDefinition = {
   },
 }
 
+/**
+ * Replaces ajv's version, which reads each property before it asks whether the object has it. Reading an
+ * absent property is ten times slower if a client sends objects of many different shapes.
+ */
+const propertiesKeyword: KeywordDefinition = {
+  keyword: 'properties',
+  type: 'object',
+  code(context) {
+    const { gen, data, schema } = context
+    for (const name of Object.keys(schema)) {
+      // A violation returns from the generated function, so nothing needs to read `valid`.
+      gen.if(_`Object.hasOwn(${data}, ${name})`, () => {
+        context.subschema({ keyword: 'properties', schemaProp: name, dataProp: name }, gen.name('valid'))
+      })
+    }
+  },
+}
+
 export class CodeGenerator {
   /** Documents repeat small schemas such as `{ "type": "string" }` thousands of times. */
   readonly #leaves = new Map<string, Check>()
@@ -77,10 +97,13 @@ export class CodeGenerator {
     messages: false,
     ownProperties: true,
     passContext: true,
-    loopRequired: 20,
+    // Without a loop, ajv overlooks a missing property whose name is empty.
+    loopRequired: 1,
     code: { optimize: false },
     keywords: [stepsKeyword, checkKeyword],
   })
+    .removeKeyword('properties')
+    .addKeyword(propertiesKeyword)
 
   generate(schema: AjvSchema): Check {
     if (schema.properties || schema.items) return this.#compile(schema)
@@ -95,7 +118,7 @@ export class CodeGenerator {
     return (value, steps) => {
       if (validate.call(steps, value)) return undefined
       const error = validate.errors?.[0] as ErrorObject
-      steps.spend(2 + error.instancePath.length / 8)
+      steps.spend((error.keyword === 'type' ? 1 : 5) + error.instancePath.length / 2)
       return toViolation(error)
     }
   }
@@ -119,13 +142,13 @@ export function typeAndLimits({ keywords }: SchemaNode, lengthLimitsArrays: bool
   return Object.fromEntries(Object.entries(schema).filter(([, value]) => value !== undefined))
 }
 
-/** ajv skips a property named `__proto__`, and its paths do not tell a numeric name from an array index. */
+/** `__proto__` is special in `AjvSchema`, and ajv's paths do not tell a numeric name from an array index. */
 export function isPlainName(name: string): boolean {
   return name !== '__proto__' && !/^\d+$/.test(name)
 }
 
 export function withSteps(schema: AjvSchema): AjvSchema {
-  const lookups = Object.keys(schema.properties ?? {}).length + 2 * (schema.required?.length ?? 0)
+  const lookups = Object.keys(schema.properties ?? {}).length + 3 * (schema.required?.length ?? 0)
   return { ...schema, steps: 1 / 2 + lookups / lookupsPerStep }
 }
 

@@ -44,7 +44,7 @@ function byDeclaredValue(targets: readonly SchemaNode[], property: string): Map<
     const tags = target
       .included('allOf')
       .flatMap((part) => part.child('properties', property)?.included('allOf') ?? [])
-      .flatMap(({ keywords }) => keywords.enum ?? [keywords.const])
+      .flatMap(({ keywords }) => keywords.enum ?? [keywords.const ?? null])
       .map(tagOf)
     for (const tag of new Set(tags)) {
       if (tag !== undefined) branches.set(tag, [...(branches.get(tag) ?? []), index])

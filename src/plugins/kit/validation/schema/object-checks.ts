@@ -4,7 +4,6 @@ import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
 import { below, type Check, type Compile, quote, violation } from './check.ts'
 import { ifPresent } from './combined-checks.ts'
 import { childPointer } from './json-pointer.ts'
-import { patternMatcher } from './pattern-matcher.ts'
 import type { SchemaNode } from './schema-node.ts'
 import type { StepBudget } from './step-budget.ts'
 
@@ -34,7 +33,7 @@ export function unevaluatedProperties(node: SchemaNode, compile: Compile): Check
 /** Lists the names of an object. V8 must sort those of a large one, which takes longer per name. */
 export function namesOf(object: JsonObject, steps: StepBudget): string[] {
   const names = Object.keys(object)
-  steps.spend(names.length > 100 ? names.length * 2 : names.length / 2)
+  steps.spend(names.length * (names.length > 16 ? 2.5 : 1))
   return names
 }
 
@@ -90,7 +89,7 @@ function propertyNames(node: SchemaNode, compile: Compile): Check | undefined {
 function otherProperties(node: SchemaNode, compile: Compile): Check | undefined {
   const additional = remainderCheck(node, 'additionalProperties', compile)
   const patterns = node.entries('patternProperties').map(([source, schema]) => ({
-    matches: patternMatcher(source, schema.pointer),
+    matches: node.document.patterns.get(source, schema.pointer),
     check: compile(schema),
   }))
   if (!additional && patterns.length === 0) return undefined

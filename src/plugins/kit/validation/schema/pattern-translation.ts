@@ -1,17 +1,14 @@
 // Rewrites an ECMA-262 pattern in the syntax of RE2 (https://github.com/google/re2/wiki/Syntax). What has no
 // translation, such as look-around and back-references, is left as it is for RE2 to reject.
-
-/** RE2 rejects a higher count in `{n,m}`. */
-const repeatMax = 1000
-/** Each repetition takes about three instructions, so higher counts are left for RE2 to reject. */
-const expandedRepeatMax = 16_384
+import { concatenate, type Piece, repeat } from './pattern-repetition.ts'
 
 const escapeSyntax = String.raw`\\(?:u[dD][89abAB]\w\w\\u[dD][c-fC-F]\w\w|u\w{4}|[upPx]\{[^}]*\}|x\w\w|c[a-zA-Z]|.)`
 const classPart = new RegExp(`${escapeSyntax}|.`, 'gsu')
-const countedAtom = new RegExp(
-  String.raw`(\[(?:\\.|[^\\\]])*\]|\(\?<[\p{L}_$][^>]*>|${escapeSyntax}|.)(\{\d+(?:,\d*)?\}\??)?`,
-  'gsu',
-)
+const classSyntax = String.raw`\[(?:\\.|[^\\\]])*\]`
+const groupStartSyntax = String.raw`\((?:\?:|\?<[\p{L}_$][^>]*>|\?)?`
+const countSyntax = String.raw`\{(\d+)(,?)(\d*)\}\??`
+/** An atom or an operator, with the count that follows it. */
+const token = new RegExp(`(${classSyntax}|${groupStartSyntax}|${escapeSyntax}|.)(?:${countSyntax})?`, 'gsu')
 
 const anyChar = String.raw`\x00-\x{10ffff}`
 /** RE2's own `\s` is limited to ASCII. */
@@ -39,12 +36,21 @@ const categories = new Map(
   }),
 )
 
+/** @throws {SyntaxError} */
 export function translatePattern(source: string): string {
   const dotMatchesAll = /^\^?\(\?[im]*s[im]*\)/.test(source)
-  return source.replace(countedAtom, (_, atom: string, count = '') => {
-    const translated = atom === '.' && dotMatchesAll ? atom : translateAtom(atom)
-    return count === '' || atom === ')' ? translated + count : translateCount(translated, count)
-  })
+  const pieces: Piece[] = []
+  const groupStarts: number[] = []
+  for (const [, atom = '', min, comma, max] of source.matchAll(token)) {
+    if (atom.startsWith('(')) groupStarts.push(pieces.length)
+    const text = atom === '.' && dotMatchesAll ? atom : translateAtom(atom)
+    pieces.push({ text, size: /^[()|^$*+?]/.test(atom) ? 0 : 1, product: 1 })
+
+    const piece = concatenate(pieces.splice(atom === ')' ? (groupStarts.pop() ?? 0) : -1))
+    const upperLimit = comma ? Number(max || Infinity) : Number(min)
+    pieces.push(min === undefined ? piece : repeat(piece, Number(min), upperLimit))
+  }
+  return concatenate(pieces).text
 }
 
 function translateAtom(atom: string): string {
@@ -52,7 +58,7 @@ function translateAtom(atom: string): string {
   if (atom === '[]') return `[^${anyChar}]`
   if (atom === '[^]') return `[${anyChar}]`
   if (atom === '\\s' || atom === '\\S') return `[${translateEscape(atom)}]`
-  if (atom.startsWith('(?<')) return '(?:'
+  if (atom === '(' || atom.startsWith('(?<')) return '(?:'
   if (atom.startsWith('[') && atom.length > 1) return translateClass(atom.slice(1, -1))
   return atom.startsWith('\\') ? translateEscape(atom) : atom
 }
@@ -91,18 +97,4 @@ function translateUnicodeEscape(digits: string): string {
 
 function hexEscape(codePoint: number): string {
   return `\\x{${codePoint.toString(16)}}`
-}
-
-function translateCount(atom: string, count: string): string {
-  const [min = 0, max] = (count.match(/\d+/g) ?? []).map(Number)
-  const highest = max ?? min
-  if (highest <= repeatMax || highest > expandedRepeatMax || highest < min) return atom + count
-  const mandatory = `${atom}{${repeatMax}}`.repeat(min / repeatMax) + `${atom}{${min % repeatMax}}`
-  return mandatory + (count.includes(',}') ? `${atom}*` : upTo(atom, highest - min))
-}
-
-/** A plain series of `{0,1000}` could match a text in many ways, and each way costs steps. */
-function upTo(atom: string, max: number): string {
-  if (max <= repeatMax) return `${atom}{0,${max}}`
-  return `(?:${atom}{${repeatMax}}${upTo(atom, max - repeatMax)}|${atom}{0,${repeatMax - 1}})`
 }

@@ -1,6 +1,6 @@
-// Compiles JSON Schemas to functions whose work is counted in steps. ajv generates the code for types, limits,
-// `required`, `properties` and `items`. The other keywords are the functions in the `*-checks.ts` files, since
-// ajv cannot bound their work.
+// Compiles JSON Schemas to functions whose work is counted in steps. ajv generates the code for types,
+// limits, `required`, `properties` and `items`. The other keywords are plain functions in the files beside
+// this one, since ajv cannot bound their work.
 import { isObject, type Json } from '../../../../base/json.ts'
 import { arrayChecks, isTuple, unevaluatedItems } from './array-checks.ts'
 import { attempt, type Check, type Compile, type SchemaViolation, sequence, violation } from './check.ts'
@@ -40,6 +40,8 @@ interface Room {
 
 /** ajv nests one block per subschema, and V8 does not optimize large functions. */
 const schemasPerFunction = 100
+/** A schema is compiled once per combination of read-only properties, and those can multiply. */
+const targetsMax = 20_000
 
 const notAllowed = violation('false', 'must not be present')
 
@@ -97,12 +99,13 @@ export class SchemaCompiler {
     const required = requiredNames(node, readOnly)
     if (required.length > 0) schema.required = required
 
+    const inlined: Record<string, AjvSchema> = {}
     const named: [string, SchemaNode][] = []
     for (const [name, property] of node.entries('properties')) {
-      if (room.schemas > 0 && isPlainName(name))
-        (schema.properties ??= {})[name] = this.#inline(property, room)
+      if (room.schemas > 0 && isPlainName(name)) inlined[name] = this.#inline(property, room)
       else named.push([name, property])
     }
+    if (Object.keys(inlined).length > 0) schema.properties = inlined
     const items = isTuple(node) ? undefined : node.child('items')
     if (items) schema.items = this.#inline(items, room)
 
@@ -136,6 +139,9 @@ export class SchemaCompiler {
     const known = this.#compiled.get(key) ?? this.#pending.get(key)
     const target = known ?? { node, readOnly }
     if (!known) this.#pending.set(key, target)
+    if (this.#pending.size > targetsMax) {
+      throw new UnsupportedSchema(from.pointer, `more than ${targetsMax} schemas are referenced`)
+    }
     return (value, steps, evaluated) => (target.check as Check)(value, steps, evaluated)
   }
 }

@@ -3,6 +3,7 @@ import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
 import { UnsupportedSchema } from './errors.ts'
 import { childAt, childPointer, referenceKeys, resolveReference } from './json-pointer.ts'
 import { type Dialect, drafts, type Keyword, type Keywords, readKeywords } from './keywords.ts'
+import { PatternMatchers } from './pattern-matchers.ts'
 
 /** Compiling is recursive. Real schemas nest about 20 levels between references. */
 const nestingMax = 128
@@ -10,6 +11,7 @@ const nestingMax = 128
 export class SchemaDocument {
   readonly draft: number
   readonly isOpenApi: boolean
+  readonly patterns = new PatternMatchers()
   readonly #root: Json
   readonly #targets = new Map<string, SchemaNode>()
 

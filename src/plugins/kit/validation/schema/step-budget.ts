@@ -1,8 +1,8 @@
 import { StepsExceeded } from './errors.ts'
 
 /**
- * Limits the work for one request. Applying a schema to a value takes one step. Other work is priced so that
- * a step takes at most about 0.3 µs, and may cost a fraction of a step.
+ * Limits the work for one request. Applying a simple schema to a value takes about one step. All work is
+ * priced, often in fractions, so that a step takes at most about 0.3 µs.
  */
 export class StepBudget {
   #left: number

@@ -3,20 +3,20 @@ import { hash } from 'node:crypto'
 import { isObject, type Json } from '../../../../base/json.ts'
 import { type Check, violation } from './check.ts'
 import { namesOf } from './object-checks.ts'
-import { patternMatcher } from './pattern-matcher.ts'
+import type { Matcher } from './pattern-matchers.ts'
 import type { SchemaNode } from './schema-node.ts'
 import { StepBudget } from './step-budget.ts'
 
 /** V8 hashes only the length of a very long string, so a set of such strings would take quadratic time. */
 const fingerprintCharsMax = 1000
 
-export function valueChecks({ keywords, pointer }: SchemaNode): (Check | undefined)[] {
+export function valueChecks({ keywords, pointer, document }: SchemaNode): (Check | undefined)[] {
   const { const: constant, multipleOf, pattern } = keywords
   return [
     constant === undefined ? undefined : oneOfValues([constant], 'const', 'must be the allowed value'),
     keywords.enum && oneOfValues(keywords.enum, 'enum', 'must be one of the allowed values'),
     multipleOf === undefined ? undefined : multipleCheck(multipleOf),
-    pattern === undefined ? undefined : patternCheck(pattern, `${pointer}/pattern`),
+    pattern === undefined ? undefined : patternCheck(document.patterns.get(pattern, `${pointer}/pattern`)),
     keywords.uniqueItems ? uniqueItems : undefined,
   ]
 }
@@ -52,14 +52,23 @@ const uniqueItems: Check = (value, steps) => {
 function fingerprint(value: Json, steps: StepBudget): string {
   const text = canonicalText(value, steps)
   steps.spend(2 + text.length / 24)
-  return text.length > fingerprintCharsMax ? `#${hash('sha256', text, 'base64')}` : text
+  return text.length > fingerprintCharsMax
+    ? `#${hash('sha256', Buffer.from(text, 'utf16le'), 'base64')}`
+    : text
 }
 
 function canonicalText(value: Json, steps: StepBudget): string {
   if (Array.isArray(value)) return `[${value.map((item) => fingerprint(item, steps))}]`
-  if (!isObject(value)) return typeof value === 'string' ? JSON.stringify(value) : `=${value}`
-  const names = namesOf(value, steps).sort()
-  return `{${names.map((name) => JSON.stringify(name) + fingerprint(value[name] as Json, steps))}}`
+  if (!isObject(value)) return typeof value === 'string' ? withLength(value) : `=${value}`
+  const names = namesOf(value, steps)
+  steps.spend((names.length * Math.log2(names.length + 1)) / 8)
+  names.sort()
+  return `{${names.map((name) => withLength(name) + fingerprint(value[name] as Json, steps))}}`
+}
+
+/** A length marks the end of a string without the cost of escaping it. */
+function withLength(text: string): string {
+  return `${text.length}:${text}`
 }
 
 function multipleCheck(divisor: number): Check {
@@ -72,7 +81,7 @@ function multipleCheck(divisor: number): Check {
       return value % divisor ? indivisible : undefined
     const { digits, exponent } = toDecimal(value)
     const shift = exponent - unit.exponent
-    steps.spend(3 + Math.abs(shift) / 16)
+    steps.spend(3 + Math.abs(shift) / 3)
     const scale = 10n ** BigInt(Math.abs(shift))
     const remainder = shift >= 0 ? (digits * scale) % unit.digits : digits % (unit.digits * scale)
     return remainder === 0n ? undefined : indivisible
@@ -91,8 +100,7 @@ function toDecimal(number: number): { digits: bigint; exponent: number } {
   }
 }
 
-function patternCheck(source: string, pointer: string): Check {
-  const matches = patternMatcher(source, pointer)
+function patternCheck(matches: Matcher): Check {
   const mismatch = violation('pattern', 'must match the pattern')
   return (value, steps) => (typeof value !== 'string' || matches(value, steps) ? undefined : mismatch)
 }
