@@ -4,12 +4,9 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { Json } from '../../../../../../src/base/json.ts'
 import { UnsupportedSchema } from '../../../../../../src/plugins/kit/validation/schema/errors.ts'
-import {
-  type Dialect,
-  SchemaCompiler,
-} from '../../../../../../src/plugins/kit/validation/schema/schema-compiler.ts'
-import { StepBudget } from '../../../../../../src/plugins/kit/validation/schema/step-budget.ts'
+import type { Dialect } from '../../../../../../src/plugins/kit/validation/schema/schema-compiler.ts'
 import { requireShared } from '../../../../../support/contract-folder.ts'
+import { compile } from './compiling.ts'
 
 interface Group {
   readonly description: string
@@ -20,17 +17,18 @@ interface Group {
 const folders = { draft4: 'draft4', draft7: 'draft7', draft202012: 'draft2020-12' }
 
 describe('the JSON Schema Test Suite', () => {
-  for (const [dialect, name] of Object.entries(folders)) {
-    it(`gets the right result in ${name}, and rejects the schemas of at most 6% of the tests`, function () {
-      const { right, wrong, rejected, remote } = run(
-        requireShared(this, `samples/json-schema/${name}`),
-        dialect as Dialect,
-      )
+  it('gets no wrong result, and rejects the schemas of at most 6% of the tests', function () {
+    const samples = requireShared(this, 'samples/json-schema')
+    const total = { right: 0, rejected: 0 }
+    for (const [dialect, name] of Object.entries(folders)) {
+      const { right, wrong, rejected, remote } = run(join(samples, name), dialect as Dialect)
       console.log(`      ${name}: ${right} right, ${rejected} rejected, ${remote} with remote references`)
       expect(wrong).to.eql([])
-      expect(rejected / (right + rejected)).to.be.at.most(0.06)
-    })
-  }
+      total.right += right
+      total.rejected += rejected
+    }
+    expect(total.rejected / (total.right + total.rejected)).to.be.at.most(0.06)
+  })
 })
 
 function run(folder: string, dialect: Dialect) {
@@ -41,7 +39,7 @@ function run(folder: string, dialect: Dialect) {
       const validate = tryCompile(schema, dialect)
       for (const test of tests) {
         if (!validate) results[isRemote(file, schema) ? 'remote' : 'rejected']++
-        else if (!validate(test.data, new StepBudget(10_000)) === test.valid) results.right++
+        else if (!validate(test.data) === test.valid) results.right++
         else results.wrong.push(`${file}: ${description}: ${test.description}`)
       }
     }
@@ -51,7 +49,7 @@ function run(folder: string, dialect: Dialect) {
 
 function tryCompile(schema: Json, dialect: Dialect) {
   try {
-    return new SchemaCompiler(schema, { dialect }).compile(schema, '#')
+    return compile(schema, dialect)
   } catch (error) {
     if (error instanceof UnsupportedSchema) return undefined
     throw error

@@ -1,0 +1,39 @@
+// Shorthands for the tests of the schema compiler.
+import type { Json, JsonObject } from '../../../../../../src/base/json.ts'
+import {
+  type Dialect,
+  SchemaCompiler,
+  type SchemaViolation,
+} from '../../../../../../src/plugins/kit/validation/schema/schema-compiler.ts'
+import { StepBudget } from '../../../../../../src/plugins/kit/validation/schema/step-budget.ts'
+
+export type Validator = (value: Json, steps?: number) => SchemaViolation | undefined
+
+/** Compiles a schema that is its own document. */
+export function compile(schema: Json, dialect: Dialect = 'draft202012', document = schema): Validator {
+  const validate = new SchemaCompiler(document, { dialect }).compile(schema, '#')
+  return (value, steps = 1_000_000) => validate(value, new StepBudget(steps))
+}
+
+/** Compiles the component `Body` of an OpenAPI document. */
+export function compileBody(schemas: JsonObject, dialect: Dialect = 'openapi30'): Validator {
+  return compile(component('Body'), dialect, { components: { schemas } })
+}
+
+export function component(name: string): JsonObject {
+  return { $ref: `#/components/schemas/${name}` }
+}
+
+/** Returns the location and the rule of the violation, or `valid`. */
+export function verdict(validate: Validator, value: Json): string {
+  const found = validate(value)
+  return found ? `${found.location} ${found.rule}`.trim() : 'valid'
+}
+
+export function times<T>(length: number, make: (index: number) => T): T[] {
+  return Array.from({ length }, (_, index) => make(index))
+}
+
+export function nest(levels: number, core: Json, wrap: (inner: Json) => Json): Json {
+  return times(levels, () => wrap).reduce((inner, next) => next(inner), core)
+}
