@@ -1,5 +1,5 @@
 // Types of JSON data.
-import { withPlainNames } from './parsing/json-names.ts'
+import { withPlainNames } from './json-strings.ts'
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
 

@@ -22,6 +22,7 @@ const entryPoints = [
   'src/node/workers/worker.ts',
   'src/catalog/local-copy/sqlite-thread.ts',
   'src/catalog/local-copy/reader-thread.ts',
+  'src/plugins/shipped/oas-validation/yaml-thread.ts',
   'src/features/config-files/configuration-child.ts',
   'src/plugins/api/module-hooks.ts',
   'src/index.ts',

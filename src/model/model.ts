@@ -142,7 +142,7 @@ export class GatewayModel {
     const nowMs = this.#options.clock.now()
     const broken =
       checkRecord(shape, row, { isUpdate: old !== undefined, ...(!isImported && { nowMs }) }) ??
-      (await entity.checkOthers?.(given, references, old ?? replaced))
+      (await entity.checkOthers?.(given, references, old ?? replaced, row))
     if (broken) return { kind: 'invalid', faults: broken }
     const stored = { ...row, ...(old && { id: old.id ?? null }), ...this.#updatedAt(shape) }
     const ofOthers = (await entity.warnOfOthers?.(row, undefined)) ?? []

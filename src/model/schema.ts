@@ -253,12 +253,13 @@ export interface Entity extends Shape {
   readonly variants?: Variants
   /**
    * Checks what depends on other rows, or on what was given: `given` has no defaults yet. `stored` is the row
-   * that it changes.
+   * that it changes, and `complete` is `given` with the defaults.
    */
   readonly checkOthers?: (
     given: JsonObject,
     references: References | undefined,
     stored: Row | undefined,
+    complete: Row,
   ) => Promise<RecordFaults | undefined>
   /** Finds the doubts about a valid row that no single field can tell. */
   readonly warnOfOthers?: (

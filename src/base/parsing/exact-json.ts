@@ -1,6 +1,6 @@
 // Parses JSON that will be written again, without changing the digits of its numbers.
 import { type Json, tryParseJson } from '../json.ts'
-import { endOfString } from './json-syntax.ts'
+import { endOfString } from '../json-strings.ts'
 
 type RawJson = JSON & {
   rawJSON(text: string): Json

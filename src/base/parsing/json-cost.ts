@@ -1,8 +1,8 @@
 // Estimates the memory for parsing JSON, in one pass that allocates nothing for the values. See DESIGN.md.
+
+import { endOfString, hasOptionalEscape, isBeforeColon } from '../json-strings.ts'
 import { mixBits } from '../mix-bits.ts'
 import { systemRandom } from '../random.ts'
-import { hasOptionalEscape } from './json-names.ts'
-import { endOfString, isBeforeColon } from './json-syntax.ts'
 import { stringBytesOf } from './text-cost.ts'
 
 export interface JsonCounts {

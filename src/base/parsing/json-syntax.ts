@@ -35,23 +35,6 @@ export function visitJson(text: string, visit: JsonVisitor): boolean {
   return reader.skipSpace() === text.length
 }
 
-/** Returns the index of the closing quote, or the length of `text` if it is missing. Validates nothing. */
-export function endOfString(text: string, start: number): number {
-  for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
-    let backslashes = 0
-    while (text[at - backslashes - 1] === '\\') backslashes++
-    if (backslashes % 2 === 0) return at
-  }
-  return text.length
-}
-
-/** True if the string that ends before `from` is the name of a member. */
-export function isBeforeColon(text: string, from: number): boolean {
-  let at = from
-  while (text.charCodeAt(at) <= 0x20) at++
-  return text[at] === ':'
-}
-
 /** Each method that returns false has consumed at most white space, unless the text is invalid. */
 class Reader {
   at = 0

@@ -6,7 +6,10 @@ import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { Family } from './metrics-snapshot.ts'
 
 export function pluginFamilies(plugins: readonly Plugin[]): readonly Family[] {
-  return plugins.flatMap((plugin) => declaredMetrics(plugin).map((metric) => familyOf(metric, plugin.name)))
+  const declared = plugins.flatMap((plugin) => declaredMetrics(plugin).map((metric) => ({ metric, plugin })))
+  return [...Map.groupBy(declared, ({ metric }) => metric)].map(([metric, owners]) =>
+    familyOf(metric, owners.map(({ plugin }) => plugin.name).join(' or ')),
+  )
 }
 
 function familyOf(metric: SeriesMetric, plugin: string): Family {

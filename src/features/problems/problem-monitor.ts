@@ -92,7 +92,8 @@ export class ProblemMonitor {
     return this.#scan()
   }
 
-  onVaultFilesChanged(): void {
+  /** For changes that the log does not show, such as those of vault files. */
+  scanAgain(): void {
     if (this.#watch) void this.#scan()
   }
 
@@ -127,7 +128,7 @@ export class ProblemMonitor {
   /** SQL can have written anything, so a check that fails is a finding, too. */
   #find(check: RowCheck, row: Row): readonly Finding[] {
     try {
-      return check.find(row, this.#vaults, this.#streamRoutes)
+      return check.find(row, this.#vaults, this.#streamRoutes, () => this.scanAgain())
     } catch (error) {
       return [
         { field: null, closes: false, reason: `the entity is not in a format that Troop writes (${error})` },

@@ -108,7 +108,7 @@ function createProblems(node: FeatureNode) {
       await waitAtMost(clock, firstScanMs, life.resources.use('problems', monitor).start(sourcesOf(setup)))
     },
     reload: () => void monitor.reload(sourcesOf(setup)),
-    onVaultFilesChanged: () => monitor.onVaultFilesChanged(),
+    onVaultFilesChanged: () => monitor.scanAgain(),
   }
 }
 

@@ -8,6 +8,7 @@ import { pairKey, pathInVault } from '../../base/vault-files.ts'
 import type { Suspects } from '../../datastore/rows/suspect-rows.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import { isKeyPair, pairFields } from '../../model/entities/certificates.ts'
+import { declaredRole, isGuardRole } from '../../model/plugin-traits.ts'
 import { findPatternFault } from '../../model/regex/route-patterns.ts'
 import { findUnusableCredential, needsSecret, secretColumns } from '../../model/secrets/unusable-secrets.ts'
 import { gatewayTables } from '../../model/stored.ts'
@@ -16,6 +17,7 @@ import type { Table } from '../../model/tables/define.ts'
 import { referenceStart } from '../../model/tables/reference-text.ts'
 import { entitiesOf, isForNamesake, routePlugins } from '../../node/host/plugins.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
+import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
 import {
   completeConfig,
   fillConfig,
@@ -25,6 +27,7 @@ import {
 import type { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import type { Route } from '../../proxy/routing/router/route.ts'
 import { findAddressFault } from '../../proxy/routing/router/stream-index.ts'
+import { CompileErrors } from './compile-errors.ts'
 
 /** A fault of one field, or a certificate, which will have one when it ends. */
 export type Finding = { readonly field: string | null } & (
@@ -38,8 +41,11 @@ export interface RowCheck {
   readonly entity: string
   /** The rows to read from Postgres, besides those that the node has in memory. */
   readonly suspects?: Suspects
-  /** @param streamRoutes  all routes that take connections */
-  find(row: Row, vaults: Vaults, streamRoutes: readonly Row[]): readonly Finding[]
+  /**
+   * @param streamRoutes  all routes that take connections
+   * @param onLateFinding  called if a slow check finds something that the next call will return
+   */
+  find(row: Row, vaults: Vaults, streamRoutes: readonly Row[], onLateFinding?: () => void): readonly Finding[]
 }
 
 /** @param plugins  those for APIs, custom ones included */
@@ -81,13 +87,14 @@ function checkRoute(route: Row): Finding[] {
 function pluginCheck(
   table: Table,
   entity: string,
-  plugins: readonly Plugin[],
+  plugins: readonly ShippedPlugin[],
   withCertificates: readonly string[] = [],
 ): RowCheck {
   const byName = new Map(plugins.map((plugin) => [plugin.name, plugin]))
   const unchecked = plugins.filter(
-    ({ name, checkStored }) => !checkStored && !withCertificates.includes(name),
+    ({ name, checkStored, schema }) => !checkStored && !schema?.compile && !withCertificates.includes(name),
   )
+  const compileErrors = new CompileErrors()
   return {
     table,
     entity,
@@ -96,7 +103,7 @@ function pluginCheck(
       texts: [referenceStart],
       otherNameThan: unchecked.map(({ name }) => name),
     },
-    find(row, vaults, streamRoutes) {
+    find(row, vaults, streamRoutes, onLateFinding) {
       // keyring-problems.ts reports a configuration that is sealed.
       if (row.enabled === false || isSealed(row.config)) return []
       const plugin = byName.get(row.name as string)
@@ -104,6 +111,9 @@ function pluginCheck(
         return [{ field: null, closes: true, reason: notInstalled }]
       if (withCertificates.includes(plugin.name)) return endOf('config.cert', (row.config as Row).cert)
       if (table === apiPlugin) return checkConfig(plugin, row, undefined)
+      const reason = onLateFinding && compileErrors.find(plugin, row.config as Row, onLateFinding)
+      const closes = () => isGuardRole(declaredRole(plugin[traitsKey], row.config as Row))
+      if (reason) return [{ field: 'config', closes: closes(), reason }]
       return [...checkConfig(plugin, row, vaults), ...checkStreams(plugin, row, streamRoutes)]
     },
   }

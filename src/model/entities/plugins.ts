@@ -42,7 +42,16 @@ export interface PluginType extends Shape {
   readonly normalize?: (config: JsonObject) => JsonObject
   /** Checks the files on this machine that `config` names. */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
+  /** Compiles a valid `config` with the code that will run it, without blocking the thread. */
+  readonly compile?: (config: JsonObject) => Promise<CompileResult>
 }
+
+/** The errors and warnings of a compilation, each for a field of `config`. */
+export type CompileResult = readonly {
+  readonly field: string
+  readonly message: string
+  readonly isError: boolean
+}[]
 
 export function pluginsOf(types: readonly PluginType[]): Entity {
   const { consumer_group: _, ...withoutGroup } = pluginFields
@@ -55,6 +64,8 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
     const faults = await byName.get(name)?.checkFiles?.(config)
     return faults && RecordFaults.of({ config: faults })
   }
+  const compile = async ({ name, enabled, config }: Row) =>
+    (enabled !== false && isObject(config) && (await byName.get(name)?.compile?.(config))) || []
   return {
     name: 'plugins',
     description:
@@ -72,18 +83,27 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
       names: types.map(({ name }) => name),
       shapeOf: (value) => shapes.get(value) ?? new Fault('plugin-name', value),
     },
-    checkOthers: async (given, references) =>
-      (await checkProtocols(given, references)) ?? (await checkFiles(given)),
+    checkOthers: async (given, references, _stored, row) =>
+      (await checkProtocols(given, references)) ?? (await checkFiles(given)) ?? errorOf(await compile(row)),
     async warnOfOthers(row, references) {
       const role = byName.get(row.name)?.streams
       const messages = [warnOfRequests(row, role), references && (await warnOfStreams(row, role, references))]
-      return messages.flatMap((message) => (message ? { path: ['protocols'], message } : []))
+      return [
+        ...messages.flatMap((message) => (message ? { path: ['protocols'], message } : [])),
+        ...(await compile(row)).map(({ field, message }) => ({ path: ['config', field], message })),
+      ]
     },
     normalize(row) {
       const normalize = byName.get(row.name)?.normalize
       return normalize ? { ...row, config: normalize(row.config as JsonObject) } : row
     },
   }
+}
+
+function errorOf(result: CompileResult): RecordFaults | undefined {
+  const error = result.find(({ isError }) => isError)
+  const faults = error && RecordFaults.of({ [error.field]: new Fault('plugin', error.message) })
+  return faults && RecordFaults.of({ config: faults })
 }
 
 /** See `isGroupEntity`. */

@@ -446,6 +446,7 @@ class ProxyWorker implements WorkerMethods {
         caCertificate: (id) => this.#routes.authority(id),
         verifiesLogReceivers: config['proxy.log_receiver_verify'],
         traceSamplingRate: config['proxy.trace_sampling_rate'],
+        validationBudget: config['proxy.validation_budget'],
         isForNamesake,
         reportFault: (plugin, fault) =>
           this.#reportFault(`${generation} ${plugin}`, fault && { plugin, ...fault }),

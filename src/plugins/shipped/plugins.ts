@@ -33,6 +33,7 @@ import { ldapAuth } from './ldap-auth/ldap-auth.ts'
 import { limitConn } from './limit-conn/limit-conn.ts'
 import { loggly } from './loggly/loggly.ts'
 import { mtlsAuth } from './mtls-auth/mtls-auth.ts'
+import { oasValidation } from './oas-validation/oas-validation.ts'
 import { oauth2 } from './oauth2/oauth2.ts'
 import { oidc } from './openid-connect/oidc.ts'
 import { openidConnect } from './openid-connect/openid-connect.ts'
@@ -47,6 +48,7 @@ import { redirect } from './redirect/redirect.ts'
 import { requestSizeLimiting } from './request-size-limiting/request-size-limiting.ts'
 import { requestTermination } from './request-termination/request-termination.ts'
 import { requestTransformer } from './request-transformer/request-transformer.ts'
+import { requestValidator } from './request-validator/request-validator.ts'
 import { responseRatelimiting } from './response-ratelimiting/response-ratelimiting.ts'
 import { responseTransformer } from './response-transformer/response-transformer.ts'
 import { session } from './session/session.ts'
@@ -104,6 +106,8 @@ export const gatewayPlugins: readonly ShippedPlugin[] = [
   botDetection,
   redirect,
   standardWebhooks,
+  requestValidator,
+  oasValidation,
   awsLambda,
   azureFunctions,
   proxyCache,

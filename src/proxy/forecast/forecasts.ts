@@ -148,7 +148,8 @@ export class Forecasts {
         }
         try {
           const partsBefore = this.#audience === 'admin' ? targetParts(request) : undefined
-          const answer = await phases.access?.(request, config, { ...tools, explain })
+          const dryRun = { ...tools, explain, isDescribed: this.#audience !== 'shadow' }
+          const answer = await phases.access?.(request, config, dryRun)
           if (partsBefore && usesSecrets(plugin, config))
             for (const part of targetParts(request).difference(partsBefore)) this.secretParts.add(part)
           if (this.#missedBodies > missedBefore) return giveUp()

@@ -108,6 +108,7 @@ export class PluginActivityTracker {
       logs: logs?.bind(untracked),
       noteVariant: untracked.noteVariant,
       start: untracked.start,
+      prepare: untracked.prepare,
       callerUsage: untracked.callerUsage?.bind(untracked),
       certificate:
         certificate &&

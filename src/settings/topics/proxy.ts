@@ -67,6 +67,16 @@ export const proxySettings = {
       'Fraction of traces that the opentelemetry plugin exports, unless the plugin sets its own ' +
       '`sampling_rate`. A higher rate uses more CPU time on the node and more storage in the receiver.',
   },
+  'proxy.validation_budget': {
+    type: 'number',
+    default: 1_000_000,
+    minimum: 1000,
+    maximum: 100_000_000,
+    reload: true,
+    help:
+      'Steps that request-validator and oas-validation can take for one request. A JSON body can have a ' +
+      'fifth as many values. Requests that need more get 413. A million steps can block a worker for 0.3 s.',
+  },
   'proxy.upstream_spares': {
     type: 'ignored',
     help: 'A legacy Troop 0.1.0 setting.',

@@ -69,7 +69,11 @@ export const cors = defineShippedPlugin({
   },
   phases: {
     access(request, config) {
-      if (!isPreflight(request) || config.preflight_continue) return undefined
+      if (!isPreflight(request)) return undefined
+      if (config.preflight_continue) {
+        request.forwardsPreflight = true
+        return undefined
+      }
       decideOrigin(request)
       const isPrivate = request.headers.get('access-control-request-private-network') === 'true'
       return {

@@ -100,7 +100,7 @@ describe('the entities of oauth2', () => {
   })
 
   it('let the Admin API hash a generated secret, as Kong does', async () => {
-    expect(await clients.checkOthers?.({ hash_secret: true }, {} as never, undefined)).equal(undefined)
+    expect(await clients.checkOthers?.({ hash_secret: true }, {} as never, undefined, {})).equal(undefined)
   })
 
   it('hash a secret only with hash_secret, which a form sends as a string', () => {

@@ -1,6 +1,8 @@
 // Compiles JSON Schemas to functions whose work is counted in steps. ajv generates the code for types,
 // limits, `required`, `properties` and `items`. The other keywords are plain functions in the files beside
 // this one, since ajv cannot bound their work.
+import { systemClock } from '../../../../base/clock.ts'
+import { nextTurn } from '../../../../base/event-loop.ts'
 import { isObject, type Json } from '../../../../base/json.ts'
 import { arrayChecks, isTuple, unevaluatedItems } from './array-checks.ts'
 import { attempt, type Check, type Compile, type SchemaViolation, sequence, violation } from './check.ts'
@@ -26,7 +28,7 @@ export interface CompilerOptions {
   readonly arrayLengthCompat?: boolean
 }
 
-/** A referenced schema. It is compiled after the schema that refers to it, so long chains need no stack. */
+/** A schema that is compiled in a step of its own, after the one that refers to it. */
 interface Target {
   readonly node: SchemaNode
   readonly readOnly: readonly string[]
@@ -42,6 +44,9 @@ interface Room {
 const schemasPerFunction = 100
 /** A schema is compiled once per combination of read-only properties, and those can multiply. */
 const targetsMax = 20_000
+/** The subschemas beyond this number are left to later steps, so that a step takes a few milliseconds. */
+const schemasPerStep = 100
+const sliceMs = 10
 
 const notAllowed = violation('false', 'must not be present')
 
@@ -52,6 +57,10 @@ export class SchemaCompiler {
   readonly #compiled = new Map<string, Target>()
   /** Targets move to `#compiled` only if the whole call succeeds, since they may refer to each other. */
   readonly #pending = new Map<string, Target>()
+  #queue: Target[] = []
+  #stepRoom = 0
+  #sliceEndMs = Number.NEGATIVE_INFINITY
+  #idle: Promise<unknown> = Promise.resolve()
 
   /** @param document  the root that references resolve against: an OpenAPI document, or the schema itself */
   constructor(document: Json, options: CompilerOptions) {
@@ -60,26 +69,54 @@ export class SchemaCompiler {
   }
 
   /**
-   * Compiles a schema, and the schemas that it can reach unless an earlier call compiled them.
+   * Compiles a schema, and the schemas that it can reach unless an earlier call compiled them. It pauses for
+   * the thread's other work, and concurrent calls take turns.
    *
    * @param pointer  the location of the schema in the document, for errors
    * @throws {UnsupportedSchema}
    */
-  compile(schema: Json, pointer: string): Validate {
+  compile(schema: Json, pointer: string): Promise<Validate> {
+    const compiled = this.#idle.then(async () => {
+      const steps = this.steps(schema, pointer)
+      for (;;) {
+        await this.#pauseIfDue()
+        const step = steps.next()
+        if (step.done) return step.value
+      }
+    })
+    this.#idle = compiled.catch(() => undefined)
+    return compiled
+  }
+
+  /** Does the work of `compile` in short steps. Only one such generator may be unfinished. */
+  *steps(schema: Json, pointer: string): Generator<void, Validate> {
+    const root: Target = { node: new SchemaNode(this.#document, schema, pointer), readOnly: [] }
+    this.#queue = [root]
     try {
-      const check = this.#check(new SchemaNode(this.#document, schema, pointer))
-      for (const target of this.#pending.values()) target.check = this.#check(target.node, target.readOnly)
+      for (const target of this.#queue) {
+        this.#stepRoom = schemasPerStep
+        target.check = this.#check(target.node, target.readOnly)
+        yield
+      }
       for (const [key, target] of this.#pending) this.#compiled.set(key, target)
-      return withStackLimit(check)
+      return withStackLimit(root.check as Check)
     } catch (error) {
       throw error instanceof RangeError ? new UnsupportedSchema(pointer, 'is nested too deeply') : error
     } finally {
       this.#pending.clear()
+      this.#queue = []
     }
+  }
+
+  async #pauseIfDue(): Promise<void> {
+    if (systemClock.monotonic() < this.#sliceEndMs) return
+    await nextTurn()
+    this.#sliceEndMs = systemClock.monotonic() + sliceMs
   }
 
   /** @param inherited  the properties that an enclosing schema for the same value declares as read-only */
   #check(node: SchemaNode, inherited: readonly string[] = []): Check {
+    if (--this.#stepRoom < 0) return this.#later({ node, readOnly: inherited })
     if (node.isFalse) return sequence([() => notAllowed])
     const { schema, checks } = this.#split(node, inherited, { schemas: schemasPerFunction })
     const generated = Object.keys(schema).length > 0 ? [this.#generator.generate(schema)] : []
@@ -125,6 +162,7 @@ export class SchemaCompiler {
     const needsOwnCheck =
       node.isFalse || nullable || (unevaluatedItems ?? unevaluatedProperties) !== undefined
     if (--room.schemas < 0 || needsOwnCheck) return { check: this.#check(node) }
+    this.#stepRoom--
     const { schema, checks } = this.#split(node, [], room)
     if (checks.length > 0) schema.check = checks.length === 1 ? (checks[0] as Check) : sequence(checks)
     return withSteps(schema)
@@ -137,13 +175,23 @@ export class SchemaCompiler {
     const readOnly = namesAffecting(node, inherited)
     const key = JSON.stringify([node.pointer, readOnly])
     const known = this.#compiled.get(key) ?? this.#pending.get(key)
-    const target = known ?? { node, readOnly }
-    if (!known) this.#pending.set(key, target)
+    if (known) return checkOf(known)
+    const target = { node, readOnly }
+    this.#pending.set(key, target)
     if (this.#pending.size > targetsMax) {
       throw new UnsupportedSchema(from.pointer, `more than ${targetsMax} schemas are referenced`)
     }
-    return (value, steps, evaluated) => (target.check as Check)(value, steps, evaluated)
+    return this.#later(target)
   }
+
+  #later(target: Target): Check {
+    this.#queue.push(target)
+    return checkOf(target)
+  }
+}
+
+function checkOf(target: Target): Check {
+  return (value, steps, evaluated) => (target.check as Check)(value, steps, evaluated)
 }
 
 /** Returns a check that records what `properties` and a plain `items` cover, which ajv does not report. */

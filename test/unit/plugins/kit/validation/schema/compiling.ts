@@ -4,6 +4,7 @@ import {
   type Dialect,
   SchemaCompiler,
   type SchemaViolation,
+  type Validate,
 } from '../../../../../../src/plugins/kit/validation/schema/schema-compiler.ts'
 import { StepBudget } from '../../../../../../src/plugins/kit/validation/schema/step-budget.ts'
 
@@ -11,7 +12,7 @@ export type Validator = (value: Json, steps?: number) => SchemaViolation | undef
 
 /** Compiles a schema that is its own document. */
 export function compile(schema: Json, dialect: Dialect = 'draft202012', document = schema): Validator {
-  const validate = new SchemaCompiler(document, { dialect }).compile(schema, '#')
+  const validate = compileNow(new SchemaCompiler(document, { dialect }), schema)
   return (value, steps = 1_000_000) => validate(value, new StepBudget(steps))
 }
 
@@ -36,4 +37,10 @@ export function times<T>(length: number, make: (index: number) => T): T[] {
 
 export function nest(levels: number, core: Json, wrap: (inner: Json) => Json): Json {
   return times(levels, () => wrap).reduce((inner, next) => next(inner), core)
+}
+
+/** Like `compile`, but without pauses. */
+export function compileNow(compiler: SchemaCompiler, schema: Json): Validate {
+  const steps = compiler.steps(schema, '#')
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
 }

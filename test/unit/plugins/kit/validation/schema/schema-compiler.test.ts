@@ -6,7 +6,7 @@ import {
   SchemaCompiler,
 } from '../../../../../../src/plugins/kit/validation/schema/schema-compiler.ts'
 import { StepBudget } from '../../../../../../src/plugins/kit/validation/schema/step-budget.ts'
-import { compile, nest, times, verdict } from './compiling.ts'
+import { compile, compileNow, nest, times, verdict } from './compiling.ts'
 
 const dialects: Dialect[] = [
   'draft4',
@@ -98,9 +98,9 @@ describe('SchemaCompiler', () => {
 
     it('applies string lengths to arrays only with arrayLengthCompat', () => {
       const schema = { minLength: 1, maxLength: 2 }
-      const validate = new SchemaCompiler(schema, { dialect: 'draft4', arrayLengthCompat: true }).compile(
+      const validate = compileNow(
+        new SchemaCompiler(schema, { dialect: 'draft4', arrayLengthCompat: true }),
         schema,
-        '#',
       )
       const keywords = [[], [1], [1, 2, 3]].map((value) => validate(value, new StepBudget(99))?.keyword)
       expect(keywords).to.eql(['minItems', undefined, 'maxItems'])
@@ -175,8 +175,8 @@ describe('SchemaCompiler', () => {
       const document = { a: { items: { $ref: '#/b' } }, b: { items: { $ref: '#/a' }, type: 1 }, c: false }
       const compiler = new SchemaCompiler(document, { dialect: 'draft7' })
       for (const $ref of ['#/a', '#/a', '#/b'])
-        expect(() => compiler.compile({ $ref }, '#')).to.throw('#/b/type')
-      expect(compiler.compile({ $ref: '#/c' }, '#')(1, new StepBudget(9))).not.to.equal(undefined)
+        expect(() => compileNow(compiler, { $ref })).to.throw('#/b/type')
+      expect(compileNow(compiler, { $ref: '#/c' })(1, new StepBudget(9))).not.to.equal(undefined)
     })
   })
 

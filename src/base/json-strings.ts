@@ -1,10 +1,24 @@
-// Works around a bug in V8. `JSON.parse` compares the source of an escaped name with the names that it has
-// seen before. After `{"\\u006":0}`, it reads `{"\u0061dmin":1}` as that object again, so a client could
-// hide a member from a check. See https://github.com/nodejs/node/issues/63785
-import { endOfString, isBeforeColon } from './json-syntax.ts'
+// Finds the strings in JSON text without parsing it.
 
 /** Each piece costs more memory than its text, so pieces are joined early. */
 const piecesMax = 1000
+
+/** Returns the index of the closing quote, or the length of `text` if it is missing. Validates nothing. */
+export function endOfString(text: string, start: number): number {
+  for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0
+    while (text[at - backslashes - 1] === '\\') backslashes++
+    if (backslashes % 2 === 0) return at
+  }
+  return text.length
+}
+
+/** True if the string that ends before `from` is the name of a member. */
+export function isBeforeColon(text: string, from: number): boolean {
+  let at = from
+  while (text.charCodeAt(at) <= 0x20) at++
+  return text[at] === ':'
+}
 
 /** True if `text` has an escape that can stand for an ordinary character. */
 export function hasOptionalEscape(text: string): boolean {
@@ -13,6 +27,10 @@ export function hasOptionalEscape(text: string): boolean {
 
 /**
  * Returns the same JSON, with only the necessary escapes in the names of members.
+ *
+ * This works around a bug in V8, which compares the source of an escaped name with names that it has seen
+ * before. After `{"\\u006":0}`, it reads `{"\u0061dmin":1}` as that object again, so a client could hide a
+ * member from a check. See https://github.com/nodejs/node/issues/63785
  * @throws {SyntaxError} for a name that is not a valid string
  */
 export function withPlainNames(text: string): string {

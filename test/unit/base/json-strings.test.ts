@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { tryParseJson } from '../../../../src/base/json.ts'
-import { withPlainNames } from '../../../../src/base/parsing/json-names.ts'
+import { tryParseJson } from '../../../src/base/json.ts'
+import { withPlainNames } from '../../../src/base/json-strings.ts'
 
 describe('withPlainNames', () => {
   it('keeps an earlier body from hiding an escaped name (nodejs/node#63785)', () => {

@@ -1,0 +1,31 @@
+// Finds stored configurations that do not compile, such as an OpenAPI document that was written with SQL.
+// Compiling can take seconds, so it runs in the background, for one configuration at a time.
+import { hash } from 'node:crypto'
+import type { JsonObject } from '../../base/json.ts'
+import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
+import { completeConfig } from '../../proxy/pipeline/stored-config.ts'
+
+export class CompileErrors {
+  /** By digest. A configuration that compiles, or that still waits, has no reason. */
+  readonly #reasons = new Map<string, string | undefined>()
+  #queue: Promise<unknown> = Promise.resolve()
+
+  /** @param onFound  called if this call returns nothing, but a later one will return an error */
+  find(plugin: ShippedPlugin, stored: JsonObject, onFound: () => void): string | undefined {
+    const compile = plugin.schema?.compile
+    if (!compile) return undefined
+    const digest = hash('sha256', plugin.name + JSON.stringify(stored), 'base64')
+    if (this.#reasons.has(digest)) return this.#reasons.get(digest)
+    this.#reasons.set(digest, undefined)
+    this.#queue = this.#queue
+      .then(() => compile(completeConfig(plugin, stored)))
+      .then((findings) => {
+        const error = findings.find(({ isError }) => isError)
+        if (!error) return
+        this.#reasons.set(digest, `${error.field}: ${error.message}`)
+        onFound()
+      })
+      .catch(() => this.#reasons.delete(digest))
+    return undefined
+  }
+}

@@ -1,0 +1,40 @@
+// Parses media types (RFC 9110, 8.3.1). The parser is strict, because a service may find a different type in
+// a value such as `text/plain, application/json`.
+import { isJsonType } from '../editing/json-type.ts'
+
+export interface MediaType {
+  /** The type and subtype in lower case. */
+  readonly essence: string
+  /** In lower case. */
+  readonly charset: string | undefined
+}
+
+const token = "[\\w!#$%&'*+.^`|~-]+"
+const essencePattern = new RegExp(`^[ \\t]*(${token}/${token})[ \\t]*`)
+/** Mail clients leave boundaries with `/` or `=` unquoted, so an unquoted value is more than a token. */
+const parameterPattern = new RegExp(
+  String.raw`;[ \t]*(?:(${token})=(?:"((?:[^"\\]|\\.)*)"|([^\s;,"]+))[ \t]*)?`,
+  'gy',
+)
+
+/** Returns undefined for a malformed value, or one with several charsets. */
+export function parseMediaType(text: string): MediaType | undefined {
+  const [start = '', essence] = essencePattern.exec(text.toLowerCase()) ?? []
+  if (essence === undefined) return undefined
+  if (start.length === text.length) return { essence, charset: undefined }
+  const rest = text.toLowerCase().slice(start.length)
+  const parameters = [...rest.matchAll(parameterPattern)]
+  const charsets = parameters.filter(([, name]) => name?.startsWith('charset'))
+  if (parameters.map(([source]) => source).join('') !== rest || charsets.length > 1) return undefined
+  return { essence, charset: charsets[0]?.[2] ?? charsets[0]?.[3] }
+}
+
+/** Returns the media ranges that include a type, starting with the most specific. */
+export function rangesOf({ essence }: MediaType): string[] {
+  return [essence, `${essence.slice(0, essence.indexOf('/'))}/*`, '*/*']
+}
+
+/** True for JSON, and for a range that includes it. */
+export function includesJson(essence: string): boolean {
+  return isJsonType(essence) || essence === 'application/*' || essence === '*/*'
+}

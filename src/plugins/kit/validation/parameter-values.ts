@@ -1,0 +1,87 @@
+// Finds the values of parameters in a request. Values are bytes, one per character, and keep their
+// percent-encoding, so that a list can be split before it is decoded.
+import { isUtf8 } from 'node:buffer'
+import { cookieValues } from '../../../base/http/cookie.ts'
+import { decodeBytes } from '../../../base/http/header-text.ts'
+import { unescapeBytes } from '../../../base/http/query.ts'
+import type { PluginRequest } from '../../api/request.ts'
+
+export const locations = ['path', 'query', 'header', 'cookie'] as const
+export type Location = (typeof locations)[number]
+
+export class ParameterValues {
+  readonly #request: PluginRequest
+  readonly #pathValue: (name: string) => string | undefined
+  #query: Map<string, string[]> | undefined
+  #clientQuery: Map<string, string[]> | undefined
+
+  constructor(request: PluginRequest, pathValue: (name: string) => string | undefined) {
+    this.#request = request
+    this.#pathValue = pathValue
+  }
+
+  /** Returns one value for each occurrence, in the request as earlier plugins have left it. */
+  all(location: Location, name: string): readonly string[] {
+    const { headers } = this.#request
+    if (location === 'query') return this.#forwardedQuery.get(name) ?? []
+    if (location === 'header') return headers.all(name)
+    if (location === 'cookie') return cookieValues(headers.all('cookie'), name)
+    const value = this.#pathValue(name)
+    return value === undefined ? [] : [value]
+  }
+
+  /** True if the client has sent a missing parameter, and authentication may have removed it. */
+  isHiddenCredential(location: Location, name: string): boolean {
+    const { credential, incoming } = this.#request
+    if (!credential) return false
+    if (location === 'query') return this.#sentQuery.has(name)
+    if (location === 'cookie') return cookieValues(incoming.headers.all('cookie'), name).length > 0
+    // The client itself can have the gateway remove a header, by listing it in `Connection`.
+    const hopByHop = incoming.headers
+      .all('connection')
+      .join()
+      .toLowerCase()
+      .split(/\s*,\s*/)
+    return location === 'header' && incoming.headers.has(name) && !hopByHop.includes(name.toLowerCase())
+  }
+
+  /** Returns the names that the client has sent and that the service would receive. */
+  sentNames(location: 'query' | 'header'): string[] {
+    const { headers, incoming } = this.#request
+    return location === 'query'
+      ? [...this.#forwardedQuery.keys()].filter((name) => this.#sentQuery.has(name))
+      : Object.keys(incoming.headers.toObject()).filter((name) => headers.has(name))
+  }
+
+  get #forwardedQuery(): Map<string, string[]> {
+    this.#query ??= splitQuery(this.#request.query ?? '')
+    return this.#query
+  }
+
+  get #sentQuery(): Map<string, string[]> {
+    this.#clientQuery ??= splitQuery(this.#request.incoming.target.replace(/^[^?]*\??/, ''))
+    return this.#clientQuery
+  }
+}
+
+/** Returns undefined if the decoded bytes are not UTF-8. Headers are not percent-encoded. */
+export function decodeValue(location: Location, value: string): string | undefined {
+  if (!/[%+\x80-\xff]/.test(value)) return value
+  if (location === 'header') return decodeBytes(Buffer.from(value, 'latin1'))
+  const encoded = location === 'query' ? value : value.replaceAll('+', '%2B')
+  const bytes = unescapeBytes(Buffer.from(encoded, 'latin1'))
+  return isUtf8(bytes) ? bytes.toString() : undefined
+}
+
+function splitQuery(query: string): Map<string, string[]> {
+  const values = new Map<string, string[]>()
+  for (const pair of query.split('&')) {
+    if (pair === '') continue
+    const end = pair.includes('=') ? pair.indexOf('=') : pair.length
+    const name = decodeValue('query', pair.slice(0, end)) ?? pair.slice(0, end)
+    const earlier = values.get(name) ?? []
+    earlier.push(pair.slice(end + 1))
+    values.set(name, earlier)
+  }
+  return values
+}

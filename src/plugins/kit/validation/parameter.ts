@@ -1,0 +1,164 @@
+// Checks one parameter. A value has no type on the wire, so it is valid if it fits the schema as a string, a
+// number, a boolean or a list. See https://spec.openapis.org/oas/v3.1.1#style-examples
+import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
+import { decodeValue, type Location, type ParameterValues } from './parameter-values.ts'
+import { resolveReference } from './schema/json-pointer.ts'
+import type { Validate } from './schema/schema-compiler.ts'
+import { StepBudget } from './schema/step-budget.ts'
+import { checkJson } from './strict-json.ts'
+import type { Validation } from './validation.ts'
+import { checkValue, type Subject, type Violation } from './violation.ts'
+
+/** The members of an OpenAPI parameter object, which request-validator has too. */
+export interface ParameterDefinition {
+  readonly in: Location
+  readonly name: string
+  readonly required?: Json | undefined
+  readonly style?: Json | undefined
+  readonly explode?: Json | undefined
+  readonly allowEmptyValue?: Json | undefined
+}
+
+export interface ParameterSchema {
+  readonly validate: Validate
+  /** True if the value is JSON text, as with `content` in OpenAPI. */
+  readonly isJson?: boolean
+}
+
+const delimiters: Readonly<Record<string, RegExp>> = { spaceDelimited: /%20|\+/, pipeDelimited: /\||%7C/i }
+const numberPattern = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
+
+export class Parameter {
+  readonly #definition: ParameterDefinition
+  readonly #subject: Subject
+  readonly #schema: ParameterSchema | undefined
+  /** Undefined if a list is sent by repeating the parameter. */
+  readonly #delimiter: RegExp | undefined
+  /** A schema without a type, such as a lone `pattern`, accepts all readings that it says nothing about. */
+  readonly #hasType: boolean
+
+  constructor(definition: ParameterDefinition, schema: ParameterSchema | undefined) {
+    this.#definition = definition
+    this.#subject = subjectOf(definition)
+    this.#schema = schema
+    this.#delimiter = delimiterOf(definition)
+    this.#hasType = !schema || !!checkValue(this.#subject, schema.validate, {}, new StepBudget(10_000))
+  }
+
+  check(source: ParameterValues, validation: Validation): Violation | undefined {
+    const { in: location, name, required, allowEmptyValue } = this.#definition
+    const values = source.all(location, name)
+    if (values.length === 0)
+      return required === true && !source.isHiddenCredential(location, name)
+        ? this.#violation('is required')
+        : undefined
+    if (!this.#schema || (allowEmptyValue === true && values.join() === '')) return undefined
+    const texts = this.#decode(values)
+    if (!texts) return this.#violation('must be valid UTF-8')
+    const { validate, isJson } = this.#schema
+    if (isJson && texts.length > 1) return this.#violation(notRepeated)
+    if (isJson) return checkJson(this.#subject, validate, texts[0] as string, validation)
+    const check = (reading: Json) => checkValue(this.#subject, validate, reading, validation.steps)
+    const lists = () => this.#listsOf(values)
+    if (!this.#hasType) return firstOf(texts.flatMap(scalarsOf), check) ?? bestOf(lists(), check)
+    if (texts.length === 1) return bestOf(chain(scalarsOf(texts[0] as string), lists), check)
+    const violation = bestOf(lists(), check)
+    return violation && isWrongType(violation) ? this.#violation(notRepeated) : violation
+  }
+
+  #listsOf(values: readonly string[]): Json[] {
+    const delimiter = this.#delimiter
+    const split = (value: string) => (!delimiter ? [value] : value === '' ? [] : value.split(delimiter))
+    // Delimiters are ASCII, so the items of a valid value are valid too.
+    const items = this.#decode(values.flatMap(split)) as string[]
+    return [items, items.map(typedValueOf)]
+  }
+
+  #decode(values: readonly string[]): string[] | undefined {
+    const texts = values.map((value) => decodeValue(this.#definition.in, value))
+    return texts.every((text) => text !== undefined) ? texts : undefined
+  }
+
+  #violation(rule: string): Violation {
+    return { subject: this.#subject, rule }
+  }
+}
+
+const notRepeated = 'must not be repeated'
+
+export function subjectOf({ in: part, name }: Pick<ParameterDefinition, 'in' | 'name'>): Subject {
+  return {
+    part,
+    label: part === 'header' || part === 'cookie' ? `${part} ${name}` : `${part} parameter ${name}`,
+  }
+}
+
+/**
+ * False for the parameters whose values are spread over several names or have a syntax of their own.
+ * @param document  the root for the references in `schema`, which must have been compiled
+ */
+export function isCheckable(
+  { style }: ParameterDefinition,
+  schema: Json | undefined,
+  document: Json,
+): boolean {
+  const hasOwnSyntax = style === 'deepObject' || style === 'label' || style === 'matrix'
+  return !hasOwnSyntax && objectSchemasIn(schema, document).length === 0
+}
+
+/** Returns the parts of a parameter's schema that describe an object. */
+export function objectSchemasIn(schema: Json | undefined, document: Json): JsonObject[] {
+  const parts = new Set([schema].filter(isObject))
+  for (const { $ref, allOf, anyOf, oneOf } of parts) {
+    const target = typeof $ref === 'string' && $ref.startsWith('#') && resolveReference(document, $ref, '#')
+    for (const part of [target, allOf, anyOf, oneOf].flat().filter(isObject)) parts.add(part)
+  }
+  return [...parts].filter(({ type, properties }) => (type ? [type].flat().includes('object') : properties))
+}
+
+function delimiterOf({ in: location, style, explode }: ParameterDefinition): RegExp | undefined {
+  if (location === 'path') return /,/
+  if (location === 'header') return /[ \t]*,[ \t]*/
+  const isExploded = explode ?? (style ?? 'form') === 'form'
+  return isExploded ? undefined : (delimiters[String(style)] ?? /,/)
+}
+
+function scalarsOf(text: string): Json[] {
+  const typed = typedValueOf(text)
+  return typed === text ? [text] : [text, typed]
+}
+
+function typedValueOf(text: string): Json {
+  if (text === 'true' || text === 'false') return text === 'true'
+  return numberPattern.test(text) && Number.isFinite(Number(text)) ? Number(text) : text
+}
+
+function* chain(first: readonly Json[], rest: () => readonly Json[]): Iterable<Json> {
+  yield* first
+  yield* rest()
+}
+
+type Check = (reading: Json) => Violation | undefined
+
+function firstOf(readings: readonly Json[], check: Check): Violation | undefined {
+  return readings.values().map(check).find(Boolean)
+}
+
+/** Returns undefined if a reading is valid. Otherwise it prefers the violation of one with the right type. */
+function bestOf(readings: Iterable<Json>, check: Check): Violation | undefined {
+  let best: Violation | undefined
+  for (const reading of readings) {
+    const violation = check(reading)
+    if (!violation || violation.isTooComplex) return violation
+    if (!best || rankOf(violation) > rankOf(best)) best = violation
+  }
+  return best
+}
+
+function rankOf(violation: Violation): number {
+  return isWrongType(violation) ? 0 : violation.keyword === 'type' ? 1 : 2
+}
+
+function isWrongType({ keyword, location }: Violation): boolean {
+  return keyword === 'type' && location === ''
+}

@@ -1,0 +1,108 @@
+// One run of a validator for a request: its limits, and what happens to an invalid request.
+import { ParseRejected } from '../../../base/parsing/parse-memory.ts'
+import { type AccessTools, Refusal } from '../../api/plugin.ts'
+import type { NodeHost, NodeTools, TypedRequest } from '../../api/shipped.ts'
+import { UnsupportedSchema } from './schema/errors.ts'
+import { StepBudget } from './schema/step-budget.ts'
+import { invalidRequests } from './validator-plugin.ts'
+import { bodySubject, describeViolation, type Violation } from './violation.ts'
+
+export interface RejectionOptions {
+  /** Returns the message for a client that may not see the rule. */
+  readonly plainMessage: (violation: Violation) => string
+  readonly isVerbose: boolean
+  readonly isStructured?: boolean
+  /** True if every request is forwarded, whatever the result. */
+  readonly onlyNotifies?: boolean
+}
+
+/** The default of `proxy.validation_budget`. */
+const defaultSteps = 1_000_000
+const stepsPerValue = 5
+
+export class Validation {
+  readonly request: TypedRequest
+  readonly host: NodeHost
+  readonly steps: StepBudget
+  readonly valuesMax: number
+  readonly #tools: AccessTools
+  #operation: string | null = null
+  #isOutcomeUnknown = false
+
+  constructor(request: TypedRequest, tools: AccessTools, host: NodeHost) {
+    const { validationBudget = defaultSteps } = host
+    this.request = request
+    this.host = host
+    this.steps = new StepBudget(validationBudget)
+    this.valuesMax = Math.floor(validationBudget / stepsPerValue)
+    this.#tools = tools
+  }
+
+  /** @throws {Refusal} unless `check` finds the request valid */
+  async run(check: () => Promise<Violation | undefined>, options: RejectionOptions): Promise<undefined> {
+    if (this.request.forwardsPreflight && this.#isBarePreflight) return this.#explain('preflights pass')
+    this.setOperation(null)
+    const violation = await check().catch((error) => this.#onError(error, options))
+    if (!violation) return this.#isOutcomeUnknown ? undefined : this.#explain('the request is valid')
+    this.#record(violation)
+    if (!options.onlyNotifies) throw rejectionOf(violation, options)
+  }
+
+  setOperation(operation: string | null): void {
+    this.#operation = operation
+    this.request.validation = { plugin: String(this.#tools.plugin.name), operation }
+  }
+
+  /**
+   * Call it before checking a body. Returns true if `troop explain` was given none, so that the outcome is
+   * unknown.
+   */
+  skipsBody(): boolean {
+    this.#isOutcomeUnknown = (this.#tools as NodeTools).isDescribed === true && !this.request.incoming.body
+    if (this.#isOutcomeUnknown) this.#explain('the parameters are valid, and no body was given', 'unknown')
+    return this.#isOutcomeUnknown
+  }
+
+  /** Browsers send no body with a preflight, and an earlier plugin may have changed the method. */
+  get #isBarePreflight(): boolean {
+    return this.request.method === 'OPTIONS' && !this.request.incoming.body
+  }
+
+  #onError(error: unknown, { onlyNotifies }: RejectionOptions): Violation | undefined {
+    // The problem monitor reports the reason, which may quote the document.
+    if (!onlyNotifies) throw error instanceof UnsupportedSchema ? new Refusal(503, unusableText) : error
+    this.#isOutcomeUnknown = true
+    const isTooLarge = error instanceof Refusal || (error instanceof ParseRejected && !error.isTemporary)
+    return isTooLarge ? { subject: bodySubject, rule: 'is too large to validate' } : undefined
+  }
+
+  #record(violation: Violation): void {
+    const { request, host } = this
+    const { part } = violation.subject
+    const rule = describeViolation(violation, violation.generalLocation)
+    request.validation = {
+      plugin: String(this.#tools.plugin.name),
+      operation: this.#operation,
+      violation: { part, rule },
+    }
+    if (this.#tools.explain) this.#explain(describeViolation(violation, violation.location))
+    else {
+      const route = request.route?.name ?? request.route?.id ?? ''
+      this.#tools.once('count', () => host.series?.add(invalidRequests, [route, part], 1) ?? true)
+    }
+  }
+
+  #explain(text: string, outcome?: 'unknown'): undefined {
+    this.#tools.explain?.(this.#operation ? `${this.#operation}: ${text}` : text, outcome)
+  }
+}
+
+const unusableText = 'The gateway cannot validate this request'
+
+function rejectionOf(violation: Violation, options: RejectionOptions): Refusal {
+  const { location = '', rule, isTooComplex } = violation
+  if (isTooComplex) return new Refusal(413, describeViolation(violation, undefined))
+  if (!options.isVerbose) return new Refusal(400, { message: options.plainMessage(violation) })
+  const errors = options.isStructured && { errors: [{ instanceLocation: location, error: rule }] }
+  return new Refusal(400, { message: describeViolation(violation, location), ...errors })
+}

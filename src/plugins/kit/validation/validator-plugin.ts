@@ -1,0 +1,45 @@
+// The parts that request-validator and oas-validation share. It is the only file of this folder that a node
+// loads before one of them is configured. See DESIGN.md.
+import type { JsonObject } from '../../../base/json.ts'
+import { once } from '../../../base/packages.ts'
+import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
+import type { CompileResult } from '../../../model/entities/plugins.ts'
+import type { Shape } from '../../../model/schema.ts'
+import type { SeriesMetric } from '../../api/host.ts'
+import type { AccessTools, ConfigOfSchema } from '../../api/plugin.ts'
+import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
+
+export const invalidRequests: SeriesMetric = {
+  name: 'troop_invalid_requests_total',
+  help: 'Requests that failed validation, by the part that was invalid.',
+  labels: ['route', 'part'],
+  keptLabels: ['part'],
+}
+
+/** The exports of the module that a validator loads at its first use. */
+export interface ValidatorModule<Config> {
+  /** Compiles everything that a request can reach, in short steps. */
+  compile(config: Config, memory?: ParseMemory): Promise<CompileResult>
+  access(request: TypedRequest, config: Config, tools: AccessTools, host: NodeHost): Promise<undefined>
+}
+
+/** Returns the members of a validator's definition that need its module. */
+export function validatorParts<Schema extends Shape>(
+  schema: Schema,
+  importModule: () => Promise<ValidatorModule<ConfigOfSchema<Schema>>>,
+) {
+  type Config = ConfigOfSchema<Schema>
+  const load = once(importModule)
+  const compile = async (config: JsonObject, memory?: ParseMemory) =>
+    (await load()).compile(config as Config, memory)
+  return {
+    foresees: true,
+    metrics: [invalidRequests],
+    schema: { ...schema, compile },
+    open: (host: NodeHost) => ({
+      access: async (request: TypedRequest, config: Config, tools: AccessTools) =>
+        (await load()).access(request, config, tools, host),
+      prepare: async (config: JsonObject) => void (await compile(config, host.memory)),
+    }),
+  }
+}

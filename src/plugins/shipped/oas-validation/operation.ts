@@ -1,0 +1,195 @@
+// One operation of an OpenAPI document, and the checks that are compiled from it.
+import { connectionHeaders } from '../../../base/http/connection-headers.ts'
+import { isJsonType } from '../../kit/editing/json-type.ts'
+import { includesJson, parseMediaType, rangesOf } from '../../kit/validation/media-type.ts'
+import {
+  isCheckable,
+  objectSchemasIn,
+  Parameter,
+  type ParameterDefinition,
+  subjectOf,
+} from '../../kit/validation/parameter.ts'
+import { type Location, locations } from '../../kit/validation/parameter-values.ts'
+import type { BodyRules } from '../../kit/validation/request-body.ts'
+import type { SchemaCompiler, Validate } from '../../kit/validation/schema/schema-compiler.ts'
+import type { DocumentNode } from './document-node.ts'
+import type { OasConfig } from './schema.ts'
+
+export interface OperationContext {
+  readonly root: DocumentNode
+  readonly config: OasConfig
+  readonly compiler: SchemaCompiler
+}
+
+export interface OperationChecks {
+  readonly parameters: readonly Parameter[]
+  /** Tests for the locations in which undeclared parameters are rejected. */
+  readonly declared: readonly (readonly ['query' | 'header', (name: string) => boolean])[]
+  /** Undefined if bodies are not checked. */
+  readonly body: BodyRules | undefined
+  /** The parts of a request that are declared, but cannot be checked. */
+  readonly unchecked: readonly string[]
+}
+
+interface DeclaredParameter extends ParameterDefinition {
+  readonly node: DocumentNode
+}
+
+/** OpenAPI ignores parameters with these names: https://spec.openapis.org/oas/v3.1.1#fixed-fields-9 */
+const reservedHeaders = ['accept', 'content-type', 'authorization']
+
+export class Operation {
+  readonly method: string
+  /** Such as `POST /payments/{id}`. */
+  readonly name: string
+  readonly #template: string
+  readonly #nodes: readonly [pathItem: DocumentNode, operation: DocumentNode]
+  readonly #context: OperationContext
+  readonly #unchecked: string[] = []
+  #checks: Promise<OperationChecks> | undefined
+
+  constructor(
+    method: string,
+    template: string,
+    nodes: readonly [pathItem: DocumentNode, operation: DocumentNode],
+    context: OperationContext,
+  ) {
+    this.method = method
+    this.name = `${method} ${template}`
+    this.#template = template
+    this.#nodes = nodes
+    this.#context = context
+  }
+
+  /** @throws {UnsupportedSchema} */
+  checks(): Promise<OperationChecks> {
+    this.#checks ??= this.#compile()
+    return this.#checks
+  }
+
+  async #compile(): Promise<OperationChecks> {
+    const { config } = this.#context
+    const all = this.#readParameters()
+    const parameters: Parameter[] = []
+    for (const declared of all.filter((one) => this.#isValidated(one))) {
+      const parameter = await this.#compileParameter(declared)
+      if (parameter) parameters.push(parameter)
+    }
+    const declared = [
+      ...(config.query_parameter_check ? [['query', this.#queryNames(all)] as const] : []),
+      ...(config.header_parameter_check ? [['header', this.#headerNames(all)] as const] : []),
+    ]
+    const body = config.validate_request_body ? await this.#compileBody() : undefined
+    return { parameters, declared, body, unchecked: this.#unchecked }
+  }
+
+  /** The operation's parameters override those of its path. */
+  #readParameters(): DeclaredParameter[] {
+    const all = this.#nodes.flatMap((node) => node.items('parameters')).map(readParameter)
+    const keyOf = ({ in: at, name }: DeclaredParameter) =>
+      `${at} ${at === 'header' ? name.toLowerCase() : name}`
+    return [...new Map(all.map((one) => [keyOf(one), one])).values()]
+  }
+
+  #isValidated({ in: location, name }: DeclaredParameter): boolean {
+    const { config } = this.#context
+    if (location === 'path')
+      return (
+        config.validate_request_uri_params && this.#template.split(/[?#]/)[0]?.includes(`{${name}}`) === true
+      )
+    if (location === 'query') return config.validate_request_query_params
+    const isReserved = location === 'header' && reservedHeaders.includes(name.toLowerCase())
+    return config.validate_request_header_params && !isReserved
+  }
+
+  async #compileParameter(declared: DeclaredParameter): Promise<Parameter | undefined> {
+    const { node } = declared
+    const [type, content] = node.entries('content')[0] ?? []
+    const isJson = isJsonType(type ?? '')
+    const validate = content && !isJson ? undefined : await this.#compileSchema(content ?? node)
+    if (content ? isJson : isCheckable(declared, node.value.schema, node.document))
+      return new Parameter(declared, validate && { validate, isJson })
+    this.#unchecked.push(`${subjectOf(declared).label} of ${this.name}`)
+    return content && new Parameter(declared, undefined)
+  }
+
+  async #compileBody(): Promise<BodyRules> {
+    const body = this.#nodes[1].child('requestBody')
+    const schemas = new Map<string, (Validate | undefined)[]>()
+    for (const [name, content] of body?.entries('content') ?? []) {
+      const essence = parseMediaType(name.split(';')[0] as string)?.essence
+      if (!essence) throw content.error('is not a media type')
+      if (!isJsonType(essence)) this.#unchecked.push(`${essence} body of ${this.name}`)
+      const validate = includesJson(essence) ? await this.#compileSchema(content) : undefined
+      schemas.set(essence, [...(schemas.get(essence) ?? []), validate])
+    }
+    const contents = new Map(schemas.entries().map(([essence, list]) => [essence, { validate: anyOf(list) }]))
+    return {
+      isRequired: contents.size > 0 && body?.flag('required') === true,
+      contentOf: (type) => contents.get(rangesOf(type).find((range) => contents.has(range)) ?? ''),
+      typeRule: contents.size > 0 ? `must be ${[...contents.keys()].join(' or ')}` : undefined,
+    }
+  }
+
+  #compileSchema(owner: DocumentNode): Promise<Validate> | undefined {
+    const { schema = null } = owner.value
+    return schema === null ? undefined : this.#context.compiler.compile(schema, owner.pointerTo('schema'))
+  }
+
+  /** An object parameter is sent as `name[property]`, or under the names of its properties. */
+  #queryNames(all: readonly DeclaredParameter[]): (name: string) => boolean {
+    const names = new Set(this.#credentialNames('query'))
+    const prefixes: string[] = []
+    for (const { name, style, explode, node } of all.filter((one) => one.in === 'query')) {
+      names.add(name)
+      if (style === 'deepObject') prefixes.push(`${name}[`)
+      else if (explode !== false)
+        for (const { properties, additionalProperties } of objectSchemasIn(
+          node.value.schema,
+          node.document,
+        )) {
+          if (additionalProperties ?? !properties) prefixes.push('')
+          for (const property of Object.keys(properties ?? {})) names.add(property)
+        }
+    }
+    return (name) => names.has(name) || prefixes.some((prefix) => name.startsWith(prefix))
+  }
+
+  #headerNames(all: readonly DeclaredParameter[]): (name: string) => boolean {
+    const namesIn = (location: Location) => [
+      ...all.filter((one) => one.in === location).map(({ name }) => name),
+      ...this.#credentialNames(location),
+    ]
+    const allowed = this.#context.config.allowed_header_parameters?.split(',') ?? []
+    const cookie = namesIn('cookie').length > 0 ? ['cookie'] : []
+    const names = [...namesIn('header'), ...cookie, ...allowed, ...connectionHeaders]
+    const known = new Set(names.map((name) => name.trim().toLowerCase()))
+    return (name) => known.has(name)
+  }
+
+  /** Security schemes declare their parameters outside of the operations. */
+  #credentialNames(location: Location): string[] {
+    const schemes = this.#context.root.child('components')?.entries('securitySchemes') ?? []
+    return schemes
+      .map(([, { value }]) => (value.type === 'apiKey' ? value : { in: 'header', name: 'authorization' }))
+      .flatMap((scheme) => (scheme.in === location ? String(scheme.name) : []))
+  }
+}
+
+function readParameter(node: DocumentNode): DeclaredParameter {
+  const { name, style } = node.value
+  const location = locations.find((one) => one === node.value.in)
+  if (!location) throw node.error(`"in" must be one of ${locations.join(', ')}`)
+  if (typeof name !== 'string') throw node.error('"name" must be a string')
+  const [required, explode, allowEmptyValue] = ['required', 'explode', 'allowEmptyValue'].map((key) =>
+    node.flag(key),
+  )
+  return { in: location, name, required, style, explode, allowEmptyValue, node }
+}
+
+/** Media types that differ only in their parameters are alternatives. */
+function anyOf([first, ...others]: readonly (Validate | undefined)[]): Validate | undefined {
+  if (others.length === 0 || !first) return first
+  const rest = anyOf(others)
+  return rest && ((value, steps) => first(value, steps) && rest(value, steps))
+}

@@ -1,0 +1,114 @@
+// Finds the path templates of a document that match a request. Literal segments beat templates, and a path is
+// split before it is decoded, so `%2F` is never a separator.
+// See https://spec.openapis.org/oas/v3.1.1#path-templating-matching
+import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
+import { decodeValue } from '../../kit/validation/parameter-values.ts'
+
+export interface PathMatch<T> {
+  /** There are several if templates differ only in the names of their parameters. */
+  readonly entries: readonly PathEntry<T>[]
+  /** The values of the parameters in their order, still percent-encoded. */
+  readonly values: readonly string[]
+}
+
+export interface PathEntry<T> {
+  readonly value: T
+  readonly names: readonly string[]
+}
+
+class PathNode<T> {
+  /** The text around the parameters of this segment, such as `['', '.json']`. */
+  readonly texts: readonly string[]
+  readonly literals = new Map<string, PathNode<T>>()
+  /** Those with the most literal text come first. */
+  readonly templates: PathNode<T>[] = []
+  readonly byMethod = new Map<string, PathEntry<T>[]>()
+
+  constructor(texts: readonly string[] = []) {
+    this.texts = texts
+  }
+}
+
+const parameterPattern = /\{([^}]*)\}/g
+
+export class PathTree<T> {
+  readonly #root = new PathNode<T>()
+
+  add(method: string, template: string, value: T): void {
+    // Some documents tell operations apart by a query or a fragment, which are not part of the path.
+    const path = template.replace(/(\{[^}]*\})|[?#].*/gs, '$1').replace(/\/{2,}/g, '/')
+    const names = [...path.matchAll(parameterPattern)].map(([, name]) => name as string)
+    const segments = path.replace(parameterPattern, '{}').split('/').slice(1)
+    const { byMethod } = segments.reduce(childFor<T>, this.#root)
+    byMethod.set(method, [...(byMethod.get(method) ?? []), { value, names }])
+  }
+
+  /** @param path  the result of `normalizePath` */
+  find(method: string, path: string): PathMatch<T> | undefined {
+    return search(this.#root, method, encodePath(path).split('/'), 1, [])
+  }
+}
+
+function childFor<T>(parent: PathNode<T>, segment: string): PathNode<T> {
+  const texts = segment.split('{}').map(asRequested)
+  if (texts.length === 1) {
+    const key = literalKeyOf(texts[0] as string)
+    if (!parent.literals.has(key)) parent.literals.set(key, new PathNode())
+    return parent.literals.get(key) as PathNode<T>
+  }
+  const known = parent.templates.find((node) => node.texts.join('/') === texts.join('/'))
+  if (known) return known
+  const node = new PathNode<T>(texts)
+  parent.templates.push(node)
+  parent.templates.sort((a, b) => b.texts.join('').length - a.texts.join('').length)
+  return node
+}
+
+/** Returns literal text with the encoding that `find` gives to a request. */
+function asRequested(text: string): string {
+  const bytes = Buffer.from(text).toString('latin1')
+  return encodePath(normalizePath(`/_${bytes}`)?.slice(2) ?? text.toWellFormed().replaceAll('%', '%25'))
+}
+
+/** Services decode `/%24batch` before they route it, so it must match `/$batch` rather than `/{id}`. */
+function literalKeyOf(segment: string): string {
+  return decodeValue('path', segment) ?? segment
+}
+
+function search<T>(
+  node: PathNode<T>,
+  method: string,
+  segments: readonly string[],
+  index: number,
+  values: readonly string[],
+): PathMatch<T> | undefined {
+  const segment = segments[index]
+  if (segment === undefined) {
+    const entries = node.byMethod.get(method) ?? (method === 'HEAD' ? node.byMethod.get('GET') : undefined)
+    return entries && { entries, values }
+  }
+  const literal = node.literals.get(literalKeyOf(segment))
+  let match = literal && search(literal, method, segments, index + 1, values)
+  for (const template of node.templates) {
+    if (match) break
+    const captured = capture(template.texts, segment)
+    match = captured && search(template, method, segments, index + 1, [...values, ...captured])
+  }
+  return match
+}
+
+/** Returns the values between `texts`. None is empty, and all but the last are as short as possible. */
+function capture(texts: readonly string[], segment: string): string[] | undefined {
+  const [first = '', last = ''] = [texts[0], texts.at(-1)]
+  if (!segment.startsWith(first) || !segment.endsWith(last)) return undefined
+  const values: string[] = []
+  let start = first.length
+  for (const text of texts.slice(1, -1)) {
+    const end = segment.indexOf(text, start + 1)
+    if (end < 0) return undefined
+    values.push(segment.slice(start, end))
+    start = end + text.length
+  }
+  const end = segment.length - last.length
+  return start < end ? [...values, segment.slice(start, end)] : undefined
+}

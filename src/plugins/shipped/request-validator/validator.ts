@@ -1,0 +1,131 @@
+// Checks requests against the schemas of request-validator.
+import { encodePath } from '../../../base/http/request-path.ts'
+import { isObject, type Json } from '../../../base/json.ts'
+import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
+import type { CompileResult } from '../../../model/entities/plugins.ts'
+import type { AccessTools } from '../../api/plugin.ts'
+import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
+import { isJsonType } from '../../kit/editing/json-type.ts'
+import { compileField, parseJsonDocument, unusableDocument } from '../../kit/validation/compilation.ts'
+import { type MediaType, parseMediaType, rangesOf } from '../../kit/validation/media-type.ts'
+import { isCheckable, Parameter, subjectOf } from '../../kit/validation/parameter.ts'
+import { ParameterValues } from '../../kit/validation/parameter-values.ts'
+import { type BodyRules, checkBody } from '../../kit/validation/request-body.ts'
+import { UnsupportedSchema } from '../../kit/validation/schema/errors.ts'
+import { SchemaCompiler, type Validate } from '../../kit/validation/schema/schema-compiler.ts'
+import { SharedResults } from '../../kit/validation/shared-results.ts'
+import { Validation } from '../../kit/validation/validation.ts'
+import { contentTypeSubject, type Violation } from '../../kit/validation/violation.ts'
+import { translateKongSchema } from './kong-schema.ts'
+import type { ValidatorConfig } from './schema.ts'
+
+type ParameterConfig = NonNullable<ValidatorConfig['parameter_schema']>[number]
+
+/** decK repeats the same schemas on many routes, so each is compiled once. */
+const bodies = new SharedResults<BodyRules>()
+/** Undefined stands for a parameter that cannot be checked. */
+const parameters = new SharedResults<Parameter | undefined>()
+
+export async function compile(config: ValidatorConfig, memory?: ParseMemory): Promise<CompileResult> {
+  const ofBody = await compileField('body_schema', async () => {
+    if (config.body_schema === null) return []
+    await bodyRulesOf(config, memory)
+    const others = allowedTypesOf(config).filter(({ essence }) => !isJsonType(essence))
+    return others.map(({ essence }) => `${essence} body`)
+  })
+  const ofParameters = await compileField('parameter_schema', async () => {
+    const unchecked: string[] = []
+    for (const parameter of config.parameter_schema ?? [])
+      if (!(await parameterOf(parameter, config, memory))) unchecked.push(subjectOf(parameter).label)
+    return unchecked
+  })
+  return [...ofBody, ...ofParameters]
+}
+
+export function access(request: TypedRequest, config: ValidatorConfig, tools: AccessTools, host: NodeHost) {
+  const validation = new Validation(request, tools, host)
+  return validation.run(() => checkRequest(config, validation), {
+    plainMessage,
+    isVerbose: config.verbose_response,
+  })
+}
+
+async function checkRequest(config: ValidatorConfig, validation: Validation): Promise<Violation | undefined> {
+  const { request, host } = validation
+  const source = new ParameterValues(request, (name) => {
+    const value = Object.hasOwn(request.captures ?? {}, name) ? request.captures?.[name] : undefined
+    return value && encodePath(value)
+  })
+  for (const parameter of config.parameter_schema ?? []) {
+    const violation = (await parameterOf(parameter, config, host.memory))?.check(source, validation)
+    if (violation) return violation
+  }
+  return config.body_schema === null
+    ? undefined
+    : checkBody(await bodyRulesOf(config, host.memory), validation)
+}
+
+/** These are Kong's messages. */
+function plainMessage({ subject }: Violation): string {
+  if (subject === contentTypeSubject) return 'specified Content-Type is not allowed'
+  return `request ${subject.part === 'body' ? 'body' : 'param'} doesn't conform to schema`
+}
+
+function bodyRulesOf(config: ValidatorConfig, memory: ParseMemory): Promise<BodyRules> {
+  const inputs = () => ({ ...config, parameter_schema: null, verbose_response: null })
+  return bodies.get(config, inputs, async () => {
+    const given = parseJsonDocument(config.body_schema as string, memory)
+    const isKong = config.version === 'kong'
+    const content = {
+      validate: await compileSchema(isKong ? translateKongSchema(given) : given, config, 'draft202012'),
+    }
+    const allowed = allowedTypesOf(config)
+    const allows = (type: MediaType, { essence, charset }: MediaType) =>
+      rangesOf(type).includes(essence) &&
+      (!config.content_type_parameter_validation || type.charset === undefined || type.charset === charset)
+    return {
+      // decK writes `{}` for an operation without a body.
+      isRequired: !isObject(given) || Object.keys(given).length > 0,
+      contentOf: (type) => (allowed.some((one) => allows(type, one)) ? content : undefined),
+      typeRule: allowed.length > 0 ? `must be ${config.allowed_content_types?.join(' or ')}` : undefined,
+    }
+  })
+}
+
+function allowedTypesOf({ allowed_content_types: names }: ValidatorConfig): MediaType[] {
+  return (names ?? ['application/json']).map((name) => {
+    const type = parseMediaType(name)
+    if (!type) throw unusableDocument(`"${name}" in allowed_content_types is not a media type`)
+    return type
+  })
+}
+
+function parameterOf(
+  parameter: ParameterConfig,
+  config: ValidatorConfig,
+  memory: ParseMemory,
+): Promise<Parameter | undefined> {
+  const inputs = () => [parameter, config.version, config.array_length_compat]
+  return parameters.get(parameter, inputs, async () => {
+    try {
+      const schema = parameter.schema === null ? undefined : parseJsonDocument(parameter.schema, memory)
+      const validate = schema === undefined ? undefined : await compileSchema(schema, config, 'draft4')
+      if (!isCheckable(parameter, schema, schema ?? null)) return undefined
+      return new Parameter(parameter, validate && { validate })
+    } catch (error) {
+      if (!(error instanceof UnsupportedSchema)) throw error
+      throw new UnsupportedSchema(`${subjectOf(parameter).label} at ${error.pointer}`, error.reason)
+    }
+  })
+}
+
+/** @param kongDialect  applies if `version` is `kong` */
+function compileSchema(
+  schema: Json,
+  { version, array_length_compat }: ValidatorConfig,
+  kongDialect: 'draft4' | 'draft202012',
+): Promise<Validate> {
+  const dialect = version === 'kong' ? kongDialect : version
+  const arrayLengthCompat = array_length_compat && dialect === 'draft4'
+  return new SchemaCompiler(schema, { dialect, arrayLengthCompat }).compile(schema, '#')
+}

@@ -1,0 +1,516 @@
+import { gzipSync } from 'node:zlib'
+import { expect } from 'chai'
+import fc from 'fast-check'
+import { stringify } from 'yaml'
+import type { Json, JsonObject } from '../../../../src/base/json.ts'
+import { compile } from '../../../../src/plugins/shipped/oas-validation/validator.ts'
+import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
+import { jsonType, verdictOf } from '../../../support/plugins/validator-trial.ts'
+import { route } from '../../../support/proxy/models.ts'
+import { ask, begin, type RawRequest } from '../../../support/proxy/raw-http.ts'
+import { until } from '../../../support/wait.ts'
+
+const integer = { type: 'integer' }
+const payment = {
+  type: 'object',
+  required: ['amount'],
+  properties: { amount: { type: 'integer', minimum: 1 }, items: { type: 'array', items: integer } },
+}
+const bodyOf = (schema: Json, type = 'application/json') => ({
+  required: true,
+  content: { [type]: { schema } },
+})
+const documentOf = (paths: JsonObject, more: JsonObject = {}) => ({ openapi: '3.0.3', paths, ...more })
+const payments = documentOf({ '/': { post: { requestBody: bodyOf(payment) }, get: {} } })
+const inPath = (name: string, schema: Json) => ({ in: 'path', name, required: true, schema })
+const noOperation = '400 method and path must match an operation'
+
+describe('oas-validation', () => {
+  let plugin: RoutePlugin
+  before(async () => {
+    plugin = await RoutePlugin.start('oas-validation')
+  })
+  after(() => plugin?.stop())
+
+  const configOf = (document: Json, config: JsonObject = {}) => ({
+    api_spec: typeof document === 'string' ? document : JSON.stringify(document),
+    verbose_response: true,
+    ...config,
+  })
+  const use = (document: Json, config?: JsonObject) => plugin.configure(configOf(document, config))
+  const refusalOf = (document: Json, config?: JsonObject) => plugin.refusalOf(configOf(document, config))
+  const send = (target: string, headers?: string[], request?: RawRequest) =>
+    verdictOf(plugin, target, headers, request)
+  const post = (body: RawRequest['body'], headers = jsonType) =>
+    send('/', headers, { method: 'POST', ...(body !== undefined && { body }) })
+
+  describe('paths', () => {
+    it('rejects unknown paths and methods, and never matches a suffix', async () => {
+      await use(documentOf({ '/pets': { get: {} } }))
+      expect(await send('/pets')).equal('valid')
+      expect(await send('/pets', [], { method: 'HEAD' })).equal('valid')
+      expect(await send('/pets', [], { method: 'DELETE' })).equal(noOperation)
+      for (const path of ['/', '/pets/', '/Pets', '/v1/pets', '/pets/1', '/pets;a', '/pets/../admin'])
+        expect(await send(path), path).equal(noOperation)
+    })
+
+    it('prefers a literal segment to a template (TykTechnologies/tyk#8072)', async () => {
+      const needsKey = { get: { parameters: [{ in: 'query', name: 'key', required: true }] } }
+      await use(
+        documentOf({ '/{id}': { get: {} }, '/mine': needsKey, '/$all': needsKey, '/größe': needsKey }),
+      )
+      expect(await send('/other')).equal('valid')
+      for (const path of ['/mine', '/%6dine', '//mine', '/a/../mine', '/%24all', '/gr%C3%B6%C3%9Fe'])
+        expect(await send(path), path).equal('400 query parameter key is required')
+    })
+
+    it('accepts any of the templates that differ only in names (TykTechnologies/tyk#8067)', async () => {
+      await use(
+        documentOf({
+          '/{id}': { get: { parameters: [inPath('id', integer)] } },
+          '/{name}': { get: { parameters: [inPath('name', { enum: ['rex'] })] } },
+        }),
+      )
+      expect([await send('/7'), await send('/rex')]).deep.equal(['valid', 'valid'])
+      expect(await send('/tom')).equal('400 path parameter id must be an integer')
+    })
+
+    it('decodes after splitting, and captures parts of a segment', async () => {
+      const parameters = [inPath('name', { enum: ['a/b', 'ä +'] }), inPath('type', { enum: ['tar.gz'] })]
+      await use(documentOf({ '/files/{name}.{type}:get': { get: { parameters } } }))
+      expect(await send('/files/a%2Fb.tar.gz:get')).equal('valid')
+      expect(await send('/files/%C3%A4%20+.tar.gz:get')).equal('valid')
+      expect(await send('/files/a%252Fb.tar.gz:get')).match(/^400 path parameter name/)
+      expect(await send('/files/a/b.tar.gz:get')).equal(noOperation)
+      expect(await send('/files/.tar:get')).equal(noOperation)
+    })
+
+    it('lets an operation override the parameters of its path (Kong/go-apiops#207)', async () => {
+      const limit = (maximum: number) => ({ in: 'query', name: 'limit', schema: { ...integer, maximum } })
+      const item = { parameters: [inPath('id', integer), limit(1)], get: { parameters: [limit(9)] } }
+      await use(documentOf({ '/{id}': item }))
+      expect(await send('/1?limit=9')).equal('valid')
+      expect(await send('/1?limit=10')).equal('400 query parameter limit must be at most 9')
+      expect(await send('/a')).equal('400 path parameter id must be an integer')
+    })
+
+    it("matches the rest after strip_path, or the client's path below a base path", async () => {
+      const url = `${plugin.upstream.url}/internal`
+      const variables = { version: { default: 'v1', enum: ['v1', 'v2'] } }
+      const document = documentOf(
+        { '/pets': { get: {} } },
+        { servers: [{ url: 'https://a.test/{version}/', variables }] },
+      )
+      const statusesWith = async (host: string, config: JsonObject) => {
+        const complete = await route.complete('oas-validation', configOf(document, config))
+        for (const path of ['/v1', '/v2', '/v3'])
+          route
+            .forward(plugin.gateway, { url, host, path, stripsPath: true })
+            .addPlugin('oas-validation', complete)
+        const answers = ['/v1/pets', '/v2/pets', '/v3/pets', '/v1/internal/pets'].map((path) =>
+          ask(plugin.gateway.port, path, { headers: ['Host', host] }),
+        )
+        return (await Promise.all(answers)).map(({ status }) => status)
+      }
+      expect(await statusesWith('a', {})).deep.equal([200, 200, 200, 400])
+      expect(await statusesWith('b', { include_base_path: true })).deep.equal([200, 200, 400, 400])
+      expect(await statusesWith('c', { include_base_path: true, custom_base_path: '/v3' })).deep.equal([
+        400, 400, 200, 400,
+      ])
+    })
+  })
+
+  describe('parameters', () => {
+    const declare = (parameter: JsonObject, config?: JsonObject) =>
+      use(documentOf({ '/': { get: { parameters: [{ in: 'query', name: 'a', ...parameter }] } } }), config)
+
+    it('accepts any reading that fits, without a top-level type (Kong/openapi2kong#22)', async () => {
+      await declare({
+        schema: { oneOf: [{ ...integer, minimum: 5 }, { type: 'boolean' }, { enum: ['007'] }] },
+      })
+      for (const value of ['5', 'true', '007']) expect(await send(`/?a=${value}`), value).equal('valid')
+      for (const value of ['4', '5.5', 'yes', '', '1e999'])
+        expect(await send(`/?a=${value}`), value).match(/^400/)
+    })
+
+    it('applies a schema that names no type', async () => {
+      await declare({ schema: { pattern: '^[a-z0-9]+$', minimum: 5 } })
+      expect(await send('/?a=abc&a=5')).equal('valid')
+      for (const query of ['a=ABC', 'a=4', 'a=abc&a=ABC'])
+        expect(await send(`/?${query}`), query).match(/^400/)
+    })
+
+    it('rejects a repeated value unless it is a list, however its name is written', async () => {
+      await declare({ schema: integer })
+      expect(await send('/?a=1&%61=2')).equal('400 query parameter a must not be repeated')
+      await declare({ in: 'header', schema: integer })
+      expect(await send('/', ['a', '1', 'A', '2'])).equal('400 header a must not be repeated')
+      await declare({ in: 'cookie', schema: integer })
+      expect(await send('/', ['Cookie', 'b=x; a=1'])).equal('valid')
+      expect(await send('/', ['Cookie', 'a=1; a=x'])).match(/^400 cookie a/)
+    })
+
+    it('splits a list before it decodes it (cdimascio/express-openapi-validator#917)', async () => {
+      await declare({ explode: false, schema: { type: 'array', items: { enum: ['x,y', 'z'] } } })
+      expect(await send('/?a=x%2Cy,z')).equal('valid')
+      expect(await send('/?a=x,y,z')).match(/^400 query parameter a \/0 /)
+    })
+
+    it('rejects bytes that are not UTF-8, and an empty value unless it is allowed', async () => {
+      await declare({ schema: { type: 'string', minLength: 1 } })
+      expect(await send('/?a=%ff')).equal('400 query parameter a must be valid UTF-8')
+      expect(await send('/?a')).match(/^400/)
+      await declare({ allowEmptyValue: true, schema: integer })
+      expect(await send('/?a=')).equal('valid')
+    })
+
+    it('checks a JSON value', async () => {
+      await declare({ content: { 'application/json': { schema: payment } } })
+      expect(await send(`/?a=${encodeURIComponent('{"amount":1}')}`)).equal('valid')
+      expect(await send(`/?a=${encodeURIComponent('{"amount":0}')}`)).equal(
+        '400 query parameter a /amount must be at least 1',
+      )
+    })
+
+    const encode = encodeURIComponent
+    const styles: Record<string, [JsonObject, (items: string[]) => [string, string[]?]]> = {
+      'an exploded form': [{}, (items) => [`/x?${items.map((item) => `a=${encode(item)}`).join('&')}`]],
+      'a form': [{ explode: false }, (items) => [`/x?a=${items.map(encode)}`]],
+      spaceDelimited: [{ style: 'spaceDelimited' }, (items) => [`/x?a=${items.map(encode).join('%20')}`]],
+      pipeDelimited: [{ style: 'pipeDelimited' }, (items) => [`/x?a=${items.map(encode).join('%7C')}`]],
+      'a path': [{ in: 'path' }, (items) => [`/${items.map(encode)}`]],
+      'a header': [{ in: 'header' }, (items) => ['/x', ['A', items.join(', ').replace(/[ä]|,(?! )/g, '+')]]],
+      'a cookie': [{ in: 'cookie', explode: false }, (items) => ['/x', ['Cookie', `a=${items.map(encode)}`]]],
+    }
+    for (const [name, [style, write]] of Object.entries(styles))
+      it(`reads generated lists from ${name}`, async () => {
+        const schema = { type: 'array', maxItems: 3, items: { type: 'string', maxLength: 2 } }
+        await use(
+          documentOf({ '/{a}': { get: { parameters: [{ in: 'query', name: 'a', schema, ...style }] } } }),
+        )
+        const item = fc.string({ unit: fc.constantFrom(...'a1ä,+%&/='), minLength: 1, maxLength: 3 })
+        const property = fc.asyncProperty(fc.array(item, { minLength: 1, maxLength: 4 }), async (items) => {
+          const isValid = items.length <= 3 && items.every(({ length }) => length <= 2)
+          expect((await send(...write(items))) === 'valid').equal(isValid)
+        })
+        await fc.assert(property, { seed: 119, numRuns: 20 })
+      })
+
+    it('rejects undeclared names on request, without repeating them', async () => {
+      const parameters = [
+        { in: 'query', name: 'filter', style: 'deepObject', schema: { type: 'object' } },
+        { in: 'query', name: 'page', schema: { type: 'object', properties: { size: integer } } },
+        { in: 'header', name: 'X-Known' },
+      ]
+      const components = { securitySchemes: { key: { type: 'apiKey', in: 'query', name: 'key' } } }
+      const checks = { query_parameter_check: true, header_parameter_check: true }
+      await use(documentOf({ '/': { get: { parameters } } }, { components }), checks)
+      expect(await send('/?filter[a]=1&size=2&key=3', ['x-known', '1', 'Accept', '*/*'])).equal('valid')
+      expect(await send('/?secret=1')).equal('400 query parameters must be declared in the operation')
+      expect(await send('/', ['X-Secret', '1'])).equal('400 headers must be declared in the operation')
+    })
+
+    it('skips the parts that are turned off', async () => {
+      const parameters = ['path', 'query', 'header'].map((at) => ({ ...inPath('a', integer), in: at }))
+      const document = documentOf({ '/{a}': { post: { parameters, requestBody: bodyOf(payment) } } })
+      const config: Record<string, boolean> = {}
+      for (const [part, label] of Object.entries({
+        uri_params: 'path',
+        query_params: 'query',
+        header_params: 'header',
+        body: 'body',
+      })) {
+        await use(document, config)
+        expect(await send('/x', [], { method: 'POST' })).match(new RegExp(`^400 ${label}`))
+        config[`validate_request_${part}`] = false
+      }
+      await use(document, config)
+      expect(await send('/x', [], { method: 'POST' })).equal('valid')
+    })
+  })
+
+  describe('bodies', () => {
+    beforeEach(() => use(payments))
+
+    it('forwards a valid body byte for byte, and names the rule that another one breaks', async () => {
+      expect(await post(' {"amount" : 1.0,\r\n"\\u00e4":"ä", "id": 12345678901234567890}\n')).equal('valid')
+      expect(await post(['{"amou', 'nt":1}'])).equal('valid')
+      expect(await post('{"amount":1,"items":[1,"secret"]}')).equal('400 body /items/1 must be an integer')
+      for (const body of [undefined, '', []]) expect(await post(body)).equal('400 body is required')
+    })
+
+    it('tells the rule only with verbose_response', async () => {
+      const answerWith = async (config: JsonObject) => {
+        await use(payments, { structured_errors: true, ...config })
+        return JSON.parse((await plugin.send('/', jsonType, { method: 'POST', body: '{"amount":0}' })).body)
+      }
+      expect(await answerWith({ verbose_response: false })).deep.equal({
+        message: "request param doesn't conform to schema",
+      })
+      expect((await answerWith({})).errors).deep.equal([
+        { instanceLocation: '/amount', error: 'must be at least 1' },
+      ])
+    })
+
+    it('rejects JSON that parsers read differently (apache/apisix#6625)', async () => {
+      for (const body of [
+        '{"amount":0,"amount":1}',
+        '{"\\u0061mount":0,"amount":1}',
+        '{"amount":1,"a":[{"b":1,"b":1}]}',
+      ])
+        expect(await post(body), body).equal('400 body must not repeat a key')
+      expect(await post('{"amount":1,"a":"b:c","d\\":":1}')).equal('valid')
+      expect(await post(Buffer.from('{"amount":1,"a":"\xff"}', 'latin1'))).equal(
+        '400 body must be valid UTF-8',
+      )
+      for (const body of ['\ufeff{"amount":1}', '{"amount":1}{}', '{"amount":1,}'])
+        expect(await post(body), body).equal('400 body must be valid JSON')
+      expect(await post(gzipSync('{"amount":1}'), [...jsonType, 'Content-Encoding', 'gzip'])).equal(
+        '400 body must not be compressed',
+      )
+    })
+
+    it('checks JSON whatever the case and the parameters of its type (wso2/product-apim#7947)', async () => {
+      for (const type of [
+        'application/json; charset=UTF-8',
+        'Application/JSON;v="a;b";charset="utf-8"',
+        'application/json;',
+      ]) {
+        expect(await post('{"amount":1}', ['Content-Type', type]), type).equal('valid')
+        expect(await post('{}', ['Content-Type', type]), type).equal(
+          '400 body must have the property "amount"',
+        )
+      }
+    })
+
+    it('rejects a missing, undeclared, ambiguous or repeated type (apache/apisix#13691)', async () => {
+      const types = [
+        'text/plain',
+        'application/json, text/plain',
+        'application/json; charset=utf-16',
+        'application/json;charset=utf-8;charset=utf-7',
+      ]
+      for (const headers of [[], [...jsonType, ...jsonType], ...types.map((type) => ['Content-Type', type])])
+        expect(await post('{"amount":1}', headers), `${headers}`).match(/^400 Content-Type must/)
+    })
+
+    it('rejects a body for an operation without one, but not an empty chunked one', async () => {
+      expect(await send('/', jsonType, { body: '{}' })).equal('400 body is not allowed')
+      expect(await send('/', jsonType, { body: ['{}'] })).equal('400 body is not allowed')
+      expect(await send('/', [], { body: [] })).equal('valid')
+    })
+
+    it('checks +json, and JSON within a range', async () => {
+      for (const range of ['application/merge-patch+json', 'application/*', '*/*']) {
+        await use(documentOf({ '/': { post: { requestBody: bodyOf(payment, range) } } }))
+        expect(await post('{}', ['Content-Type', 'application/merge-patch+json']), range).match(
+          /^400 body must have/,
+        )
+      }
+    })
+
+    it('streams an upload that no JSON schema applies to', async () => {
+      const url = plugin.upstream.url
+      const config = configOf(documentOf({ '/': { post: { requestBody: bodyOf({}, 'image/png') } } }))
+      route
+        .forward(plugin.gateway, { url, host: 'upload', streamsBodies: true })
+        .addPlugin('oas-validation', await route.complete('oas-validation', config))
+      const before = plugin.upstream.requests
+      const headers = ['Host', 'upload', 'Content-Type', 'image/png']
+      const upload = begin(plugin.gateway.port, '/', {
+        method: 'POST',
+        headers,
+        body: ['first'],
+        isOpen: true,
+      })
+      await until(() => plugin.upstream.requests > before)
+      upload.body.end('last')
+      expect((await upload.answer).status).equal(200)
+      expect(plugin.upstream.seen.at(-1)?.body).equal('firstlast')
+    })
+
+    const nested = (levels: number) => `{"amount":1,"a":${'['.repeat(levels - 1)}${']'.repeat(levels - 1)}}`
+    const wide = (values: number) => `{"amount":1,"a":[${Array(values - 3).fill(0)}]}`
+
+    it('returns 413 beyond its limits, and names the setting', async () => {
+      await use(payments, { verbose_response: false })
+      expect([await post(nested(64)), await post(wide(200_000))]).deep.equal(['valid', 'valid'])
+      expect(await post(nested(65))).equal('413 body must not be nested more than 64 levels deep')
+      expect(await post(wide(200_001))).match(/^413 .* 200000 values .*proxy\.validation_budget/)
+    })
+
+    it('returns 413 for a recursive union, and suggests a discriminator @slow', async () => {
+      const branch = (type: string) => ({
+        properties: { a: { $ref: '#/components/schemas/T' }, z: { type } },
+      })
+      const components = { schemas: { T: { oneOf: [branch('string'), branch('integer')] } } }
+      await use(
+        documentOf(
+          { '/': { post: { requestBody: bodyOf({ $ref: '#/components/schemas/T' }) } } },
+          { components },
+        ),
+      )
+      expect(await post(`${'{"z":1,"a":'.repeat(40)}{"z":1}${'}'.repeat(40)}`)).match(
+        /^413 .*discriminator.*proxy\.validation_budget/,
+      )
+    })
+
+    it('forwards everything if it only notifies', async () => {
+      await use(payments, { notify_only_request_validation_failure: true })
+      for (const body of ['{}', '{', nested(65)]) expect(await post(body)).equal('valid')
+      expect(await send('/unknown')).equal('valid')
+    })
+
+    it('forwards a body that is too large to buffer only if it only notifies @slow', async () => {
+      const chunks = [`{"a":"${'x'.repeat(8 * 2 ** 20)}`, '"}']
+      expect(await post(chunks)).match(/^413/)
+      await use(payments, { notify_only_request_validation_failure: true })
+      expect([await post(chunks), await post(chunks.join(''))]).deep.equal(['valid', 'valid'])
+    })
+  })
+
+  describe('beside other plugins', () => {
+    const besides = async (name: string, config: JsonObject, test: () => Promise<void>) => {
+      const row = await plugin.setup.add(name, config)
+      await test().finally(() => plugin.setup.remove('plugins', row))
+    }
+
+    it('runs after authentication, and counts a hidden credential as present', async () => {
+      const required = (name: string) => ({ in: 'header', name, required: true })
+      await use(documentOf({ '/': { get: { parameters: [required('apikey'), required('X-Tenant')] } } }))
+      route.addKeyHolder(plugin.gateway, 'ann', 'k')
+      await besides('key-auth', { hide_credentials: true }, async () => {
+        expect(await send('/unknown')).match(/^401/)
+        expect(await send('/', ['apikey', 'k', 'X-Tenant', '1'])).equal('valid')
+        expect(await send('/?apikey=k', ['X-Tenant', '1'])).equal('400 header apikey is required')
+        expect(await send('/', ['apikey', 'k', 'X-Tenant', '1', 'Connection', 'close, x-tenant'])).equal(
+          '400 header X-Tenant is required',
+        )
+      })
+    })
+
+    it('passes a preflight only if cors leaves it to the service', async () => {
+      await use(payments)
+      const headers = ['Origin', 'https://a.test', 'Access-Control-Request-Method', 'POST']
+      expect(await send('/', headers, { method: 'OPTIONS' })).equal(noOperation)
+      await besides('cors', { preflight_continue: true }, async () => {
+        expect(await send('/', headers, { method: 'OPTIONS' })).equal('valid')
+        expect(await send('/', headers, { method: 'OPTIONS', body: '{}' })).equal(noOperation)
+        expect(await send('/', [], { method: 'OPTIONS' })).equal(noOperation)
+      })
+    })
+  })
+
+  describe('documents', () => {
+    const json = JSON.stringify(payments, null, 2)
+    const yaml = stringify(payments)
+    const anchored = [
+      'openapi: 3.0',
+      'x-base: &base {type: object, required: [amount]}',
+      'x-amount: &amount {type: integer, minimum: 1, maximum: .inf}',
+      'paths: {/: {post: {requestBody: {content: {application/json: {schema: {<<: *base, properties: {amount: *amount}}}}}}}}',
+    ].join('\n')
+    const saved = {
+      'JSON with a byte order mark and CRLF': `\ufeff${json.replaceAll('\n', '\r\n')}`,
+      'URL-encoded JSON': encodeURIComponent(json),
+      'YAML with a byte order mark and CRLF @slow': `\ufeff${yaml.replaceAll('\n', '\r\n')}`,
+      'form-encoded YAML @slow': new URLSearchParams({ a: yaml }).toString().slice(2),
+      'YAML with anchors': anchored,
+    }
+    for (const [name, text] of Object.entries(saved))
+      it(`reads ${name}`, async () => {
+        expect((await use(text)).config).include({ api_spec: text })
+        expect([await post('{"amount":1}'), await post('{"amount":0}')]).deep.equal([
+          'valid',
+          '400 body /amount must be at least 1',
+        ])
+      })
+
+    it('does not decode a plain document', async () => {
+      const parameters = [{ in: 'query', name: 'a', schema: { enum: ['%41+'] } }]
+      await use(documentOf({ '/': { get: { parameters } } }), { api_spec_encoded: true })
+      expect(await send('/?a=%2541%2B')).equal('valid')
+    })
+
+    const withBody = (schema: Json) => documentOf({ '/a': { post: { requestBody: bodyOf(schema) } } })
+    const bomb = Array.from({ length: 30 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}, *a${i}]`)
+    const unusable: Record<string, [Json, string]> = {
+      'Swagger 2.0': [{ swagger: '2.0' }, 'convert it to OpenAPI 3'],
+      'another version': [{ ...payments, openapi: '3.2.0' }, 'must be 3.0.x or 3.1.x'],
+      'a trailing comma': ['{\n"openapi": "3.0.0",\n}', 'invalid JSON at line 3 column 1'],
+      'no operation': [documentOf({}), 'no operations'],
+      'too much JSON': [{ ...payments, x: 'x'.repeat(2 ** 21) }, 'larger than 2 MiB'],
+      'too much YAML': [`${yaml}#${'x'.repeat(2 ** 19)}`, 'larger than 512 KiB'],
+      'a file name @slow': ['openapi.yaml', 'not its file name'],
+      'tabs in YAML @slow': ['openapi: 3.0.0\npaths:\n\t/: {}', 'invalid YAML at line 3'],
+      'multiplying aliases @slow': [['a0: &a0 1', ...bomb].join('\n'), 'cannot be converted'],
+      'a circular alias @slow': ['a: &a [*a]', 'cannot be converted'],
+      'a remote reference': [withBody({ $ref: 'file:///etc/passwd' }), 'application~1json/schema: $ref'],
+      'a broken reference': [
+        documentOf({ '/': { get: { parameters: [{ $ref: '#/a' }] } } }),
+        'points to nothing',
+      ],
+      'a circular reference': [documentOf({ '/': { $ref: '#/paths/~1' } }), '$ref is circular'],
+      'lookahead (pb33f/libopenapi-validator#292)': [withBody({ pattern: '(?=a)' }), 'schema/pattern'],
+      'a flag of the wrong type': [
+        documentOf({ '/': { get: { parameters: [{ in: 'query', name: 'a', required: 'yes' }] } } }),
+        'parameters/0: required must be',
+      ],
+    }
+    for (const [name, [document, cause]] of Object.entries(unusable))
+      it(`names the cause for ${name}`, async () => {
+        expect(await refusalOf(document)).contain(cause)
+      })
+
+    it('rejects response validation, and an encoded document that is declared as plain', async () => {
+      expect(await refusalOf(payments, { validate_response_body: true })).contain(
+        'responses cannot be validated',
+      )
+      expect(await refusalOf(encodeURIComponent(json), { api_spec_encoded: false })).contain(
+        'set api_spec_encoded',
+      )
+    })
+
+    it('inspects only what a request can reach', async () => {
+      const broken = bodyOf({ $ref: 'other.yaml' })
+      expect(await refusalOf(documentOf({ '/': { get: { responses: { 200: broken } } } }))).equal('none')
+      expect(await refusalOf(withBody({ $ref: 'other.yaml' }), { validate_request_body: false })).equal(
+        'none',
+      )
+    })
+
+    it('warns about the parts that it does not check', async () => {
+      const parameters = [
+        {
+          in: 'query',
+          name: 'filter',
+          required: true,
+          schema: { allOf: [{ $ref: '#/components/schemas/F' }] },
+        },
+        { ...inPath('id', integer), style: 'matrix' },
+      ]
+      const post = { parameters, requestBody: bodyOf({}, 'application/xml') }
+      const { config } = await use(
+        documentOf({ '/{id}': { post } }, { components: { schemas: { F: { type: 'object' } } } }),
+      )
+      expect((await compile(config as never)).map(({ message }) => message)).deep.equal([
+        'these parts are not checked: query parameter filter of POST /{id}; path parameter id of POST /{id}; application/xml body of POST /{id}',
+      ])
+      expect(
+        await send('/;id=1', ['Content-Type', 'application/xml'], { method: 'POST', body: '<a/>' }),
+      ).equal('valid')
+    })
+
+    it('returns 503 for a stored document that it cannot run, unless it only notifies', async () => {
+      const complete = await route.complete('oas-validation', configOf(payments))
+      for (const onlyNotifies of [false, true]) {
+        const host = `stored-${onlyNotifies}`
+        const config = { ...complete, api_spec: '{', notify_only_request_validation_failure: onlyNotifies }
+        route.forward(plugin.gateway, { url: plugin.upstream.url, host }).addPlugin('oas-validation', config)
+        expect((await ask(plugin.gateway.port, '/', { headers: ['Host', host] })).status).equal(
+          onlyNotifies ? 200 : 503,
+        )
+      }
+    })
+  })
+})
