@@ -34,6 +34,7 @@ const nowhere = '00000000-0000-0000-0000-000000000000'
 /** Monday, 12:34:56; the hour began at `hourStart`. */
 const now = Date.parse('2024-01-15T12:34:56Z')
 const hourStart = Date.parse('2024-01-15T12:00:00Z')
+const timeoutMs = 20_000
 
 async function counterKeysIn(client: Redis) {
   return (await client.keys('*')).filter((key) => !key.includes(':troop:'))
@@ -105,7 +106,7 @@ describe('policy redis', () => {
   afterEach(() => Promise.all(nodes.map(({ gateway }) => gateway.stop())))
 
   const addTo = (node: number, plugin: string, { redis: settings, ...config }: JsonObject): Promise<Row> => {
-    const usual = { host: '127.0.0.1', port: server.port, timeout: 20_000 }
+    const usual = { host: '127.0.0.1', port: server.port, timeout: timeoutMs }
     const redis = { ...usual, ...(settings as JsonObject) }
     // With `fault_tolerant`, a node's own count would hide a failure of Redis.
     const strict = { policy: 'redis', fault_tolerant: false, redis }
@@ -269,6 +270,8 @@ describe('policy redis', () => {
         expect(await passedOf(4, 0)).equal(4)
         const [marker = ''] = await redis.keys('*:troop:node:*')
         const loseAfter = async (idleMs: number) => {
+          // The node would give up a connection whose reply is still on its way, and then not replace it.
+          await until(() => !clock.hasTimerIn(timeoutMs))
           clock.advance(idleMs)
           const counters = await redis.keys('*:hour')
           await redis.multi().del(counters).decr(marker).call('CLIENT', 'KILL', 'TYPE', 'normal').exec()
