@@ -239,6 +239,11 @@ describe('oas-validation', () => {
       for (const body of [undefined, '', []]) expect(await post(body)).equal('400 body is required')
     })
 
+    it('applies const in OpenAPI 3.0, which generators write although that version lacks it', async () => {
+      await use(documentOf({ '/': { post: { requestBody: bodyOf({ const: 1 }) } } }))
+      expect([await post('1'), await post('2')]).deep.equal(['valid', '400 body must be the allowed value'])
+    })
+
     it('tells the rule only with verbose_response', async () => {
       const answerWith = async (config: JsonObject) => {
         await use(payments, { structured_errors: true, ...config })

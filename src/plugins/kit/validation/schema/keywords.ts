@@ -10,7 +10,8 @@ export const drafts = {
   draft7: 7,
   draft201909: 2019,
   draft202012: 2020,
-  openapi30: 4,
+  // OpenAPI 3.0 lacks keywords such as `const`, but authors who use them expect them to work.
+  openapi30: 7,
   openapi31: 2020,
 }
 

@@ -57,7 +57,7 @@ export class SchemaDocument {
   }
 
   #idOf(schema: Json | undefined): string {
-    if (this.draft === 4 && this.isOpenApi) return ''
+    if (this.draft < 2020 && this.isOpenApi) return ''
     const id = childAt(schema, this.draft === 4 ? 'id' : '$id')
     return typeof id === 'string' ? id.replace(/#.*/s, '') : ''
   }
