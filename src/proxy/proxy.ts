@@ -289,8 +289,9 @@ export function createProxy(options: ProxyOptions): Gateway {
       memory.check()
       const active = new ActiveRequest(deps, incoming, reply)
       openRequests.add(active)
+      const sample = shadow?.sampleBody(incoming)
       active.start()
-      shadow?.offer(incoming, active.routeId)
+      shadow?.offer(incoming, active.routeId, sample)
     },
     endRequests(owner) {
       const termination = new Termination(owner, clock)
@@ -316,7 +317,7 @@ export function createProxy(options: ProxyOptions): Gateway {
     },
     setShadow(order) {
       shadow?.stop()
-      shadow = order && new ShadowRun(forecastDeps, order)
+      shadow = order && new ShadowRun(forecastDeps, order, options.bodyBudget)
     },
     takeShadow: () => shadow?.take() ?? 'failed',
     async stop() {

@@ -46,6 +46,13 @@ const messageDifference = z.object({
 })
 export type MessageDifference = z.infer<typeof messageDifference>
 
+const shadowValidation = z.object({
+  plugin: text,
+  operation: textOrNull.describe('such as `POST /payments/{id}`; null if the validator has none'),
+  rule: textOrNull.describe('such as `body /amount must be an integer`'),
+})
+export type ShadowValidation = z.infer<typeof shadowValidation>
+
 /** The requests that a change treats differently in the same way. */
 const shadowGroup = z.object({
   kind: z.enum([...stoppingKinds, ...otherKinds]),
@@ -53,13 +60,30 @@ const shadowGroup = z.object({
   after: shadowSide,
   without: texts.describe('the security plugins that no longer apply to these requests'),
   differs: messageDifference.exactOptional().describe('absent if the status changes, or nothing differs'),
+  validation: shadowValidation
+    .exactOptional()
+    .describe('the rule by which a validator rejects or flags these requests, now or after the change'),
   is_certain: flag.describe('false if a plugin that was not evaluated could change the result'),
   is_mixed: flag.describe('true if the group covers several routes and shows only one of them'),
   requests: z.number().min(0).describe('estimated from the compared requests of each route'),
   method: text,
-  path: text.describe('an example, without its query string'),
+  path: text.describe('an example, without its query string; behind a validator, only the path template'),
 })
 export type ShadowGroup = z.infer<typeof shadowGroup>
+
+/** The requests for one operation that reach a new or changed validator. */
+const validatedRequests = z.object({
+  plugin: text,
+  route: textOrNull,
+  operation: textOrNull,
+  /** The comparisons in which the validator had all that it needed. The other counts are estimates. */
+  compared: count,
+  requests: count,
+  bodies: count,
+  /** The bodies that the validator needed, and that were not copied. */
+  skipped: count,
+})
+export type ValidatedRequests = z.infer<typeof validatedRequests>
 
 /** All that leaves a worker or a node. */
 export const shadowFindings = z.object({
@@ -76,6 +100,9 @@ export const shadowFindings = z.object({
   unjudged: texts.exactOptional(),
   /** The number of requests that meet each new or changed limit, by the id of its row. */
   limited: z.record(text, z.number()).exactOptional(),
+  /** Version 0.8.0 lacks these two. */
+  skipped_bodies: count.exactOptional(),
+  validated: listOf(validatedRequests).exactOptional(),
   /** Absent before 0.8.0, where a single healthy target counts as enough. */
   checks_thresholds: flag.exactOptional(),
   /** The ids of the routes with a compared request, since the last report. */
@@ -101,6 +128,9 @@ export const shadowReport = z.object({
   groups: listOf(
     shadowGroup.extend({ share: z.number().describe('fraction of all requests, from 0 to 1'), stops: flag }),
   ),
+  skipped_bodies: count
+    .exactOptional()
+    .describe('the estimated number of bodies that a new or changed validator needed and did not get'),
   not_judged: texts,
   guard_changes: texts.exactOptional().describe('the changes that may weaken a security plugin'),
   unjudged: texts.exactOptional().describe('the changes that may reject requests and could not be tested'),

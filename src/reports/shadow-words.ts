@@ -26,7 +26,7 @@ export function shadowLines(report: ShadowReport, nameNode: (name: string) => st
   const markOf = (code: string) => (reasons.some((reason) => reason.code === code) ? '!' : '~')
   return [
     `Shadowed on ${answered} of ${nodes} nodes: ${some} of ${all} requests.`,
-    ...groups.slice(0, shownMax).map(groupLine),
+    ...groups.slice(0, shownMax).flatMap(groupLines),
     ...(groups.length > shownMax
       ? [`  And ${groups.length - shownMax} more groups, which --json lists.`]
       : []),
@@ -60,17 +60,31 @@ function sameness({ compared, reasons, assumed = [] }: ShadowReport): string {
   return `The compared requests keep their route, address, headers and status at the gateway${limit}.`
 }
 
-function groupLine(group: Group): string {
-  const { stops, share, without, differs, is_certain, is_mixed, method, path } = group
+function groupLines(group: Group): string[] {
+  const { stops, share, without, differs, is_certain, is_mixed, validation } = group
   const percent = share < 0.01 ? '<1' : String(Math.round(100 * share))
-  const example = path.length > pathCharactersMax ? `${path.slice(0, pathCharactersMax)}…` : path
   const parts = [
     `${is_certain ? '' : 'probably '}${effectOf(group)}`,
+    isFlagged(group) && `flagged by ${validation?.plugin}`,
     differs && `with a change of ${changedParts(differs)}`,
     without.length > 0 && `without ${without.join(' and ')}`,
     is_mixed && 'or likewise on other routes',
   ]
-  return `${stops ? '!' : '~'} ${percent.padStart(3)} % ${parts.filter((part) => part).join(', ')}: ${method} ${example}`
+  const lead = `${stops ? '!' : '~'} ${percent.padStart(3)}% `
+  return [
+    `${lead}${parts.filter((part) => part).join(', ')}: ${exampleOf(group)}`,
+    ...(validation?.rule ? [' '.repeat(lead.length) + validation.rule] : []),
+  ]
+}
+
+/** True if a validator only notifies of these requests. */
+function isFlagged({ validation, before, after }: Group): boolean {
+  return validation !== undefined && ![before.plugin, after.plugin].includes(validation.plugin)
+}
+
+function exampleOf({ validation, method, path }: Group): string {
+  const shortPath = path.length > pathCharactersMax ? `${path.slice(0, pathCharactersMax)}…` : path
+  return validation?.operation ?? `${method} ${shortPath}`.trim()
 }
 
 function changedParts({ parts, headers, response_headers }: MessageDifference): string {

@@ -5,6 +5,7 @@ import { ShadowTally } from '../../proxy/forecast/shadow-tally.ts'
 import type { MissingNode, ShadowChoices, ShadowFindings, ShadowReport } from '../../reports/shadow-report.ts'
 import type { ShadowAnswer } from './node-shadow.ts'
 import { findUnjudged, reasonsToStop, verdictOf } from './shadow-verdict.ts'
+import { changedValidators, validatorGaps } from './validator-gaps.ts'
 
 export interface ShadowedNode {
   readonly name: string
@@ -29,7 +30,7 @@ export function summaryOf(
   const tally = new ShadowTally()
   for (const { findings = {} } of nodes) tally.add(findings)
   const findings = tally.report()
-  const { requests, compared, waiting, unknown } = findings
+  const { requests, compared, waiting, unknown, skipped_bodies: skippedBodies = 0 } = findings
   const groups = groupsOf(findings, choices)
   const unanswered = nodes.flatMap(asMissing)
   const answered = nodes.filter(({ state }) => state === 'running').length
@@ -45,6 +46,7 @@ export function summaryOf(
   const risks = [...plan.risks, ...plan.keptLimits]
   const unjudged = [
     ...findUnjudged(risks, findings, plugins, (limitId) => rateAt(limitId, nodes)),
+    ...validatorGaps(changedValidators(plan, plugins), findings),
     ...(needsNewNodes ? olderGaps : []),
     ...uncheckedThresholds(plan, nodes),
   ]
@@ -61,6 +63,7 @@ export function summaryOf(
     requests,
     compared,
     groups,
+    skipped_bodies: skippedBodies,
     guard_changes: plan.guardChanges,
     unjudged,
     assumed: unknown.toSorted(),
@@ -69,6 +72,7 @@ export function summaryOf(
       ...olderGaps,
       ...unknown.toSorted().map((name) => `the answers of ${name}`),
       ...(waiting > 0 ? [`${waiting} of the requests, whose routes got no turn`] : []),
+      ...(skippedBodies > 0 ? [`${skippedBodies} of the bodies, which were too large or incomplete`] : []),
     ],
     idle_routes: plan.routes.filter(({ id }) => !comparedRoutes.has(id)),
   }

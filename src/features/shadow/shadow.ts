@@ -11,12 +11,17 @@ import { replaceSecrets, secretCharsMin, spellingsOf } from '../../base/secret-t
 import { mask } from '../../model/tables/masks.ts'
 import { routePlugins } from '../../node/host/plugins.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
+import { bodyWaitMs } from '../../proxy/forecast/body-samples.ts'
 import type { ConfigurationRequest } from '../../reports/configuration-change.ts'
 import { type ShadowReport, shadowChoices } from '../../reports/shadow-report.ts'
 import { takesTraffic } from '../../settings/roles.ts'
 import { ClusterShadow } from './cluster-shadow.ts'
 import { NodeShadow, patchCharactersMax, shadowMethod } from './node-shadow.ts'
 import { summaryOf } from './shadow-summary.ts'
+import { changedValidators } from './validator-gaps.ts'
+
+/** A shorter run would end before it counts the first stalled upload as skipped. */
+const validatingMsMin = bodyWaitMs + 1000
 
 export const shadow = defineFeature(({ agent, workers, setup, services: { clock, random } }) => {
   const own = new NodeShadow({ workers, clock, position: () => agent.position })
@@ -38,13 +43,14 @@ export const shadow = defineFeature(({ agent, workers, setup, services: { clock,
         413,
         `A shadow run accepts at most ${patchCharactersMax >> 20} MB of changed entities`,
       )
+    const checksBodies = changedValidators(plan, judged.plugins).length > 0
     const run = {
       cluster: agent.cluster,
       clock,
       id: random.hex(16),
       ...judged,
       position: report.position ?? 0,
-      durationMs,
+      durationMs: checksBodies ? Math.max(durationMs, validatingMsMin) : durationMs,
     }
     streams.add((deps) =>
       lateResponse(new EventResponse({ response: ctx.res, client: ctx.ip }, deps), ctx.res, async (signal) =>

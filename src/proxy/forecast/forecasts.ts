@@ -10,6 +10,7 @@ import type { PluginHost } from '../../plugins/api/host.ts'
 import type { Phases, Plugin } from '../../plugins/api/plugin.ts'
 import type { PluginRequest } from '../../plugins/api/request.ts'
 import {
+  type NodeHost,
   type NotedRequest,
   type ShippedPhases,
   type ShippedPlugin,
@@ -17,6 +18,7 @@ import {
 } from '../../plugins/api/shipped.ts'
 import { isSourceFinal, type StandIn } from '../../plugins/api/stand-in.ts'
 import type { ExplainedPlugin } from '../../reports/request-explanation.ts'
+import type { ValidationResult } from '../../reports/request-violation.ts'
 import type { Outbound } from '../outbound/outbound.ts'
 import { PluginChains, type PluginStep } from '../pipeline/plugin-chains.ts'
 import type { ProxyRequest } from '../pipeline/proxy-request.ts'
@@ -43,7 +45,7 @@ export interface ForecastDeps extends Configured {
   readonly plugins: readonly [route: OpenPlugins, api: OpenPlugins]
   /** Makes a resolver like that of real requests, which logs nothing. */
   readonly connect: (state: Configured, routeChains: PluginChains, apiChains: PluginChains) => Resolving
-  readonly host: PluginHost
+  readonly host: NodeHost
   readonly outbound: Pick<Outbound, 'forecast' | 'upstreamNamed'>
 }
 
@@ -54,6 +56,11 @@ interface OpenPlugins {
 
 type Forecast = Pick<ExplainedPlugin, 'outcome' | 'reason'>
 
+interface Answer {
+  readonly forecast: Forecast
+  readonly validation: ValidationResult | undefined
+}
+
 /** A `reader` learns nothing of secrets. A `shadow` run asks no plugin that depends on the traffic. */
 type Audience = 'admin' | 'reader' | 'shadow'
 
@@ -63,7 +70,7 @@ export class Forecasts {
   /** Only for an `admin`: the paths and query parameters that plugins with secrets have written. */
   readonly secretParts = new Set<string>()
   /** Each attempt to resolve a request has its own. */
-  readonly #forecasts = new WeakMap<PluginRequest, Map<string, Forecast>>()
+  readonly #answers = new WeakMap<PluginRequest, Map<string, Answer>>()
   /**
    * Requests whose consumer only the real request would show. Plugins that ask for it can't tell their
    * answer.
@@ -72,6 +79,7 @@ export class Forecasts {
   readonly #host: PluginHost
   readonly #audience: Audience
   #missedBodies = 0
+  #lastAsked: ShippedPlugin | undefined
 
   constructor(host: PluginHost, audience: Audience) {
     this.#host = host
@@ -105,9 +113,19 @@ export class Forecasts {
     throw new Error('the copy of a request has no body')
   }
 
+  /** True if the running plugin is a validator. */
+  get isValidating(): boolean {
+    return this.#lastAsked?.[traitsKey]?.validatesRequests === true
+  }
+
   of(request: PluginRequest, { row, phases }: PluginStep): Forecast {
-    const forecast = this.#forecasts.get(request)?.get(String(row.id))
+    const forecast = this.#answers.get(request)?.get(String(row.id))?.forecast
     return forecast ?? { outcome: phases.access ? 'skipped' : 'passes', reason: null }
+  }
+
+  /** Returns the result of this step. The request itself keeps only that of its last validator. */
+  validationOf(request: PluginRequest, { row }: PluginStep): ValidationResult | undefined {
+    return this.#answers.get(request)?.get(String(row.id))?.validation
   }
 
   #asking(
@@ -118,10 +136,12 @@ export class Forecasts {
     const { authenticates, foresees } = plugin
     return {
       noteVariant: phases.noteVariant,
+      prepare: phases.prepare,
       access: async (request, config, tools) => {
+        this.#lastAsked = plugin
         let reason: string | null = null
         const record = (outcome: string) =>
-          this.#record(request, String(tools.plugin.id), { outcome, reason })
+          this.#record(request, plugin, String(tools.plugin.id), { outcome, reason })
         if (authenticates && given) {
           request.consumer = given
           request.credential = { consumer: given.id ?? null }
@@ -166,9 +186,10 @@ export class Forecasts {
     }
   }
 
-  #record(request: PluginRequest, rowId: string, forecast: Forecast): void {
-    const all = this.#forecasts.get(request) ?? new Map<string, Forecast>()
-    this.#forecasts.set(request, all.set(rowId, forecast))
+  #record(request: NotedRequest, { name }: ShippedPlugin, rowId: string, forecast: Forecast): void {
+    const validation = request.validation?.plugin === name ? request.validation : undefined
+    const all = this.#answers.get(request) ?? new Map<string, Answer>()
+    this.#answers.set(request, all.set(rowId, { forecast, validation }))
   }
 }
 

@@ -2,16 +2,19 @@
 // Both sides are forecasts, so only the change can make them differ.
 import { Readable } from 'node:stream'
 import { threadCpuMs } from '../../base/clock.ts'
+import type { Row } from '../../base/json.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
-import { traitsKey } from '../../plugins/api/shipped.ts'
+import { type ShippedPhases, traitsKey } from '../../plugins/api/shipped.ts'
 import { referenceTo } from '../../reports/reference.ts'
 import type { MessageDifference, PlannedUpstream } from '../../reports/shadow-report.ts'
+import { streamOf } from '../http/buffered-body.ts'
 import { unusableRowOf } from '../http/errors.ts'
 import { minPositionHeader } from '../http/field-names.ts'
 import type { Client, IncomingRequest } from '../http/request.ts'
-import type { PluginStep } from '../pipeline/plugin-chains.ts'
+import type { PluginChains, PluginStep } from '../pipeline/plugin-chains.ts'
 import type { ProxyRequest } from '../pipeline/proxy-request.ts'
 import type { RequestResolver, Resolution } from '../pipeline/request-resolver.ts'
+import type { BodySample } from './body-samples.ts'
 import { type Configured, type ForecastDeps, Forecasts, roleOf } from './forecasts.ts'
 import { compareMessages } from './message-comparison.ts'
 import {
@@ -27,6 +30,13 @@ import {
   unseenEdits,
 } from './side-difference.ts'
 import { canServe } from './upstream-capacity.ts'
+import type { ValidatorResult } from './validator-results.ts'
+
+export interface SampledRequest {
+  readonly incoming: IncomingRequest
+  /** The copy of the body, which only validators get. */
+  readonly sample: BodySample | undefined
+}
 
 export interface ComparedRequest {
   readonly difference: Difference | undefined
@@ -38,11 +48,17 @@ export interface ComparedRequest {
   readonly limits: readonly string[]
   /** The ids of the request's routes on both sides. */
   readonly routes: readonly string[]
+  /** The results of the validators that the change brings to the request, and that can refuse it. */
+  readonly validations: readonly ValidatorResult[]
+  /** The name of the request's planned route. */
+  readonly routeName: string | null
 }
 
 export interface Planned extends Configured {
   /** The upstreams whose targets change, by their names. */
   readonly upstreams: ReadonlyMap<string, PlannedUpstream>
+  /** The present and the planned rows of the validators that change. Without any, no bodies are copied. */
+  readonly validators: readonly Row[]
 }
 
 /** A pattern that takes longer for one request would block the worker for all requests. */
@@ -51,6 +67,7 @@ const slowMs = 100
 export class RequestComparer {
   readonly #forecasts: Forecasts
   readonly #client: Client
+  readonly #routeChains: PluginChains
   readonly #present: RequestResolver
   readonly #planned: RequestResolver
   readonly #plan: Planned
@@ -64,28 +81,34 @@ export class RequestComparer {
     const forecasts = new Forecasts(host, 'shadow')
     const chains = [forecasts.chainsOf(routes, undefined), forecasts.chainsOf(apis, undefined)] as const
     this.#forecasts = forecasts
-    this.#client = { abortSignal: new AbortController().signal, onBodyRead: () => forecasts.missBody() }
+    this.#client = { abortSignal: new AbortController().signal, parseMemory: host.memory }
+    this.#routeChains = chains[0]
     this.#present = connect(present, ...chains).resolver
     this.#planned = connect(planned, ...chains).resolver
     this.#plan = planned
     this.#outbound = outbound
   }
 
+  /** Lets a validator read its document, which would otherwise use up the time for comparisons. */
+  async prepare(validator: Row): Promise<void> {
+    for (const { phases, config } of this.#routeChains.makeChain([validator], this.#plan.tables.vaults).steps)
+      await (phases as ShippedPhases).prepare?.(config)
+  }
+
   /** Returns undefined if the request cannot be compared now. Calls must not overlap. */
-  async compare(incoming: IncomingRequest): Promise<ComparedRequest | undefined> {
+  async compare(sampled: SampledRequest): Promise<ComparedRequest | undefined> {
     this.#forecasts.assumed.clear()
-    const sides = await this.#resolveBoth(incoming)
+    const sides = await this.#resolveBoth(sampled)
     if (!sides) return undefined
     const [before, planned] = sides
     const after = this.#losesTargets(before, planned) ? withoutTarget(planned) : planned
-    const differs = await this.#compareMessages(before, after, incoming)
+    const differs = await this.#compareMessages(before, after, sampled)
     const kind = kindOf(before, after, differs, this.#plan.tables)
-    const limits = stepsBeyond(after.guards, before.guards).filter(
-      ({ plugin }) => plugin[traitsKey]?.allowance,
-    )
+    const newGuards = stepsBeyond(after.guards, before.guards)
+    const limits = newGuards.filter(({ plugin }) => plugin[traitsKey]?.allowance)
     const isServed = after.shown.status === null
     return {
-      difference: kind && { ...describe(kind, before, after, incoming), ...(differs && { differs }) },
+      difference: kind && { ...describe(kind, before, after, sampled.incoming), ...(differs && { differs }) },
       unknown: [...before.unknown, ...after.unknown].map(nameOf),
       unjudged: isServed
         ? stepsBeyond(after.unknown, before.unknown)
@@ -94,25 +117,31 @@ export class RequestComparer {
         : [],
       limits: isServed ? limits.map(({ row }) => String(row.id)) : [],
       routes: [before, after].flatMap(({ shown }) => shown.route?.id ?? []),
+      validations: after.validations.filter(({ step }) => this.#copiesBodies && newGuards.includes(step)),
+      routeName: after.shown.route?.name ?? after.shown.route?.id ?? null,
     }
   }
 
-  async #resolveBoth(incoming: IncomingRequest): Promise<readonly [Side, Side] | undefined> {
-    const before = await this.#resolve(this.#present, incoming)
-    let after = await this.#resolve(this.#planned, incoming)
+  get #copiesBodies(): boolean {
+    return this.#plan.validators.length > 0
+  }
+
+  async #resolveBoth(sampled: SampledRequest): Promise<readonly [Side, Side] | undefined> {
+    const before = await this.#resolve(this.#present, sampled)
+    let after = await this.#resolve(this.#planned, sampled)
     // The first request also compiles patterns and waits for rows, so only a second slow one counts.
-    if (after.isSlow) after = await this.#resolve(this.#planned, incoming)
+    if (after.isSlow) after = await this.#resolve(this.#planned, sampled)
     if (before.isUndecided || after.isUndecided) return undefined
     if (before.shown.status !== after.shown.status) {
       // A credential may have expired or changed between the two sides.
-      const again = await this.#resolve(this.#present, incoming)
+      const again = await this.#resolve(this.#present, sampled)
       if (again.shown.status !== before.shown.status) return undefined
     }
     const { assumed } = this.#forecasts
     const doubted = isRefusal(after) ? doubtedRefuser(before) : askedOnlyBefore(before, after)
     if (!doubted || assumed.has(doubted)) return [before, after]
     assumed.add(doubted)
-    return this.#resolveBoth(incoming)
+    return this.#resolveBoth(sampled)
   }
 
   #losesTargets(before: Side, after: Side): boolean {
@@ -126,12 +155,12 @@ export class RequestComparer {
   async #compareMessages(
     before: Side,
     after: Side,
-    incoming: IncomingRequest,
+    sampled: SampledRequest,
   ): Promise<MessageDifference | undefined> {
     if (before.shown.status !== after.shown.status || differsByChance(before, after)) return undefined
     let found = compareMessages(before, after)
     if (found.headers.length + found.response_headers.length > 0)
-      found = compareMessages(before, after, await this.#resolve(this.#present, incoming))
+      found = compareMessages(before, after, await this.#resolve(this.#present, sampled))
     const parts = [...found.parts, ...(after.upstream ? unseenEdits(before, after) : [])]
     if (after.upstream && this.#plan.upstreams.has(after.upstream.host)) parts.push('targets')
     return parts.length + found.headers.length + found.response_headers.length > 0
@@ -139,9 +168,13 @@ export class RequestComparer {
       : undefined
   }
 
-  async #resolve(resolver: RequestResolver, incoming: IncomingRequest): Promise<Side> {
+  async #resolve(resolver: RequestResolver, sampled: SampledRequest): Promise<Side> {
+    const onBodyRead = (bytesMax: number) => {
+      const isKnown = sampled.sample?.whole || (bytesMax === 0 && sampled.sample?.hasContent)
+      if (!isKnown || !this.#forecasts.isValidating) this.#forecasts.missBody()
+    }
     const startMs = threadCpuMs()
-    const resolution = await resolver.resolve(copyOf(incoming), this.#client)
+    const resolution = await resolver.resolve(copyOf(sampled), { ...this.#client, onBodyRead })
     const isSlow = threadCpuMs() - startMs > slowMs
     const { request, steps, response, error } = resolution
     const deciding = steps.filter((step) => roleOf(step) !== 'harmless' || step.plugin.foresees)
@@ -150,6 +183,7 @@ export class RequestComparer {
       ...destinationOf(resolution),
       guards: steps.filter(isGuard),
       unknown: deciding.filter((step) => request && this.#isUnknown(request, step)),
+      validations: request ? steps.flatMap((step) => this.#validationOf(request, step) ?? []) : [],
       isUndecided:
         response?.status === 503 && !!error && !(error instanceof Refusal) && !unusableRowOf(error),
       isSlow,
@@ -160,16 +194,29 @@ export class RequestComparer {
     const { body, headers } = request.incoming
     // Only the end of a body without a length shows whether it is too large.
     if (nameOf(step) === 'request-size-limiting' && body && !headers.has('content-length')) return true
+    // A run that copies bodies counts the skipped ones, since a few of them leave the validator judged.
+    if (this.#copiesBodies && this.#forecasts.validationOf(request, step)) return false
     return !step.plugin.foresees || this.#forecasts.of(request, step).outcome === 'unknown'
+  }
+
+  #validationOf(request: ProxyRequest, step: PluginStep): ValidatorResult | undefined {
+    const result = this.#forecasts.validationOf(request, step)
+    if (!result) return undefined
+    const lacksBody = this.#forecasts.of(request, step).outcome === 'unknown'
+    // A validator may report the failed read as a violation.
+    const { violation, ...subject } = result
+    return { ...(lacksBody ? subject : result), step, lacksBody }
   }
 }
 
 /** Plugins keep their state by the request's object, so each side needs its own. */
-function copyOf(incoming: IncomingRequest): IncomingRequest {
+function copyOf({ incoming, sample }: SampledRequest): IncomingRequest {
   const headers = incoming.headers.copy()
   // A wait for a position that never comes would hold up all comparisons.
   headers.remove(minPositionHeader)
-  return { ...incoming, headers, body: incoming.body && new Readable(), trailers: () => [] }
+  // Without a whole copy, one byte shows that the body is not empty.
+  const body = incoming.body && (sample ? streamOf(sample.whole ?? Buffer.of(0)) : new Readable())
+  return { ...incoming, headers, body, trailers: () => [] }
 }
 
 function destinationOf({

@@ -2,13 +2,20 @@
 //
 // Invariants: one comparison is under way at a time, after its real request has begun. Comparisons take at
 // most `timeShare` of the time. A request is held only until its turn.
+//
+// Each request of a lane has the same chance to be compared at the lane's next turn, and the chosen one
+// stands for all of them. So the shares do not depend on the size, the speed or the rhythm of requests.
 import type { Row } from '../../base/json.ts'
+import { traitsKey } from '../../plugins/api/shipped.ts'
 import type { PlannedUpstream, ShadowFindings } from '../../reports/shadow-report.ts'
+import type { BodyBudget } from '../http/body-budget.ts'
 import type { IncomingRequest } from '../http/request.ts'
+import { type BodySample, BodySamples } from './body-samples.ts'
 import type { ForecastDeps } from './forecasts.ts'
 import { PlannedCatalog } from './planned-catalog.ts'
-import { type ComparedRequest, RequestComparer } from './request-comparer.ts'
+import { type ComparedRequest, RequestComparer, type SampledRequest } from './request-comparer.ts'
 import { ShadowTally } from './shadow-tally.ts'
+import { operationOf } from './validator-results.ts'
 
 export interface ShadowOrder {
   /** One `RowPatch` in each line, as JSON. The table `planned_targets` has `Planned.upstreams`. */
@@ -19,10 +26,12 @@ export interface ShadowOrder {
 
 type RowPatch = readonly [table: string, old: Row | null, next: Row | null]
 
-/** The requests with the same route and method. The counts cover the time since they were last reported. */
+/** The requests with the same route and method. */
 interface Lane {
+  /** The requests for which no comparison stands yet. */
   requests: number
-  comparisons: ComparedRequest[]
+  /** The requests among which the waiting one was chosen. */
+  candidates: number
   hadTurn: boolean
 }
 
@@ -38,14 +47,16 @@ export class ShadowRun {
   readonly #deps: ForecastDeps
   readonly #urgentRoutes: ReadonlySet<string>
   readonly #lanes = new Map<string, Lane>()
-  readonly #waiting = new Map<Lane, IncomingRequest>()
-  readonly #unreported = new Set<Lane>()
+  readonly #waiting = new Map<Lane, SampledRequest>()
+  readonly #samples: BodySamples
+  #copiesBodies = false
   #state: 'preparing' | 'running' | 'ended' | 'failed' = 'preparing'
   #tally = new ShadowTally()
   #wake: (() => void) | undefined
 
-  constructor(deps: ForecastDeps, { patches, urgentRoutes }: ShadowOrder) {
+  constructor(deps: ForecastDeps, { patches, urgentRoutes }: ShadowOrder, budget: BodyBudget | undefined) {
     this.#deps = deps
+    this.#samples = new BodySamples(deps.host.clock, budget)
     this.#urgentRoutes = new Set(urgentRoutes)
     this.#run(patches).catch((error) => {
       this.stop()
@@ -54,41 +65,31 @@ export class ShadowRun {
     })
   }
 
-  /** @param route  the id of the real request's route */
-  offer(incoming: IncomingRequest, route = ''): void {
-    if (this.#state !== 'running' || incoming.refusal) return
-    const lane = this.#laneOf(incoming.method + route)
-    lane.requests++
-    this.#tally.counts.requests++
-    if (!lane.hadTurn) this.#tally.counts.waiting++
-    if (this.#waiting.has(lane) || !this.#hasRoom(lane, route)) return
-    this.#waiting.set(lane, incoming)
-    this.#wake?.()
+  /** Call it before the real request starts, and pass the result to `offer`. */
+  sampleBody(incoming: IncomingRequest): BodySample | undefined {
+    return this.#copiesBodies && this.#accepts(incoming) ? this.#samples.start(incoming) : undefined
   }
 
-  /** Returns the findings since the last call. Each comparison stands for a share of its lane. */
+  /** @param route  the id of the real request's route */
+  offer(incoming: IncomingRequest, route: string | undefined, sample: BodySample | undefined): void {
+    if (!this.#accepts(incoming)) return
+    this.#tally.counts.requests++
+    const enter = () => this.#enter({ incoming, sample }, route ?? '')
+    if (sample) sample.whenSettled(enter)
+    else enter()
+  }
+
+  /** Returns the findings since the last call. */
   take(): ShadowFindings | 'preparing' | 'failed' {
     if (this.#state === 'preparing' || this.#state === 'failed') return this.#state
     const tally = this.#tally
     this.#tally = new ShadowTally()
-    for (const lane of this.#unreported) {
-      const compared = lane.comparisons.length
-      const represented = lane.requests - Number(this.#waiting.has(lane))
-      const requests = represented / compared
-      tally.add({ compared, represented })
-      for (const { difference, limits } of lane.comparisons.splice(0))
-        tally.add({
-          groups: difference ? [{ ...difference, requests }] : [],
-          limited: Object.fromEntries(limits.map((id) => [id, requests])),
-        })
-      lane.requests -= represented
-    }
-    this.#unreported.clear()
     return tally.report()
   }
 
   stop(): void {
     this.#state = 'ended'
+    this.#samples.stop()
     this.#waiting.clear()
     this.#wake?.()
   }
@@ -97,8 +98,27 @@ export class ShadowRun {
     return this.#state === 'ended'
   }
 
+  #accepts({ refusal }: IncomingRequest): boolean {
+    return this.#state === 'running' && !refusal
+  }
+
+  #enter(candidate: SampledRequest, route: string): void {
+    const lane = this.#laneOf(candidate.incoming.method + route)
+    lane.requests++
+    if (!lane.hadTurn) this.#tally.counts.waiting++
+    const rival = this.#waiting.get(lane)
+    const mayWait = rival !== undefined || this.#hasRoom(lane, route)
+    // Reservoir sampling: the nth candidate replaces the waiting one with a chance of 1 in n.
+    const isChosen = mayWait && this.#deps.host.random.fraction() * ++lane.candidates < 1
+    const loser = isChosen ? rival : candidate
+    loser?.sample?.release()
+    if (!isChosen) return
+    this.#waiting.set(lane, candidate)
+    this.#wake?.()
+  }
+
   #laneOf(key: string): Lane {
-    const lane = this.#lanes.get(key) ?? { requests: 0, comparisons: [], hadTurn: false }
+    const lane = this.#lanes.get(key) ?? { requests: 0, candidates: 0, hadTurn: false }
     if (!lane.hadTurn) this.#lanes.set(key, lane)
     return lane
   }
@@ -118,30 +138,40 @@ export class ShadowRun {
         await this.#inSlices(some, (row) => tables.projections[table]?.patch(null, row))
     const plannedCatalog = new PlannedCatalog(catalog)
     const upstreams = new Map<string, PlannedUpstream>()
+    const validators: Row[] = []
     await this.#inSlices(patches.matchAll(/[^\n]+/g), ([line]) => {
       const [table, old, next]: RowPatch = JSON.parse(line)
       if (table === 'planned_targets') upstreams.set(String(next?.id), plannedUpstreamOf(next))
       else plannedCatalog.patch(table, old, next)
+      const plugin = table === 'gateway_plugins' && (next ?? present.tables.plugins.get(String(old?.id)))
+      if (plugin && this.#isValidator(plugin)) validators.push(plugin)
       // The plugins of a consumer are looked up with that consumer, and so are in no table.
       if (!next?.consumer) planned.tables.projections[table]?.patch(old, next)
     })
-    if (this.#hasEnded) return
-    this.#state = 'running'
-    await this.#takeTurns(
-      new RequestComparer(
-        this.#deps,
-        { catalog, tables: present.tables },
-        { catalog: plannedCatalog, tables: planned.tables, upstreams },
-      ),
+    const comparer = new RequestComparer(
+      this.#deps,
+      { catalog, tables: present.tables },
+      { catalog: plannedCatalog, tables: planned.tables, upstreams, validators },
     )
+    await this.#inSlices(validators, (row) => comparer.prepare(row))
+    if (this.#hasEnded) return
+    this.#copiesBodies = validators.length > 0
+    this.#state = 'running'
+    await this.#takeTurns(comparer)
   }
 
-  async #inSlices<Item>(items: Iterable<Item>, add: (item: Item) => void): Promise<void> {
+  #isValidator({ name, enabled }: Row): boolean {
+    const [{ chains }] = this.#deps.plugins
+    return enabled !== false && chains.pluginNamed(String(name))?.[traitsKey]?.validatesRequests === true
+  }
+
+  async #inSlices<Item>(items: Iterable<Item>, add: (item: Item) => void | Promise<void>): Promise<void> {
     const { clock } = this.#deps.host
     let startMs = clock.monotonic()
     for (const item of items) {
       if (this.#hasEnded) return
-      add(item)
+      const adding = add(item)
+      if (adding) await adding
       if (clock.monotonic() - startMs < copying.sliceMs) continue
       await clock.sleep(copying.pauseMs)
       startMs = clock.monotonic()
@@ -170,16 +200,42 @@ export class ShadowRun {
   async #compareNext(comparer: RequestComparer): Promise<void> {
     const [next] = this.#waiting
     if (!next) return
-    const [lane, incoming] = next
-    const compared = await comparer.compare(incoming)
+    const [lane, { incoming, sample }] = next
+    const { requests } = lane
     this.#waiting.delete(lane)
+    lane.candidates = 0
+    const compared = await comparer.compare({ incoming, sample })
+    sample?.release()
     if (!compared) return
-    const { difference, unknown, unjudged, routes } = compared
-    this.#tally.add({ unknown, unjudged, routes, waiting: lane.hadTurn ? 0 : -lane.requests })
+    const waiting = lane.hadTurn ? 0 : -lane.requests
+    this.#tally.add({ ...findingsOf(compared, requests, incoming.body !== null), waiting })
     lane.hadTurn = true
-    lane.comparisons.push(compared)
-    this.#unreported.add(lane)
-    if (difference?.kind === 'slow') this.stop()
+    lane.requests -= requests
+    if (compared.difference?.kind === 'slow') this.stop()
+  }
+}
+
+/** @param requests  the requests for which the compared one stands */
+function findingsOf(compared: ComparedRequest, requests: number, hasBody: boolean): Partial<ShadowFindings> {
+  const { difference, unknown, unjudged, routes, limits, validations, routeName } = compared
+  return {
+    compared: 1,
+    represented: requests,
+    groups: difference ? [{ ...difference, requests }] : [],
+    unknown,
+    unjudged,
+    routes,
+    limited: Object.fromEntries(limits.map((id) => [id, requests])),
+    skipped_bodies: validations.some(({ lacksBody }) => lacksBody) ? requests : 0,
+    validated: validations.map((result) => ({
+      plugin: result.plugin,
+      route: routeName,
+      operation: operationOf(result),
+      compared: result.lacksBody ? 0 : 1,
+      requests,
+      bodies: hasBody ? requests : 0,
+      skipped: result.lacksBody ? requests : 0,
+    })),
   }
 }
 

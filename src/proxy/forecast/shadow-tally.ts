@@ -1,28 +1,32 @@
 // Sums the findings of a shadow run: in a worker, in a node, and for the cluster.
-import type { ShadowFindings, ShadowGroup } from '../../reports/shadow-report.ts'
+import type { ShadowFindings, ShadowGroup, ValidatedRequests } from '../../reports/shadow-report.ts'
 
 /**
  * A global plugin can make a group of each of 10,000 routes. Beyond this number, the groups of one kind are
  * joined, so that no kind is lost and an answer fits into a frame.
  */
 const groupsMax = 100
+/** Further operations are counted together, so that an answer fits into a frame. */
+const operationsMax = 200
 
 export class ShadowTally {
-  readonly counts = { requests: 0, compared: 0, represented: 0, waiting: 0 }
+  readonly counts = { requests: 0, compared: 0, represented: 0, waiting: 0, skipped_bodies: 0 }
   readonly #groups = new Map<string, ShadowGroup>()
   readonly #unknown = new Set<string>()
   readonly #unjudged = new Set<string>()
   readonly #limited: Record<string, number> = {}
+  readonly #validated = new Map<string, ValidatedRequests>()
   readonly #routes = new Set<string>()
 
   add(findings: Partial<ShadowFindings>): void {
-    for (const name of ['requests', 'compared', 'represented', 'waiting'] as const)
+    for (const name of ['requests', 'compared', 'represented', 'waiting', 'skipped_bodies'] as const)
       this.counts[name] += findings[name] ?? 0
     for (const group of findings.groups ?? []) this.#addGroup(group)
     for (const name of findings.unknown ?? []) this.#unknown.add(name)
     for (const name of findings.unjudged ?? []) this.#unjudged.add(name)
     for (const [id, requests] of Object.entries(findings.limited ?? {}))
       this.#limited[id] = (this.#limited[id] ?? 0) + requests
+    for (const counts of findings.validated ?? []) this.#addValidated(counts)
     for (const id of findings.routes ?? []) this.#routes.add(id)
   }
 
@@ -36,14 +40,15 @@ export class ShadowTally {
       unknown: [...this.#unknown],
       unjudged: [...this.#unjudged],
       limited: { ...this.#limited },
+      validated: [...this.#validated.values()],
       checks_thresholds: true,
       routes,
     }
   }
 
   #addGroup(group: ShadowGroup): void {
-    const { kind, before, after, without, differs, is_certain } = group
-    const own = JSON.stringify([kind, before, after, without, differs])
+    const { kind, before, after, without, differs, validation, is_certain } = group
+    const own = JSON.stringify([kind, before, after, without, differs, validation])
     const isMixed = group.is_mixed || (this.#groups.size >= groupsMax && !this.#groups.has(own))
     // A joined group keeps all that decides whether it stops the run.
     const key = isMixed ? [kind, before.status === null, without.length > 0].join() : own
@@ -53,5 +58,15 @@ export class ShadowTally {
       is_certain: known.is_certain && is_certain,
       requests: known.requests + group.requests,
     })
+  }
+
+  #addValidated(counts: ValidatedRequests): void {
+    const keyOf = ({ plugin, route, operation }: ValidatedRequests) => [plugin, route, operation].join('\n')
+    const hasRoom = this.#validated.size < operationsMax || this.#validated.has(keyOf(counts))
+    const sums = hasRoom ? { ...counts } : { ...counts, route: null, operation: null }
+    const known = this.#validated.get(keyOf(sums))
+    for (const name of ['compared', 'requests', 'bodies', 'skipped'] as const)
+      sums[name] += known?.[name] ?? 0
+    this.#validated.set(keyOf(sums), sums)
   }
 }

@@ -11,11 +11,12 @@ import type { PluginStep } from '../pipeline/plugin-chains.ts'
 import type { RouteTables } from '../routing/plans/route-tables.ts'
 import { roleOf } from './forecasts.ts'
 import type { Resolved } from './message-comparison.ts'
+import { decidingRule, newViolation, pathTemplate, type Validated } from './validator-results.ts'
 
 export type Difference = Omit<ShadowGroup, 'requests'>
 
-/** Of these members, only `shown` and the names of plugins may leave the worker. */
-export interface Side extends Resolved {
+/** Of these members, only `shown`, the names of plugins and the texts of validators may leave the worker. */
+export interface Side extends Resolved, Validated {
   readonly shown: ShadowSide
   readonly guards: readonly PluginStep[]
   readonly unknown: readonly PluginStep[]
@@ -45,7 +46,7 @@ export function kindOf(
     if (before.guards.some(identifies) && !after.guards.some(identifies)) return 'unauthenticated'
     if (before.address !== after.address || differs?.parts.includes('targets')) return 'address'
     if (differs) return 'path'
-    if (lostGuards(before, after).length > 0) return 'unguarded'
+    if (lostGuards(before, after).length > 0 || newViolation(before, after)) return 'unguarded'
   }
   return was.route?.id === is.route?.id ? undefined : 'rerouted'
 }
@@ -58,16 +59,22 @@ export function describe(
 ): Difference {
   // A fragment or a parameter such as `;jsessionid=` can be as secret as a query.
   const [path = ''] = (parseTarget(target)?.path ?? '').split(/[#;]/, 1)
+  const validation = kind === 'rerouted' ? undefined : decidingRule(before, after)
   return {
     kind,
     before: before.shown,
     after: after.shown,
     without: after.shown.status === null ? lostGuards(before, after) : [],
-    is_certain: before.unknown.length + after.unknown.length === 0,
+    is_certain: isCertain(before) && isCertain(after),
     is_mixed: false,
     method: recordText(readableText(method)),
-    path: recordText(readableText(path)),
+    path: pathTemplate(before, after) ?? recordText(readableText(path)),
+    ...(validation && { validation }),
   }
+}
+
+function isCertain({ unknown, validations }: Side): boolean {
+  return unknown.length === 0 && !validations.some(({ lacksBody }) => lacksBody)
 }
 
 /** An unchanged canary can choose another variant for each copy. */

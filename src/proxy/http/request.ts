@@ -47,6 +47,15 @@ export interface RequestStream extends Readable {
    * incomplete or being read.
    */
   takeText?(): string | undefined
+  /** Shows the body to `watcher` without changing the flow of the stream. Call it before the first read. */
+  watch?(watcher: BodyWatcher): void
+}
+
+export interface BodyWatcher {
+  /** @param chunk  may be overwritten after the call */
+  onData(chunk: Buffer): void
+  /** Called only if the watcher has seen the whole body, and possibly more than once. */
+  onEnd(): void
 }
 
 /** The `httpVersion` of requests over HTTP/2. */
@@ -60,8 +69,8 @@ export interface Client {
   readonly abortSignal: AbortSignal
   /** Receives the request before plugins see it, in each attempt to resolve it. */
   onMatch?(request: MatchedRequest): void
-  /** Runs before a plugin reads the request's body. */
-  onBodyRead?(): void
+  /** Runs before a plugin reads the request's body, which it accepts up to `bytesMax`. */
+  onBodyRead?(bytesMax: number): void
   /** Calls `Reply.endOnHalfClose`. */
   endOnHalfClose?(): void
   /**

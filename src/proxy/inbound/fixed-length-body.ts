@@ -1,8 +1,9 @@
 // A request body with a Content-Length, in the fast lane.
 
 import { Readable } from 'node:stream'
+import { bufferedChunks } from '../../base/node-internals/unread-body.ts'
 import { copyBytes } from '../../base/spare-bytes.ts'
-import type { RequestStream } from '../http/request.ts'
+import type { BodyWatcher, RequestStream } from '../http/request.ts'
 import { latin1, textMax } from './head.ts'
 
 export class FixedLengthBody extends Readable implements RequestStream {
@@ -12,6 +13,7 @@ export class FixedLengthBody extends Readable implements RequestStream {
   #text: string | undefined
   /** True once the stream was read: it waits for bytes to be pushed then. */
   #isRead = false
+  #watcher: BodyWatcher | undefined
   readonly #onWanted: () => void
 
   /**
@@ -50,6 +52,8 @@ export class FixedLengthBody extends Readable implements RequestStream {
     this.#bytesLeft -= end - from
     if (this.destroyed) return end
     const own = chunk.subarray(from, end)
+    this.#watcher?.onData(own)
+    if (this.isComplete) this.#watcher?.onEnd()
     // A text goes upstream in one piece with the head, passes no stream, and takes no memory outside the
     // heap.
     if (!this.#isRead && own.length === this.#bytes && own.length <= textMax) {
@@ -59,6 +63,13 @@ export class FixedLengthBody extends Readable implements RequestStream {
     if (end > from && !this.#isDropped) this.push(isLent ? copyBytes(own) : own)
     if (this.#bytesLeft === 0) this.push(null)
     return end
+  }
+
+  watch(watcher: BodyWatcher): void {
+    this.#watcher = watcher
+    const withHead = this.#text === undefined ? bufferedChunks(this) : [Buffer.from(this.#text, 'latin1')]
+    for (const chunk of withHead) watcher.onData(chunk)
+    if (this.isComplete) watcher.onEnd()
   }
 
   takeText(): string | undefined {

@@ -44,6 +44,7 @@ import { HttpReply } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, Reply, RequestHandler } from './inbound.ts'
 import { backlog, type ClientLimits, defaultLimits } from './limits.ts'
+import { NodeHttpRequest } from './node-http-request.ts'
 import { mendHead } from './odd-head.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
 import { RefusalReply } from './refusal-reply.ts'
@@ -158,6 +159,7 @@ export class HttpInbound implements Inbound {
     }
     const serverOptions = {
       ...strictOptions(this.#limits),
+      IncomingMessage: NodeHttpRequest,
       keepAliveTimeout: this.#limits.idleMs,
       noDelay: true,
       shouldUpgradeCallback: (request: IncomingMessage) => this.#mayUpgrade(request),

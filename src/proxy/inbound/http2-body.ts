@@ -2,7 +2,7 @@
 
 import { Readable } from 'node:stream'
 import { copyBytes } from '../../base/spare-bytes.ts'
-import type { RequestStream } from '../http/request.ts'
+import type { BodyWatcher, RequestStream } from '../http/request.ts'
 import type { Stream, StreamReader } from '../http2/stream.ts'
 import { textMax } from './head.ts'
 
@@ -12,6 +12,7 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
   readonly #stream: Stream
   readonly #onFirstRead: (() => void) | undefined
   #state: 'unread' | 'read' | 'taken' | 'discarded' = 'unread'
+  #watcher: BodyWatcher | undefined
 
   /** @param onFirstRead  called once, before the first read */
   constructor(stream: Stream, onFirstRead: (() => void) | undefined) {
@@ -26,6 +27,10 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
   /** True while the gateway waits for more of the body. */
   get isAwaited(): boolean {
     return this.#state === 'read' && this.#stream.isAwaited
+  }
+
+  watch(watcher: BodyWatcher): void {
+    this.#watcher = watcher
   }
 
   takeText(): string | undefined {
@@ -75,8 +80,22 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
   }
 
   #readWith(reader: StreamReader): void {
-    this.#stream.reader = reader
+    this.#stream.reader = this.#watcher ? this.#watched(reader, this.#watcher) : reader
     this.#stream.resume()
+  }
+
+  #watched(reader: StreamReader, watcher: BodyWatcher): StreamReader {
+    return {
+      onData(data, isLent) {
+        watcher.onData(data)
+        reader.onData(data, isLent)
+      },
+      onEnd: () => {
+        // A reset drops the data that has not been read.
+        if (!this.#stream.error) watcher.onEnd()
+        reader.onEnd()
+      },
+    }
   }
 }
 
