@@ -70,7 +70,7 @@ function groupLines(group: Group): string[] {
     without.length > 0 && `without ${without.join(' and ')}`,
     is_mixed && 'or likewise on other routes',
   ]
-  const lead = `${stops ? '!' : '~'} ${percent.padStart(3)}% `
+  const lead = `${stops ? '!' : '~'} ${percent.padStart(3)} % `
   return [
     `${lead}${parts.filter((part) => part).join(', ')}: ${exampleOf(group)}`,
     ...(validation?.rule ? [' '.repeat(lead.length) + validation.rule] : []),

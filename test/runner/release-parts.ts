@@ -88,7 +88,7 @@ const parts: Readonly<Record<string, Part>> = {
     needs: ['haproxy', 'pgbouncer', 'postgresql'],
     files: [
       'system/plugins/{credentials,canary,lua-gates}',
-      'system/admin/{config-atomicity,shadow-verdicts,shared-commits}',
+      'system/admin/{config-atomicity,shadow-verdicts,shadow-validation,shared-commits}',
       'system/hybrid/{size,sponsored-size,cache-under-load}',
       'clients/{many-writers,rolling-replacement,sponsored-replacement}',
     ],

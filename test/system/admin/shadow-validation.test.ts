@@ -59,10 +59,10 @@ describe('a shadow run of an OpenAPI document @slow', () => {
     }
   }
 
-  async function shadow(api_spec: string, seconds: number): Promise<ShadowReport> {
+  async function shadow(api_spec: string): Promise<ShadowReport> {
     const file = join(line.dir, 'kong.json')
     await writeFile(file, fileOf([{ name: 'oas-validation', config: { api_spec, api_spec_encoded: false } }]))
-    const flags = ['--admin', nodes[0].gatewayAdmin, '--shadow', `${seconds}s`, '--yes', '--json']
+    const flags = ['--admin', nodes[0].gatewayAdmin, '--shadow', '15s', '--yes', '--json']
     let isDone = false
     const running = line.run(['config', 'apply', file, ...flags]).finally(() => {
       isDone = true
@@ -74,24 +74,19 @@ describe('a shadow run of an OpenAPI document @slow', () => {
     return shadowReport.parse(JSON.parse(stdout).shadow)
   }
 
-  const isTenth = ({ groups: [group] }: ShadowReport) => Math.abs((group?.share ?? 0) - 0.1) < 0.06
-
   for (const [format, text] of [
     ['2 MB of JSON', () => JSON.stringify(documentOf(2_000_000))],
     ['YAML', () => stringify(documentOf(100_000))],
   ] as const)
     it(`finds the rule that rejects a tenth of the requests, with ${format}`, async () => {
-      let report = await shadow(text(), 3)
-      // A busy machine compares few requests in a short run, which makes the estimate coarse.
-      for (const seconds of [6, 12, 24]) if (!isTenth(report)) report = await shadow(text(), seconds)
+      const report = await shadow(text())
       const words = shadowLines(report, String).join('\n')
       expect(words).to.match(
-        /^Shadowed on 3 of 3 nodes.*\n! +\d+% get 400 from oas-validation on route pay: POST \/payments\/\{id\}\n {7}body \/amount\/value must be an integer\n/,
+        /^Shadowed on 3 of 3 nodes.*\n! +\d+ % get 400 from oas-validation on route pay: POST \/payments\/\{id\}\n {8}body \/amount\/value must be an integer\n/,
       )
-      expect([report.outcome, report.groups.length, isTenth(report)], words).to.deep.equal([
-        'stopped',
-        1,
-        true,
-      ])
+      expect([report.outcome, report.groups.length], words).to.deep.equal(['stopped', 1])
+      // The comparisons have unequal weights, so this margin is only about four standard deviations.
+      const margin = 6 * Math.sqrt((0.1 * 0.9) / report.compared)
+      expect(report.groups[0]?.share, words).to.be.closeTo(0.1, margin)
     })
 })

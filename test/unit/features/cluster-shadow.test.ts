@@ -221,7 +221,7 @@ describe('a shadow run across nodes', () => {
     const after = { ...group.after, status: 403, plugin: 'acl' }
     a.groups = [{ ...group, after, requests: 0.01, is_certain: false, path: '/\u001b[2J' }]
     expect(await words())
-      .to.match(/! +<1% probably .*403 from acl/)
+      .to.match(/! +<1 % probably .*403 from acl/)
       .and.not.include('\u001b')
   })
 })
