@@ -1,5 +1,5 @@
 // Finds the path templates of a document that match a request. Literal segments beat templates, and a path is
-// split before it is decoded, so `%2F` is never a separator.
+// split before it is decoded.
 // See https://spec.openapis.org/oas/v3.1.1#path-templating-matching
 import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
 import { decodeValue } from '../../kit/validation/parameter-values.ts'
@@ -20,6 +20,7 @@ class PathNode<T> {
   /** The text around the parameters of this segment, such as `['', '.json']`. */
   readonly texts: readonly string[]
   readonly literals = new Map<string, PathNode<T>>()
+  readonly lowerCaseLiterals = new Map<string, PathNode<T>>()
   /** Those with the most literal text come first. */
   readonly templates: PathNode<T>[] = []
   readonly byMethod = new Map<string, PathEntry<T>[]>()
@@ -30,6 +31,14 @@ class PathNode<T> {
 }
 
 const parameterPattern = /\{([^}]*)\}/g
+
+/** Steps that some services apply to a normalized path before they route it. */
+const lenientSteps: readonly ((path: string) => string)[] = [
+  (path) => path.replace(/;[^/]*/g, ''),
+  (path) => path.replace(/%(?!25|2F)[2-5]./g, decodeURIComponent),
+  (path) => path.replaceAll('%2F', '/'),
+  (path) => path.replaceAll('\\', '/'),
+]
 
 export class PathTree<T> {
   readonly #root = new PathNode<T>()
@@ -45,7 +54,32 @@ export class PathTree<T> {
 
   /** @param path  the result of `normalizePath` */
   find(method: string, path: string): PathMatch<T> | undefined {
-    return search(this.#root, method, encodePath(path).split('/'), 1, [])
+    return this.#find(method, path, false)
+  }
+
+  /**
+   * Returns the matches that a service could choose, with that of `find` last. For example, `/7%2Fpay`
+   * matches `/{id}`, but Flask routes it to `/{id}/pay`. Returns none if `find` does, or if a service could
+   * see `..`.
+   */
+  findAll(method: string, path: string): PathMatch<T>[] {
+    const exact = this.find(method, path)
+    if (!exact || exact.values.length === 0) return exact ? [exact] : []
+    const readings = new Set([path])
+    if (/[;%\\]/.test(path))
+      for (const step of lenientSteps) for (const reading of [...readings]) readings.add(step(reading))
+    const matches = [exact]
+    for (const reading of readings) {
+      if (/\/\.\.(?:[/;]|$)/.test(reading)) return []
+      const merged = reading.replace(/\/(?:\.?\/)+/g, '/')
+      for (const match of [this.#find(method, merged, true), reading !== path && this.find(method, merged)])
+        if (match && !matches.some(({ entries }) => entries === match.entries)) matches.unshift(match)
+    }
+    return matches
+  }
+
+  #find(method: string, path: string, ignoresCase: boolean): PathMatch<T> | undefined {
+    return search(this.#root, { method, segments: encodePath(path).split('/'), ignoresCase }, 1, [])
   }
 }
 
@@ -53,8 +87,10 @@ function childFor<T>(parent: PathNode<T>, segment: string): PathNode<T> {
   const texts = segment.split('{}').map(asRequested)
   if (texts.length === 1) {
     const key = literalKeyOf(texts[0] as string)
-    if (!parent.literals.has(key)) parent.literals.set(key, new PathNode())
-    return parent.literals.get(key) as PathNode<T>
+    const node = parent.literals.get(key) ?? new PathNode<T>()
+    parent.literals.set(key, node)
+    parent.lowerCaseLiterals.set(key.toLowerCase(), node)
+    return node
   }
   const known = parent.templates.find((node) => node.texts.join('/') === texts.join('/'))
   if (known) return known
@@ -77,34 +113,39 @@ function literalKeyOf(segment: string): string {
 
 function search<T>(
   node: PathNode<T>,
-  method: string,
-  segments: readonly string[],
+  wanted: { readonly method: string; readonly segments: readonly string[]; readonly ignoresCase: boolean },
   index: number,
   values: readonly string[],
 ): PathMatch<T> | undefined {
+  const { method, segments, ignoresCase } = wanted
   const segment = segments[index]
   if (segment === undefined) {
     const entries = node.byMethod.get(method) ?? (method === 'HEAD' ? node.byMethod.get('GET') : undefined)
     return entries && { entries, values }
   }
-  const literal = node.literals.get(literalKeyOf(segment))
-  let match = literal && search(literal, method, segments, index + 1, values)
+  const key = literalKeyOf(segment)
+  const literal =
+    node.literals.get(key) ?? (ignoresCase ? node.lowerCaseLiterals.get(key.toLowerCase()) : undefined)
+  let match = literal && search(literal, wanted, index + 1, values)
   for (const template of node.templates) {
     if (match) break
-    const captured = capture(template.texts, segment)
-    match = captured && search(template, method, segments, index + 1, [...values, ...captured])
+    const captured = capture(template.texts, segment, ignoresCase)
+    match = captured && search(template, wanted, index + 1, [...values, ...captured])
   }
   return match
 }
 
 /** Returns the values between `texts`. None is empty, and all but the last are as short as possible. */
-function capture(texts: readonly string[], segment: string): string[] | undefined {
+function capture(given: readonly string[], segment: string, ignoresCase: boolean): string[] | undefined {
+  // Both are percent-encoded ASCII, so their length stays the same.
+  const texts = ignoresCase ? given.map((text) => text.toLowerCase()) : given
+  const compared = ignoresCase ? segment.toLowerCase() : segment
   const [first = '', last = ''] = [texts[0], texts.at(-1)]
-  if (!segment.startsWith(first) || !segment.endsWith(last)) return undefined
+  if (!compared.startsWith(first) || !compared.endsWith(last)) return undefined
   const values: string[] = []
   let start = first.length
   for (const text of texts.slice(1, -1)) {
-    const end = segment.indexOf(text, start + 1)
+    const end = compared.indexOf(text, start + 1)
     if (end < 0) return undefined
     values.push(segment.slice(start, end))
     start = end + text.length

@@ -14,7 +14,7 @@ import type { Violation } from '../../kit/validation/violation.ts'
 import { type Api, readApi } from './api.ts'
 import { readDocument } from './document.ts'
 import type { Operation } from './operation.ts'
-import type { PathEntry } from './path-tree.ts'
+import type { PathEntry, PathMatch } from './path-tree.ts'
 import type { OasConfig } from './schema.ts'
 
 const apis = new SharedResults<Api>()
@@ -59,8 +59,19 @@ async function checkRequest(config: OasConfig, validation: Validation): Promise<
   const { request, host } = validation
   const { paths } = await apiOf(config, host.memory)
   const path = config.include_base_path ? request.matchedPath : pathWithinService(request)
-  const match = path === undefined ? undefined : paths.find(request.method, path)
-  if (!match) return noOperation
+  const matches = path === undefined ? [] : paths.findAll(request.method, path)
+  if (matches.length === 0) return noOperation
+  for (const match of matches) {
+    const violation = await checkMatch(match, validation)
+    if (violation) return violation
+  }
+  return undefined
+}
+
+async function checkMatch(
+  match: PathMatch<Operation>,
+  validation: Validation,
+): Promise<Violation | undefined> {
   let violation: Violation | undefined
   // The first operation comes last, so that its violation is the one that is reported.
   for (const entry of match.entries.toReversed()) {

@@ -64,6 +64,18 @@ describe('oas-validation', () => {
         expect(await send(path), path).equal('400 query parameter key is required')
     })
 
+    it('also checks the operation that a lenient service would route to', async () => {
+      const needsKey = { get: { parameters: [{ in: 'query', name: 'key', required: true }] } }
+      const strict = { '/{id}:cancel': needsKey, '/{id}/pay': needsKey, '/myPets': needsKey }
+      await use(documentOf({ '/{id}': { get: {} }, ...strict }))
+      for (const path of ['/7%3Acancel', '/7:Cancel', '/7%2Fpay', '/7%5c.%2fPAY', '/myPets;a', '/mypets'])
+        expect(await send(path), path).equal('400 query parameter key is required')
+      for (const path of ['/..%2Fadmin', '/..;', '/a%5C..;b%5Cadmin'])
+        expect(await send(path), path).equal(noOperation)
+      for (const path of ['/7%2Fpay?key=1', '/a%2Fb;c', '/a..%2F..b'])
+        expect(await send(path), path).equal('valid')
+    })
+
     it('accepts any of the templates that differ only in names (TykTechnologies/tyk#8067)', async () => {
       await use(
         documentOf({
