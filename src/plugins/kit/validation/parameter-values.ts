@@ -1,7 +1,7 @@
 // Finds the values of parameters in a request. Values are bytes, one per character, and keep their
 // percent-encoding, so that a list can be split before it is decoded.
 import { isUtf8 } from 'node:buffer'
-import { cookieValues } from '../../../base/http/cookie.ts'
+import { cookiePairs, cookieValues } from '../../../base/http/cookie.ts'
 import { decodeBytes } from '../../../base/http/header-text.ts'
 import { unescapeBytes } from '../../../base/http/query.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -9,14 +9,26 @@ import type { PluginRequest } from '../../api/request.ts'
 export const locations = ['path', 'query', 'header', 'cookie'] as const
 export type Location = (typeof locations)[number]
 
+export interface ParameterName {
+  readonly in: Location
+  readonly name: string
+}
+
 export class ParameterValues {
   readonly #request: PluginRequest
+  readonly #declared: readonly ParameterName[]
+  readonly #undeclared: Partial<Record<Location, string[]>> = {}
   readonly #pathValue: (name: string) => string | undefined
   #query: Map<string, string[]> | undefined
   #clientQuery: Map<string, string[]> | undefined
 
-  constructor(request: PluginRequest, pathValue: (name: string) => string | undefined) {
+  constructor(
+    request: PluginRequest,
+    declared: readonly ParameterName[],
+    pathValue: (name: string) => string | undefined,
+  ) {
     this.#request = request
+    this.#declared = declared
     this.#pathValue = pathValue
   }
 
@@ -28,6 +40,14 @@ export class ParameterValues {
     if (location === 'cookie') return cookieValues(headers.all('cookie'), name)
     const value = this.#pathValue(name)
     return value === undefined ? [] : [value]
+  }
+
+  /** True if a service could read an undeclared name as this one, such as `a[]` as `a`. */
+  hasLookalike(location: Location, name: string): boolean {
+    if (location === 'path') return false
+    this.#undeclared[location] ??= this.#undeclaredNames(location).map((one) => foldName(location, one))
+    const prefix = foldName(location, name)
+    return this.#undeclared[location].some((other) => other.startsWith(prefix))
   }
 
   /** True if the client has sent a missing parameter, and authentication may have removed it. */
@@ -53,6 +73,22 @@ export class ParameterValues {
       : Object.keys(incoming.headers.toObject()).filter((name) => headers.has(name))
   }
 
+  #undeclaredNames(location: Exclude<Location, 'path'>): string[] {
+    const { headers } = this.#request
+    const names = new Set(
+      location === 'cookie'
+        ? cookiePairs(headers.all('cookie')).map((pair) => pair.split('=', 1).join())
+        : location === 'query'
+          ? this.#forwardedQuery.keys()
+          : Object.keys(headers.toObject()),
+    )
+    for (const { in: at, name } of this.#declared)
+      if (at === location) names.delete(at === 'header' ? name.toLowerCase() : name)
+    // Rack 2 and older versions of Go and Python split a query at semicolons too.
+    const afterSemicolons = (location === 'query' && this.#request.query?.match(/(?<=;)[^;&=]+(?==)/g)) || []
+    return [...names, ...afterSemicolons.map((name) => decodeValue('query', name) ?? name)]
+  }
+
   get #forwardedQuery(): Map<string, string[]> {
     this.#query ??= splitQuery(this.#request.query ?? '')
     return this.#query
@@ -71,6 +107,19 @@ export function decodeValue(location: Location, value: string): string | undefin
   const encoded = location === 'query' ? value : value.replaceAll('+', '%2B')
   const bytes = unescapeBytes(Buffer.from(encoded, 'latin1'))
   return isUtf8(bytes) ? bytes.toString() : undefined
+}
+
+/**
+ * Removes the differences that some services ignore: case (ASP.NET), `-` for `_` in headers (RFC 3875,
+ * 4.1.18), and elsewhere `.` or a space for `_` (PHP). `a[b]` becomes `a[b[`, which starts with the result
+ * for `a`.
+ */
+function foldName(location: Location, name: string): string {
+  const folded = name
+    .trim()
+    .toLowerCase()
+    .replace(location === 'header' ? /-/g : /[. ]/g, '_')
+  return `${folded}[`.replace(/[[\]]+/g, '[').replace(/^\[(?=.)/s, '')
 }
 
 function splitQuery(query: string): Map<string, string[]> {

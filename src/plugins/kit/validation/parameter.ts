@@ -1,7 +1,7 @@
 // Checks one parameter. A value has no type on the wire, so it is valid if it fits the schema as a string, a
 // number, a boolean or a list. See https://spec.openapis.org/oas/v3.1.1#style-examples
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
-import { decodeValue, type Location, type ParameterValues } from './parameter-values.ts'
+import { decodeValue, type ParameterName, type ParameterValues } from './parameter-values.ts'
 import { resolveReference } from './schema/json-pointer.ts'
 import type { Validate } from './schema/schema-compiler.ts'
 import { StepBudget } from './schema/step-budget.ts'
@@ -10,9 +10,7 @@ import type { Validation } from './validation.ts'
 import { checkValue, type Subject, type Violation } from './violation.ts'
 
 /** The members of an OpenAPI parameter object, which request-validator has too. */
-export interface ParameterDefinition {
-  readonly in: Location
-  readonly name: string
+export interface ParameterDefinition extends ParameterName {
   readonly required?: Json | undefined
   readonly style?: Json | undefined
   readonly explode?: Json | undefined
@@ -47,6 +45,8 @@ export class Parameter {
 
   check(source: ParameterValues, validation: Validation): Violation | undefined {
     const { in: location, name, required, allowEmptyValue } = this.#definition
+    if (this.#schema && source.hasLookalike(location, name))
+      return this.#violation('must be spelled exactly as declared')
     const values = source.all(location, name)
     if (values.length === 0)
       return required === true && !source.isHiddenCredential(location, name)
@@ -86,7 +86,7 @@ export class Parameter {
 
 const notRepeated = 'must not be repeated'
 
-export function subjectOf({ in: part, name }: Pick<ParameterDefinition, 'in' | 'name'>): Subject {
+export function subjectOf({ in: part, name }: ParameterName): Subject {
   return {
     part,
     label: part === 'header' || part === 'cookie' ? `${part} ${name}` : `${part} parameter ${name}`,

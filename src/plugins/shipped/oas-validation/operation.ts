@@ -23,6 +23,8 @@ export interface OperationContext {
 
 export interface OperationChecks {
   readonly parameters: readonly Parameter[]
+  /** Includes the parameters that are not checked. */
+  readonly definitions: readonly ParameterDefinition[]
   /** Tests for the locations in which undeclared parameters are rejected. */
   readonly declared: readonly (readonly ['query' | 'header', (name: string) => boolean])[]
   /** Undefined if bodies are not checked. */
@@ -80,7 +82,7 @@ export class Operation {
       ...(config.header_parameter_check ? [['header', this.#headerNames(all)] as const] : []),
     ]
     const body = config.validate_request_body ? await this.#compileBody() : undefined
-    return { parameters, declared, body, unchecked: this.#unchecked }
+    return { parameters, definitions: all, declared, body, unchecked: this.#unchecked }
   }
 
   /** The operation's parameters override those of its path. */

@@ -94,8 +94,12 @@ async function checkOperation(
   validation: Validation,
 ): Promise<Violation | undefined> {
   validation.setOperation(operation.name)
-  const { parameters, declared, body } = await operation.checks()
-  const source = new ParameterValues(validation.request, (name) => pathValues[names.indexOf(name)])
+  const { parameters, definitions, declared, body } = await operation.checks()
+  const source = new ParameterValues(
+    validation.request,
+    definitions,
+    (name) => pathValues[names.indexOf(name)],
+  )
   for (const parameter of parameters) {
     const violation = parameter.check(source, validation)
     if (violation) return violation

@@ -52,7 +52,7 @@ export function access(request: TypedRequest, config: ValidatorConfig, tools: Ac
 
 async function checkRequest(config: ValidatorConfig, validation: Validation): Promise<Violation | undefined> {
   const { request, host } = validation
-  const source = new ParameterValues(request, (name) => {
+  const source = new ParameterValues(request, config.parameter_schema ?? [], (name) => {
     const value = Object.hasOwn(request.captures ?? {}, name) ? request.captures?.[name] : undefined
     return value && encodePath(value)
   })

@@ -162,6 +162,23 @@ describe('oas-validation', () => {
       expect(await send('/', ['Cookie', 'a=1; a=x'])).match(/^400 cookie a/)
     })
 
+    it('rejects an undeclared name that a service could read as a declared one', async () => {
+      const names = { query: ['a', 'a[known]', 'b_c'], header: ['X-Count'], cookie: ['a'] }
+      const parameters = Object.entries(names).flatMap(([at, all]) =>
+        all.map((name) => ({ in: at, name, schema: integer })),
+      )
+      await use(documentOf({ '/': { get: { parameters } } }))
+      const misspelled = /^400 .* must be spelled exactly as declared$/
+      for (const query of ['a[]=x', 'a=1&a%5B$ne%5D=1', '[a]=x', 'A=x', 'b.c=x', 'z=1;a=x'])
+        expect(await send(`/?${query}`), query).match(misspelled)
+      for (const header of [
+        ['X_Count', 'x'],
+        ['Cookie', 'a =x'],
+      ])
+        expect(await send('/', header), `${header}`).match(misspelled)
+      expect(await send('/?a=1&a[known]=1&ab=x&b-c=x', ['x-count', '1', 'X_Other', 'x'])).equal('valid')
+    })
+
     it('splits a list before it decodes it (cdimascio/express-openapi-validator#917)', async () => {
       await declare({ explode: false, schema: { type: 'array', items: { enum: ['x,y', 'z'] } } })
       expect(await send('/?a=x%2Cy,z')).equal('valid')
