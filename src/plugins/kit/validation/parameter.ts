@@ -24,7 +24,8 @@ export interface ParameterSchema {
 }
 
 const delimiters: Readonly<Record<string, RegExp>> = { spaceDelimited: /%20|\+/, pipeDelimited: /\||%7C/i }
-const numberPattern = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
+/** An exponent must follow a single digit, because `parseInt` reads `5000e-3` as 5000. */
+const numberPattern = /^-?(?:\d+(?:\.\d+)?|[1-9](?:\.\d+)?e[+-]?\d+)$/i
 
 export class Parameter {
   readonly #definition: ParameterDefinition

@@ -25,7 +25,9 @@ export function checkJson(
   using _reservation = reserveToParse(parseMemoryOf(request), text, jsonCost)
   const value = tryParseJson(text)
   if (value === undefined) return { subject, rule: 'must be valid JSON' }
-  if (countMembers(value) !== members) return { subject, rule: 'must not repeat a key' }
+  const parsedMembers = countMembers(value)
+  if (parsedMembers === Infinity) return { subject, rule: 'must not have a number beyond 1.8e308' }
+  if (parsedMembers !== members) return { subject, rule: 'must not repeat a key' }
   return checkValue(subject, validate, value, steps)
 }
 
@@ -47,7 +49,9 @@ function measure(text: string): { depth: number; values: number; members: number
   return { depth, values, members }
 }
 
+/** Returns infinity if a number has overflowed, which would pass as an integer. */
 function countMembers(value: Json): number {
+  if (value === Infinity || value === -Infinity) return Infinity
   if (typeof value !== 'object' || value === null) return 0
   const isArray = Array.isArray(value)
   const children: readonly Json[] = isArray ? value : Object.values(value)

@@ -140,8 +140,9 @@ describe('oas-validation', () => {
       await declare({
         schema: { oneOf: [{ ...integer, minimum: 5 }, { type: 'boolean' }, { enum: ['007'] }] },
       })
-      for (const value of ['5', 'true', '007']) expect(await send(`/?a=${value}`), value).equal('valid')
-      for (const value of ['4', '5.5', 'yes', '', '1e999'])
+      for (const value of ['5', '1.0E7', 'true', '007'])
+        expect(await send(`/?a=${value}`), value).equal('valid')
+      for (const value of ['4', '5.5', 'yes', '', '1e999', '5000e-3'])
         expect(await send(`/?a=${value}`), value).match(/^400/)
     })
 
@@ -293,6 +294,7 @@ describe('oas-validation', () => {
         '{"amount":1,"a":[{"b":1,"b":1}]}',
       ])
         expect(await post(body), body).equal('400 body must not repeat a key')
+      expect(await post('{"amount":1e999}')).equal('400 body must not have a number beyond 1.8e308')
       expect(await post('{"amount":1,"a":"b:c","d\\":":1}')).equal('valid')
       expect(await post(Buffer.from('{"amount":1,"a":"\xff"}', 'latin1'))).equal(
         '400 body must be valid UTF-8',
