@@ -31,10 +31,17 @@ export function parseMediaType(text: string): MediaType | undefined {
 
 /** Returns the media ranges that include a type, starting with the most specific. */
 export function rangesOf({ essence }: MediaType): string[] {
-  return [essence, `${essence.slice(0, essence.indexOf('/'))}/*`, '*/*']
+  const type = essence.slice(0, essence.indexOf('/'))
+  const bySuffix = essence.endsWith('+json') && isJson(essence) ? [`${type}/*+json`] : []
+  return [essence, ...bySuffix, `${type}/*`, '*/*']
+}
+
+/** ASP.NET reads `text/json` too, and its documents declare it beside `application/*+json`. */
+export function isJson(essence: string): boolean {
+  return isJsonType(essence) || essence === 'text/json'
 }
 
 /** True for JSON, and for a range that includes it. */
 export function includesJson(essence: string): boolean {
-  return isJsonType(essence) || essence === 'application/*' || essence === '*/*'
+  return isJson(essence) || essence === 'application/*' || essence === '*/*'
 }

@@ -2,8 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { isJsonType } from '../editing/json-type.ts'
-import { type MediaType, parseMediaType } from './media-type.ts'
+import { isJson, type MediaType, parseMediaType } from './media-type.ts'
 import type { Validate } from './schema/schema-compiler.ts'
 import { checkJson } from './strict-json.ts'
 import type { Validation } from './validation.ts'
@@ -40,7 +39,7 @@ function findSchema(rules: BodyRules, { headers }: PluginRequest): Validate | Vi
   const type = parseMediaType(first)
   const content = type && rules.contentOf(type)
   if (!type || !content) return { subject: contentTypeSubject, rule: rules.typeRule }
-  if (!content.validate || !isJsonType(type.essence)) return undefined
+  if (!content.validate || !isJson(type.essence)) return undefined
   if (!utf8Names.includes(type.charset))
     return { subject: contentTypeSubject, rule: 'must have charset UTF-8' }
   const isEncoded = headers.all('content-encoding').some((coding) => coding.toLowerCase() !== 'identity')

@@ -1,7 +1,7 @@
 // One operation of an OpenAPI document, and the checks that are compiled from it.
 import { connectionHeaders } from '../../../base/http/connection-headers.ts'
-import { isJsonType } from '../../kit/editing/json-type.ts'
-import { includesJson, parseMediaType, rangesOf } from '../../kit/validation/media-type.ts'
+import { memberAt } from '../../../base/json.ts'
+import { includesJson, isJson, parseMediaType, rangesOf } from '../../kit/validation/media-type.ts'
 import {
   isCheckable,
   objectSchemasIn,
@@ -107,10 +107,10 @@ export class Operation {
   async #compileParameter(declared: DeclaredParameter): Promise<Parameter | undefined> {
     const { node } = declared
     const [type, content] = node.entries('content')[0] ?? []
-    const isJson = isJsonType(type ?? '')
-    const validate = content && !isJson ? undefined : await this.#compileSchema(content ?? node)
-    if (content ? isJson : isCheckable(declared, node.value.schema, node.document))
-      return new Parameter(declared, validate && { validate, isJson })
+    const hasJson = isJson(type ?? '')
+    const validate = content && !hasJson ? undefined : await this.#compileSchema(content ?? node)
+    if (content ? hasJson : isCheckable(declared, node.value.schema, node.document))
+      return new Parameter(declared, validate && { validate, isJson: hasJson })
     this.#unchecked.push(`${subjectOf(declared).label} of ${this.name}`)
     return content && new Parameter(declared, undefined)
   }
@@ -121,8 +121,10 @@ export class Operation {
     for (const [name, content] of body?.entries('content') ?? []) {
       const essence = parseMediaType(name.split(';')[0] as string)?.essence
       if (!essence) throw content.error('is not a media type')
-      if (!isJsonType(essence)) this.#unchecked.push(`${essence} body of ${this.name}`)
-      const validate = includesJson(essence) ? await this.#compileSchema(content) : undefined
+      // An uploaded file can be JSON, but its schema describes bytes.
+      const isFile = memberAt(content.value, ['schema', 'format']) === 'binary'
+      if (isFile || !isJson(essence)) this.#unchecked.push(`${essence} body of ${this.name}`)
+      const validate = !isFile && includesJson(essence) ? await this.#compileSchema(content) : undefined
       schemas.set(essence, [...(schemas.get(essence) ?? []), validate])
     }
     const contents = new Map(schemas.entries().map(([essence, list]) => [essence, { validate: anyOf(list) }]))

@@ -5,9 +5,8 @@ import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
-import { isJsonType } from '../../kit/editing/json-type.ts'
 import { compileField, parseJsonDocument, unusableDocument } from '../../kit/validation/compilation.ts'
-import { type MediaType, parseMediaType, rangesOf } from '../../kit/validation/media-type.ts'
+import { isJson, type MediaType, parseMediaType, rangesOf } from '../../kit/validation/media-type.ts'
 import { isCheckable, Parameter, subjectOf } from '../../kit/validation/parameter.ts'
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
 import { type BodyRules, checkBody } from '../../kit/validation/request-body.ts'
@@ -30,7 +29,7 @@ export async function compile(config: ValidatorConfig, memory?: ParseMemory): Pr
   const ofBody = await compileField('body_schema', async () => {
     if (config.body_schema === null) return []
     await bodyRulesOf(config, memory)
-    const others = allowedTypesOf(config).filter(({ essence }) => !isJsonType(essence))
+    const others = allowedTypesOf(config).filter(({ essence }) => !isJson(essence))
     return others.map(({ essence }) => `${essence} body`)
   })
   const ofParameters = await compileField('parameter_schema', async () => {

@@ -337,12 +337,22 @@ describe('oas-validation', () => {
     })
 
     it('checks +json, and JSON within a range', async () => {
-      for (const range of ['application/merge-patch+json', 'application/*', '*/*']) {
+      for (const range of ['application/merge-patch+json', 'application/*+json', 'application/*', '*/*']) {
         await use(documentOf({ '/': { post: { requestBody: bodyOf(payment, range) } } }))
         expect(await post('{}', ['Content-Type', 'application/merge-patch+json']), range).match(
           /^400 body must have/,
         )
       }
+    })
+
+    it('checks text/json, but not a file that happens to be JSON', async () => {
+      const content = {
+        'text/json': { schema: payment },
+        '*/*': { schema: { type: 'string', format: 'binary' } },
+      }
+      await use(documentOf({ '/': { post: { requestBody: { content } } } }))
+      expect(await post('{}', ['Content-Type', 'text/json'])).match(/^400 body must have/)
+      expect(await post('{}')).equal('valid')
     })
 
     it('streams an upload that no JSON schema applies to', async () => {
