@@ -107,12 +107,12 @@ export function isCheckable(
   return !hasOwnSyntax && objectSchemasIn(schema, document).length === 0
 }
 
-/** Returns the parts of a parameter's schema that describe an object. */
+/** Returns the parts of a parameter's schema that describe an object, which may be a list item. */
 export function objectSchemasIn(schema: Json | undefined, document: Json): JsonObject[] {
   const parts = new Set([schema].filter(isObject))
-  for (const { $ref, allOf, anyOf, oneOf } of parts) {
+  for (const { $ref, allOf, anyOf, oneOf, items } of parts) {
     const target = typeof $ref === 'string' && $ref.startsWith('#') && resolveReference(document, $ref, '#')
-    for (const part of [target, allOf, anyOf, oneOf].flat().filter(isObject)) parts.add(part)
+    for (const part of [target, allOf, anyOf, oneOf, items].flat().filter(isObject)) parts.add(part)
   }
   return [...parts].filter(({ type, properties }) => (type ? [type].flat().includes('object') : properties))
 }

@@ -37,8 +37,11 @@ interface DeclaredParameter extends ParameterDefinition {
   readonly node: DocumentNode
 }
 
-/** OpenAPI ignores parameters with these names: https://spec.openapis.org/oas/v3.1.1#fixed-fields-9 */
-const reservedHeaders = ['accept', 'content-type', 'authorization']
+/**
+ * OpenAPI ignores parameters with the first three names: https://spec.openapis.org/oas/v3.1.1#fixed-fields-9
+ * The others end at the gateway, so plugins never see them.
+ */
+const reservedHeaders = ['accept', 'content-type', 'authorization', ...connectionHeaders]
 
 export class Operation {
   readonly method: string

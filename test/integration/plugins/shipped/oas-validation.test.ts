@@ -194,6 +194,13 @@ describe('oas-validation', () => {
       expect(await send('/?a=')).equal('valid')
     })
 
+    it('skips a list of objects and a hop-by-hop header, which no request could satisfy', async () => {
+      await declare({ schema: { type: 'array', items: { type: 'object' } } })
+      expect(await send('/?a=%7B%7D')).equal('valid')
+      await declare({ in: 'header', name: 'Connection', required: true })
+      expect(await send('/', ['Connection', 'close'])).equal('valid')
+    })
+
     it('checks a JSON value', async () => {
       await declare({ content: { 'application/json': { schema: payment } } })
       expect(await send(`/?a=${encodeURIComponent('{"amount":1}')}`)).equal('valid')
