@@ -27,7 +27,8 @@ export async function readDocument(
   const text = isEncoded
     ? decodeParameter(source.includes('%20') ? source.replaceAll('+', '%2B') : source)
     : source
-  const json = text.trimStart().startsWith('{') ? text : await convertYaml(text, memory)
+  // YAML in flow style starts with a brace too, but its first key has no double quotes.
+  const json = /^\s*\{(?!\s*['\w])/.test(text) ? text : await convertYaml(text, memory)
   const document = parseJsonDocument(json, memory)
   if (!isObject(document))
     throw unusableDocument('expected the text of an OpenAPI document, not its file name or URL')

@@ -13,18 +13,27 @@ const expandedLengthMax = 2 * 2 ** 20
 parentPort?.postMessage(convert(workerData))
 
 function convert(text: string): YamlResult {
-  const { Lexer, LineCounter, parseDocument } = loadYaml()
+  const { Lexer, LineCounter, parseAllDocuments } = loadYaml()
   if (Iterator.from(new Lexer().lex(text)).some((_, index) => index === tokensMax))
     return { error: 'the YAML has too many values; convert it to JSON' }
   const lineCounter = new LineCounter()
-  const document = parseDocument(text, { merge: true, prettyErrors: false, logLevel: 'error', lineCounter })
-  const [error] = document.errors
+  const documents = parseAllDocuments(text, {
+    merge: true,
+    prettyErrors: false,
+    logLevel: 'error',
+    lineCounter,
+  })
+  const [error] = documents.flatMap(({ errors }) => errors)
   if (error) {
     const { line, col } = lineCounter.linePos(error.pos[0])
     return { error: `invalid YAML at line ${line} column ${col}: ${error.message}` }
   }
   try {
-    return { json: stringify(document.toJS({ maxAliasCount: 10_000 })) }
+    // A final `---` starts an empty document.
+    const [value = null, ...others] = documents.flatMap((one) => one.toJS({ maxAliasCount: 10_000 }) ?? [])
+    if (others.length > 0)
+      return { error: 'the YAML has several documents or is a list; expected one OpenAPI document' }
+    return { json: stringify(value) }
   } catch (error) {
     return { error: `the YAML cannot be converted to JSON: ${(error as Error).message.split('\n')[0]}` }
   }

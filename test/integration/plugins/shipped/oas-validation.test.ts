@@ -469,6 +469,7 @@ describe('oas-validation', () => {
       'YAML with a byte order mark and CRLF @slow': `\ufeff${yaml.replaceAll('\n', '\r\n')}`,
       'form-encoded YAML @slow': new URLSearchParams({ a: yaml }).toString().slice(2),
       'YAML with anchors': anchored,
+      'YAML in flow style, with a final separator @slow': `${stringify(payments, { collectionStyle: 'flow' })}---\n`,
     }
     for (const [name, text] of Object.entries(saved))
       it(`reads ${name}`, async () => {
@@ -495,6 +496,7 @@ describe('oas-validation', () => {
       'too much JSON': [{ ...payments, x: 'x'.repeat(2 ** 21) }, 'larger than 2 MiB'],
       'too much YAML': [`${yaml}#${'x'.repeat(2 ** 19)}`, 'larger than 512 KiB'],
       'a file name @slow': ['openapi.yaml', 'not its file name'],
+      'several YAML documents @slow': [`${yaml}---\n${yaml}`, 'several documents'],
       'tabs in YAML @slow': ['openapi: 3.0.0\npaths:\n\t/: {}', 'invalid YAML at line 3'],
       'multiplying aliases @slow': [['a0: &a0 1', ...bomb].join('\n'), 'cannot be converted'],
       'a circular alias @slow': ['a: &a [*a]', 'cannot be converted'],
