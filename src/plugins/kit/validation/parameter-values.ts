@@ -55,14 +55,12 @@ export class ParameterValues {
     const { credential, incoming } = this.#request
     if (!credential) return false
     if (location === 'query') return this.#sentQuery.has(name)
-    if (location === 'cookie') return cookieValues(incoming.headers.all('cookie'), name).length > 0
     // The client itself can have the gateway remove a header, by listing it in `Connection`.
-    const hopByHop = incoming.headers
-      .all('connection')
-      .join()
-      .toLowerCase()
-      .split(/\s*,\s*/)
-    return location === 'header' && incoming.headers.has(name) && !hopByHop.includes(name.toLowerCase())
+    const header = location === 'cookie' ? 'cookie' : name.toLowerCase()
+    const hopByHop = incoming.headers.all('connection').join().split(',')
+    if (hopByHop.some((one) => one.trim().toLowerCase() === header)) return false
+    if (location === 'cookie') return cookieValues(incoming.headers.all('cookie'), name).length > 0
+    return location === 'header' && incoming.headers.has(name)
   }
 
   /** Returns the names that the client has sent and that the service would receive. */

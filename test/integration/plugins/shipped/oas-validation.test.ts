@@ -436,8 +436,13 @@ describe('oas-validation', () => {
         expect(await send('/unknown')).match(/^401/)
         expect(await send('/', ['apikey', 'k', 'X-Tenant', '1'])).equal('valid')
         expect(await send('/?apikey=k', ['X-Tenant', '1'])).equal('400 header apikey is required')
-        expect(await send('/', ['apikey', 'k', 'X-Tenant', '1', 'Connection', 'close, x-tenant'])).equal(
-          '400 header X-Tenant is required',
+        for (const names of ['close, x-tenant', 'close, x-tenant\xa0'])
+          expect(await send('/', ['apikey', 'k', 'X-Tenant', '1', 'Connection', names])).equal(
+            '400 header X-Tenant is required',
+          )
+        await use(documentOf({ '/': { get: { parameters: [{ ...required('a'), in: 'cookie' }] } } }))
+        expect(await send('/', ['apikey', 'k', 'Cookie', 'a=1', 'Connection', 'close, cookie'])).equal(
+          '400 cookie a is required',
         )
       })
     })
