@@ -22,10 +22,15 @@ export class CompileErrors {
       .then((findings) => {
         const error = findings.find(({ isError }) => isError)
         if (!error) return
-        this.#reasons.set(digest, `${error.field}: ${error.message}`)
+        this.#reasons.set(digest, `${error.field}: ${withoutQuotations(error.message)}`)
         onFound()
       })
       .catch(() => this.#reasons.delete(digest))
     return undefined
   }
+}
+
+/** Read-only tokens can see problems, but not the references, patterns and YAML that errors quote. */
+function withoutQuotations(message: string): string {
+  return message.replace(/(?<=\$ref |: )["`].*["`]/s, '"…"')
 }

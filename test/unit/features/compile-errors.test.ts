@@ -1,0 +1,17 @@
+import { expect } from 'chai'
+import { CompileErrors } from '../../../src/features/problems/compile-errors.ts'
+import { oasValidation } from '../../../src/plugins/shipped/oas-validation/oas-validation.ts'
+
+describe('CompileErrors', () => {
+  it('reports the location of an error without quoting the document @slow', async () => {
+    const errors = new CompileErrors()
+    for (const schema of [{ $ref: 'https://ann:secret@a.test/' }, { pattern: '(secret' }]) {
+      const get = { parameters: [{ in: 'query', name: 'a', schema }] }
+      const stored = { api_spec: JSON.stringify({ openapi: '3.1.0', paths: { '/': { get } } }) }
+      await new Promise<void>((resolve) => errors.find(oasValidation, stored, resolve))
+      expect(errors.find(oasValidation, stored, () => {}))
+        .contain('api_spec: #/paths/~1/get/parameters/0/schema')
+        .not.contain('secret')
+    }
+  })
+})
