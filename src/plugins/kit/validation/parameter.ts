@@ -23,6 +23,7 @@ export interface ParameterSchema {
   readonly isJson?: boolean
 }
 
+const comma = /,/
 const delimiters: Readonly<Record<string, RegExp>> = { spaceDelimited: /%20|\+/, pipeDelimited: /\||%7C/i }
 /** An exponent must follow a single digit, because `parseInt` reads `5000e-3` as 5000. */
 const numberPattern = /^-?(?:\d+(?:\.\d+)?|[1-9](?:\.\d+)?e[+-]?\d+)$/i
@@ -60,11 +61,18 @@ export class Parameter {
     if (isJson && texts.length > 1) return this.#violation(notRepeated)
     if (isJson) return checkJson(this.#subject, validate, texts[0] as string, validation)
     const check = (reading: Json) => checkValue(this.#subject, validate, reading, validation.steps)
-    const lists = () => this.#listsOf(values)
+    const lists = () => this.#spellingsOf(values).flatMap((one) => this.#listsOf(one))
     if (!this.#hasType) return firstOf(texts.flatMap(scalarsOf), check) ?? bestOf(lists(), check)
     if (texts.length === 1) return bestOf(chain(scalarsOf(texts[0] as string), lists), check)
     const violation = bestOf(lists(), check)
     return violation && isWrongType(violation) ? this.#violation(notRepeated) : violation
+  }
+
+  /** `URLSearchParams`, Go and Python encode every comma, so `%2C` can be the delimiter. */
+  #spellingsOf(values: readonly string[]): (readonly string[])[] {
+    const text = values.join('&')
+    const mayBeEncoded = this.#delimiter === comma && !text.includes(',') && /%2c/i.test(text)
+    return mayBeEncoded ? [values, values.map((value) => value.replace(/%2c/gi, ','))] : [values]
   }
 
   #listsOf(values: readonly string[]): Json[] {
@@ -118,10 +126,10 @@ export function objectSchemasIn(schema: Json | undefined, document: Json): JsonO
 }
 
 function delimiterOf({ in: location, style, explode }: ParameterDefinition): RegExp | undefined {
-  if (location === 'path') return /,/
+  if (location === 'path') return comma
   if (location === 'header') return /[ \t]*,[ \t]*/
   const isExploded = explode ?? (style ?? 'form') === 'form'
-  return isExploded ? undefined : (delimiters[String(style)] ?? /,/)
+  return isExploded ? undefined : (delimiters[String(style)] ?? comma)
 }
 
 function scalarsOf(text: string): Json[] {

@@ -186,6 +186,12 @@ describe('oas-validation', () => {
       expect(await send('/?a=x,y,z')).match(/^400 query parameter a \/0 /)
     })
 
+    it('accepts a list whose commas are all encoded', async () => {
+      await declare({ explode: false, schema: { type: 'array', items: integer } })
+      expect(await send(`/?${new URLSearchParams({ a: '1,2' })}`)).equal('valid')
+      for (const value of ['1%2Cx', '1%2C2,3']) expect(await send(`/?a=${value}`), value).match(/^400/)
+    })
+
     it('rejects bytes that are not UTF-8, and an empty value unless it is allowed', async () => {
       await declare({ schema: { type: 'string', minLength: 1 } })
       expect(await send('/?a=%ff')).equal('400 query parameter a must be valid UTF-8')
@@ -227,6 +233,8 @@ describe('oas-validation', () => {
         )
         const item = fc.string({ unit: fc.constantFrom(...'a1ä,+%&/='), minLength: 1, maxLength: 3 })
         const property = fc.asyncProperty(fc.array(item, { minLength: 1, maxLength: 4 }), async (items) => {
+          // A single item with a comma can also be read as a list.
+          fc.pre(items.length > 1 || !items.join().includes(','))
           const isValid = items.length <= 3 && items.every(({ length }) => length <= 2)
           expect((await send(...write(items))) === 'valid').equal(isValid)
         })
