@@ -31,8 +31,10 @@ export function readApi(document: JsonObject, config: OasConfig): Api {
       if (!node) continue
       const operation = new Operation(method.toUpperCase(), template, [item, node], context)
       operations.push(operation)
-      for (const base of basePathsOf(config, [node, item, root]))
+      for (const base of basePathsOf(config, [node, item, root])) {
         paths.add(operation.method, base + template, operation)
+        if (base && template === '/') paths.add(operation.method, base, operation)
+      }
     }
   }
   if (operations.length === 0)

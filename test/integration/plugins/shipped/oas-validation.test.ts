@@ -106,6 +106,15 @@ describe('oas-validation', () => {
       expect(await send('/a')).equal('400 path parameter id must be an integer')
     })
 
+    it('matches a bare base path to the root (pb33f/libopenapi-validator#265)', async () => {
+      await use(payments, { include_base_path: true, custom_base_path: '/v1' })
+      expect([await send('/v1'), await send('/v1/'), await send('/')]).deep.equal([
+        'valid',
+        'valid',
+        noOperation,
+      ])
+    })
+
     it("matches the rest after strip_path, or the client's path below a base path", async () => {
       const url = `${plugin.upstream.url}/internal`
       const variables = { version: { default: 'v1', enum: ['v1', 'v2'] } }
