@@ -61,26 +61,33 @@ export class Parameter {
     if (isJson && texts.length > 1) return this.#violation(notRepeated)
     if (isJson) return checkJson(this.#subject, validate, texts[0] as string, validation)
     const check = (reading: Json) => checkValue(this.#subject, validate, reading, validation.steps)
-    const lists = () => this.#spellingsOf(values).flatMap((one) => this.#listsOf(one))
-    if (!this.#hasType) return firstOf(texts.flatMap(scalarsOf), check) ?? bestOf(lists(), check)
-    if (texts.length === 1) return bestOf(chain(scalarsOf(texts[0] as string), lists), check)
-    const violation = bestOf(lists(), check)
-    return violation && isWrongType(violation) ? this.#violation(notRepeated) : violation
+    const scalars = texts.flatMap(scalarsOf)
+    if (!this.#hasType) return scalars.values().map(check).find(Boolean) ?? this.#checkList(values, check)
+    if (texts.length > 1) {
+      const violation = this.#checkList(values, check)
+      return violation && isWrongType(violation) ? this.#violation(notRepeated) : violation
+    }
+    const asScalar = scalars.map(check).reduce(closerOf)
+    return asScalar && closerOf(asScalar, this.#checkList(values, check))
   }
 
-  /** `URLSearchParams`, Go and Python encode every comma, so `%2C` can be the delimiter. */
-  #spellingsOf(values: readonly string[]): (readonly string[])[] {
+  /**
+   * `URLSearchParams`, Go and Python encode every comma. So `%2C` is the delimiter if the item that contains
+   * it cannot be meant, as with `1%2C2` in a list of integers.
+   */
+  #checkList(values: readonly string[], check: Check): Violation | undefined {
+    const violation = checkItems(this.#itemsOf(values), check)
     const text = values.join('&')
-    const mayBeEncoded = this.#delimiter === comma && !text.includes(',') && /%2c/i.test(text)
-    return mayBeEncoded ? [values, values.map((value) => value.replace(/%2c/gi, ','))] : [values]
+    const isEncoded = this.#delimiter === comma && !text.includes(',') && /%2c/i.test(text)
+    if (!isEncoded || (violation?.keyword !== 'type' && violation?.keyword !== 'enum')) return violation
+    return checkItems(this.#itemsOf(values.map((value) => value.replace(/%2c/gi, ','))), check)
   }
 
-  #listsOf(values: readonly string[]): Json[] {
+  #itemsOf(values: readonly string[]): string[] {
     const delimiter = this.#delimiter
     const split = (value: string) => (!delimiter ? [value] : value === '' ? [] : value.split(delimiter))
     // Delimiters are ASCII, so the items of a valid value are valid too.
-    const items = this.#decode(values.flatMap(split)) as string[]
-    return [items, items.map(typedValueOf)]
+    return this.#decode(values.flatMap(split)) as string[]
   }
 
   #decode(values: readonly string[]): string[] | undefined {
@@ -142,29 +149,22 @@ function typedValueOf(text: string): Json {
   return numberPattern.test(text) && Number.isFinite(Number(text)) ? Number(text) : text
 }
 
-function* chain(first: readonly Json[], rest: () => readonly Json[]): Iterable<Json> {
-  yield* first
-  yield* rest()
-}
-
 type Check = (reading: Json) => Violation | undefined
 
-function firstOf(readings: readonly Json[], check: Check): Violation | undefined {
-  return readings.values().map(check).find(Boolean)
+function checkItems(items: readonly string[], check: Check): Violation | undefined {
+  const [asStrings, asTyped] = [check(items), check(items.map(typedValueOf))]
+  // A schema that accepts objects as items names no type for them, so both readings must pass.
+  const isUntyped = !asStrings !== !asTyped && !check(items.map((_, index) => ({ index })))
+  return isUntyped ? (asStrings ?? asTyped) : closerOf(asStrings, asTyped)
 }
 
-/** Returns undefined if a reading is valid. Otherwise it prefers the violation of one with the right type. */
-function bestOf(readings: Iterable<Json>, check: Check): Violation | undefined {
-  let best: Violation | undefined
-  for (const reading of readings) {
-    const violation = check(reading)
-    if (!violation || violation.isTooComplex) return violation
-    if (!best || rankOf(violation) > rankOf(best)) best = violation
-  }
-  return best
+/** Returns undefined if either reading is valid. Otherwise it prefers the one that has the right type. */
+function closerOf(first: Violation | undefined, second: Violation | undefined): Violation | undefined {
+  return first && second && (rankOf(second) > rankOf(first) ? second : first)
 }
 
 function rankOf(violation: Violation): number {
+  if (violation.isTooComplex) return 3
   return isWrongType(violation) ? 0 : violation.keyword === 'type' ? 1 : 2
 }
 

@@ -20,7 +20,7 @@ export async function readDocument(
   mayBeEncoded: boolean,
   memory: ParseMemory,
 ): Promise<JsonObject> {
-  const isEncoded = !/["\n]/.test(source.trim()) && /%[\da-f]{2}/i.test(source)
+  const isEncoded = !/["\r\n]/.test(source.trim()) && /%[\da-f]{2}/i.test(source)
   if (isEncoded && !mayBeEncoded)
     throw unusableDocument('the text is URL-encoded; set api_spec_encoded to true')
   // `encodeURI` leaves `+` as it is, while a form encodes spaces with it.
@@ -36,7 +36,7 @@ export async function readDocument(
     throw unusableDocument(
       'Swagger 2.0 is not supported; convert it to OpenAPI 3, such as with swagger2openapi',
     )
-  if (!/^3(?:\.[01](?:\..*)?)?$/.test(String(document.openapi)))
+  if (!/^3(?:\.[01](?:\..*)?)?$/.test(JSON.stringify(document.openapi ?? '').replaceAll('"', '')))
     throw unusableDocument('the member "openapi" must be 3.0.x or 3.1.x')
   return document
 }

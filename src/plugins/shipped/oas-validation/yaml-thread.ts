@@ -10,7 +10,7 @@ const tokensMax = 200_000
 /** Aliases can multiply a document. This is the size limit for JSON. */
 const expandedLengthMax = 2 * 2 ** 20
 
-parentPort?.postMessage(convert(workerData))
+parentPort?.postMessage(convert(workerData.replace(/\r\n?/g, '\n')))
 
 function convert(text: string): YamlResult {
   const { Lexer, LineCounter, parseAllDocuments } = loadYaml()

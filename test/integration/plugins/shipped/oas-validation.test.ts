@@ -162,6 +162,17 @@ describe('oas-validation', () => {
         expect(await send(`/?${query}`), query).match(/^400/)
     })
 
+    it('applies an item schema that names no type', async () => {
+      await declare({ schema: { type: 'array', uniqueItems: true, items: { maxLength: 2, minimum: 5 } } })
+      expect(await send('/?a=ab&a=55')).equal('valid')
+      for (const query of ['a=555', 'a=5&a=4']) expect(await send(`/?${query}`), query).match(/^400/)
+    })
+
+    it('keeps an encoded comma inside a string item', async () => {
+      await declare({ explode: false, schema: { type: 'array', items: { type: 'string', maxLength: 2 } } })
+      expect(await send('/?a=ab%2Ccd')).equal('400 query parameter a /0 must have at most 2 characters')
+    })
+
     it('rejects a repeated value unless it is a list, however its name is written', async () => {
       await declare({ schema: integer })
       expect(await send('/?a=1&%61=2')).equal('400 query parameter a must not be repeated')
@@ -489,6 +500,7 @@ describe('oas-validation', () => {
       'JSON with a byte order mark and CRLF': `\ufeff${json.replaceAll('\n', '\r\n')}`,
       'URL-encoded JSON': encodeURIComponent(json),
       'YAML with a byte order mark and CRLF @slow': `\ufeff${yaml.replaceAll('\n', '\r\n')}`,
+      'YAML with CR alone @slow': yaml.replaceAll('\n', '\r'),
       'form-encoded YAML @slow': new URLSearchParams({ a: yaml }).toString().slice(2),
       'YAML with anchors': anchored,
       'YAML in flow style, with a final separator @slow': `${stringify(payments, { collectionStyle: 'flow' })}---\n`,
@@ -513,6 +525,7 @@ describe('oas-validation', () => {
     const unusable: Record<string, [Json, string]> = {
       'Swagger 2.0': [{ swagger: '2.0' }, 'convert it to OpenAPI 3'],
       'another version': [{ ...payments, openapi: '3.2.0' }, 'must be 3.0.x or 3.1.x'],
+      'an object as the version': [{ openapi: { toString: 1 } }, 'must be 3.0.x or 3.1.x'],
       'a trailing comma': ['{\n"openapi": "3.0.0",\n}', 'invalid JSON at line 3 column 1'],
       'no operation': [documentOf({}), 'no operations'],
       'too much JSON': [{ ...payments, x: 'x'.repeat(2 ** 21) }, 'larger than 2 MiB'],
