@@ -127,6 +127,8 @@ function readRoot(
 }
 
 const holdsSettings = 'contains node settings, not services and routes'
+const useDocument =
+  'create routes from it with "deck file openapi2kong", or put it in api_spec of the oas-validation plugin'
 const settingNames =
   /_listen(_ssl)?$|^(nginx|postgres|database|cassandra|cluster|workers|working_dir|custom_plugins)$/
 
@@ -138,6 +140,10 @@ function otherPurpose(root: Json, kinds: readonly string[]): string | undefined 
   if (root === null) return 'is empty'
   if (!isObject(root)) return 'must have top-level keys, such as "services:"'
   const names = Object.keys(root)
+  // Swagger's `parameters` is also a key of Kong's files, so these two checks come first.
+  if (names.includes('openapi')) return `is an OpenAPI document, not a gateway configuration: ${useDocument}`
+  if (names.includes('swagger'))
+    return `is a Swagger document, not a gateway configuration: convert it to OpenAPI 3, and then ${useDocument}`
   if (names.some((name) => name in headerFields || kinds.includes(name))) return undefined
   if (names.includes('apiVersion')) return 'contains Kubernetes manifests, not services and routes'
   if (names.some((name) => settingNames.test(name))) return holdsSettings

@@ -557,6 +557,8 @@ services: [{host: h, enabled: false, routes: [{paths: [/data, /rows]}]}]`
       ['- a', 'kong.yml must have top-level keys, such as "services:"'],
       ['nginx: |\n  x', /^kong\.yml contains node settings, not services and routes \/ .*troop check/],
       ['apiVersion: v1\nkind: Pod', 'kong.yml contains Kubernetes manifests, not services and routes'],
+      ['openapi: 3.1.0\npaths: {}', /^kong\.yml is an OpenAPI document, .*openapi2kong.*oas-validation/],
+      ['{"swagger": "2.0", "parameters": {}}', /^kong\.yml is a Swagger document, .*convert it to OpenAPI 3/],
       [
         '{"id": 1, "data": {}}',
         'kong.yml has id, data at the top level, but no services, routes or other entities',
