@@ -96,7 +96,10 @@ function stepOf(
         text: `passes${reason ? `${reason.startsWith('as ') ? '' : ','} ${reason}` : ''}${forGroup}`,
       }
     case 'unknown':
-      return { name, text: `runs, its answer is not known beforehand${forGroup}` }
+      return {
+        name,
+        text: `runs, its answer is not known beforehand${reason ? `: ${reason}` : ''}${forGroup}`,
+      }
     case 'skipped':
       return { name, text: 'not reached', isReached: false }
     default: {

@@ -139,6 +139,11 @@ Came close
     expect(lines[3]).to.equal('  badge    runs, its answer is not known beforehand')
   })
 
+  it('says why a plugin cannot tell its answer', () => {
+    const plugins = [{ ...plugin('badge', 'unknown'), reason: 'it needs the body' }]
+    expect(shown({ ...served, plugins })).to.include('not known beforehand: it needs the body\n')
+  })
+
   it('has the same lines on a terminal, with colours and wrapped sentences', () => {
     const terminal = { isTTY: true, columns: 50, getColorDepth: () => 4, hasColors: () => true }
     const coloured = shown(served, terminal)
