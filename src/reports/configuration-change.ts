@@ -48,6 +48,8 @@ const reportedField = z.object({
   old: anyJson,
   new: anyJson,
   changed: z.array(text).exactOptional().describe('for a masked `name:value` list, the names that differ'),
+  old_bytes: z.int().exactOptional().describe('the size of an OpenAPI document or schema, which is masked'),
+  new_bytes: z.int().exactOptional().describe('the new size of that document'),
 })
 export type ReportedField = z.infer<typeof reportedField>
 

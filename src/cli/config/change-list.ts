@@ -6,6 +6,7 @@ import type {
   ReportedChange,
   ReportedField,
 } from '../../reports/configuration-change.ts'
+import { formatSize } from '../../reports/schema-documents.ts'
 import { describeStreamConditions } from '../../reports/stream-conditions.ts'
 import type { Paint } from '../printer.ts'
 import { pairLines } from '../table.ts'
@@ -63,7 +64,8 @@ function updatedPairs({ label, fields }: ReportedChange): [string, string][] {
 }
 
 /** Adds the names of headers whose masked values look the same before and after. */
-function describeField({ old, new: next, changed = [] }: ReportedField): string {
+function describeField({ old, new: next, changed = [], old_bytes, new_bytes }: ReportedField): string {
+  if (old_bytes || new_bytes) return `changes, ${showSize(old_bytes)} -> ${showSize(new_bytes)}`
   const shown = difference(old, next)
   const names = changed.filter((name) => !shown.includes(` ${name}:`)).join(', ')
   if (names === '') return shown
@@ -81,6 +83,10 @@ function difference(old: Json, next: Json): string {
 
 function isTexts(value: Json): value is readonly string[] {
   return Array.isArray(value) && value.every((element) => typeof element === 'string')
+}
+
+function showSize(bytes: number | undefined): string {
+  return bytes === undefined ? 'none' : formatSize(bytes)
 }
 
 function show(value: Json): string {

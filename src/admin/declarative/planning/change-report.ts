@@ -8,6 +8,7 @@ import type { Entity, Field } from '../../../model/schema.ts'
 import { maskField, maskRow } from '../../../model/secrets/masked-row.ts'
 import { mask, maskWithNames } from '../../../model/tables/masks.ts'
 import type { ReportedChange, ReportedField } from '../../../reports/configuration-change.ts'
+import { documentBytes, holdsDocument } from '../../../reports/schema-documents.ts'
 import { withoutRandomValues } from '../entry.ts'
 import type { FileSecrets } from '../reading/file-secrets.ts'
 import { fieldsOf, isSameValue, withoutDefaults } from './comparison.ts'
@@ -42,6 +43,7 @@ export function reportChange(
   const shown = isPlain ? real : reportRows(masked, entity, nameOf)
   const fields = Object.entries(real.fields).map(([realPath, field]) => {
     const path = pathIn(after, pathIn(before, realPath))
+    if (holdsDocument(realPath) && isPlainText(field)) return [path, sized(field)] as const
     const isFilled = files?.isFilled(change.entry, realPath, field.new) && !entity.fields[realPath]?.reference
     const values = (isFilled ? undefined : shown.fields[path]) ?? hidden(field)
     const changed = isPairList(after, path) || isPairList(before, path) ? changedNames(field) : []
@@ -82,6 +84,19 @@ function reportRows(change: Change, entity: Entity, nameOf: Plan['nameOf']): Rep
 /** A new value keeps its form, from which commands build the summary of a new entity. */
 function hidden({ old, new: next }: ReportedField): ReportedField {
   return old === null ? { old, new: maskWithNames(next) } : { old: mask, new: next === null ? null : mask }
+}
+
+/** False for a sealed value, whose size is unknown, and for a custom plugin's field of another type. */
+function isPlainText({ old, new: next }: ReportedField): boolean {
+  return [old, next].every((value) => value === null || (typeof value === 'string' && value !== mask))
+}
+
+function sized(field: ReportedField): ReportedField {
+  return {
+    ...hidden(field),
+    ...(typeof field.old === 'string' && { old_bytes: documentBytes(field.old) }),
+    ...(typeof field.new === 'string' && { new_bytes: documentBytes(field.new) }),
+  }
 }
 
 /** Returns true if the field holds masked `name:value` pairs, such as request-transformer's headers. */

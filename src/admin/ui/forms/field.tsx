@@ -1,11 +1,13 @@
 // One field of a form: the control that fits its schema, its help text, and its error.
 import { useId, useState } from 'preact/hooks'
 import type { Json } from '../../../base/json.ts'
+import { holdsDocument } from '../../../reports/schema-documents.ts'
 import { services } from '../kinds.ts'
 import { DiffLines } from '../parts/diff.tsx'
 import { capitalized } from '../words/numbers.ts'
 import { Boxes } from './boxes.tsx'
 import type { ControlProps, FieldProps } from './control-props.ts'
+import { DocumentChooser } from './document-chooser.tsx'
 import type { Draft } from './draft.ts'
 import { formatValue, type Notation, notationOf, withLineEndsOf } from './field-text.ts'
 import { type FormField, isRequired } from './form-field.ts'
@@ -50,6 +52,7 @@ export function Field({ draft, field, isInner, repeatsHelp }: RowProps) {
         ) : (
           <Control draft={draft} field={field} common={common} />
         )}
+        {holdsDocument(field.path) && <DocumentChooser draft={draft} field={field} />}
         <p class={error ? 'note fail' : 'note'} id={`${id}-note`}>
           {error ? (
             <FieldError draft={draft} field={field} error={error} />

@@ -1,5 +1,6 @@
 // The fields of a form, from the schema documents of the Admin API.
 import { isObject, type Json, type Row } from '../../../base/json.ts'
+import { holdsDocument } from '../../../reports/schema-documents.ts'
 
 export interface FieldSchema {
   readonly type: string
@@ -76,7 +77,8 @@ function hasCode({ path }: FormField, plugin = ''): boolean {
  */
 function hasLines({ path }: FormField, isOfCertificate: boolean): boolean {
   const paths = ['cert', 'cert_alt', 'key_alt', 'rsa_public_key', 'jwk', 'config.body', 'expression']
-  return path === 'key' ? isOfCertificate : paths.includes(path) || path.startsWith('pem.')
+  if (path === 'key') return isOfCertificate
+  return paths.includes(path) || holdsDocument(path) || path.startsWith('pem.')
 }
 
 function flatten(path: string, field: FieldSchema, help?: string): FormField[] {

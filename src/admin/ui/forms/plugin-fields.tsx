@@ -12,7 +12,7 @@ import { type RowList, read } from '../state/admin-client.ts'
 import { href } from '../state/page-location.ts'
 import { readOwnPlugins, readPluginsFor } from '../state/related-rows.ts'
 import { canWrite } from '../state/rights.ts'
-import { isSame } from '../words/differences.ts'
+import { documentSize, isSame } from '../words/differences.ts'
 import { Draft } from './draft.ts'
 import type { Editor } from './editor.ts'
 import { Fields } from './fields.tsx'
@@ -65,7 +65,9 @@ async function summaryOf(row: Row): Promise<string> {
   const settings = fields.flatMap(({ path, default: usual, encrypted, auto }) => {
     const value = valueAt(row, path)
     const isShown = /^config\.\w+$/.test(path) && !encrypted && !auto && !isSame(value, usual)
-    const texts = [value].flat().filter((one) => typeof one !== 'object' && !String(one).includes('@'))
+    const texts = [documentSize(path, value) ?? value]
+      .flat()
+      .filter((one) => typeof one !== 'object' && !String(one).includes('@'))
     return isShown && texts.length > 0
       ? `${path.slice('config.'.length).replaceAll('_', ' ')} ${texts.join(', ')}`
       : []

@@ -1,6 +1,7 @@
 // What differs between two rows, field by field.
 import { isObject, type Json, type Row } from '../../../base/json.ts'
 import type { ReportedField } from '../../../reports/configuration-change.ts'
+import { documentBytes, formatSize, holdsDocument } from '../../../reports/schema-documents.ts'
 import { referencedKinds } from '../kinds.ts'
 import { nameOf } from '../state/names.ts'
 import { capitalized } from './numbers.ts'
@@ -71,7 +72,11 @@ export function differenceOf(path: string, before: Json = null, after: Json = nu
 }
 
 /** Lists the headers that differ, even if their masked values look equal. */
-export function reportedDifference(path: string, { old, new: next, changed }: ReportedField): Difference {
+export function reportedDifference(path: string, field: ReportedField): Difference {
+  const { old, new: next, changed, old_bytes, new_bytes } = field
+  const sizeLines = (bytes?: number) => (bytes === undefined ? [] : [formatSize(bytes)])
+  if (old_bytes || new_bytes)
+    return { label: labelOf(path), removed: sizeLines(old_bytes), added: sizeLines(new_bytes) }
   if (!changed) return differenceOf(path, old, next)
   const pairs = changed.map((name) => `${name}:${mask}`)
   const pairsIn = (list: Json) => pairs.filter((pair) => !Array.isArray(list) || list.includes(pair))
@@ -111,8 +116,16 @@ export function isSame(one: Json = null, other: Json = null): boolean {
   return textOf(one) === textOf(other)
 }
 
+/** Returns undefined unless the value is a document that this token can read. */
+export function documentSize(path: string, value: Json): string | undefined {
+  const isDocument = holdsDocument(path) && typeof value === 'string' && value !== mask
+  return isDocument ? formatSize(documentBytes(value)) : undefined
+}
+
 function linesOf(path: string, value: Json): readonly string[] {
   if (value === null) return []
+  const size = documentSize(path, value)
+  if (size) return [size]
   if (Array.isArray(value)) return value.map((one) => (typeof one === 'string' ? one : JSON.stringify(one)))
   const kind = referencedKinds[path]
   const isId = typeof value === 'string' && /^[\da-f-]{36}$/.test(value)
