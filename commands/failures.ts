@@ -18,7 +18,8 @@ export class Failures extends AdminCommand {
   static override summary = 'List failed requests on all nodes, or look one up by ID'
   static override description =
     'Lists recent requests with a status of 500 or higher, oldest first. Use --status 4xx to list ' +
-    'requests that the gateway rejected. A lookup by ID finds both kinds.'
+    'requests that the gateway rejected, or --invalid for those that failed validation. A lookup by ID ' +
+    'finds all of them.'
   static override examples = [
     'troop failures',
     'troop failures 5f0c1d9e7a3b44c2a81f000000002a07',
@@ -36,7 +37,7 @@ export class Failures extends AdminCommand {
   override async run(): Promise<void> {
     const { args, flags } = await this.parse(Failures)
     const { id } = args
-    const status = flags.status ?? (id === undefined ? '5xx' : undefined)
+    const status = flags.status ?? (id === undefined && !flags.invalid ? '5xx' : undefined)
     const path = withQuery('/cluster/refusals', { service_errors: true, ...filterQuery(flags), status, id })
     const { body } = await askAdmin(await this.findAdmin(flags), path, { sinceVersion: recordsVersion })
     const { data, unanswered } = body as RefusalList
@@ -47,7 +48,7 @@ export class Failures extends AdminCommand {
     const requests = inOrderOfEnd(data)
     if (flags.json) return this.printJson({ requests, unanswered, errors: [] })
     const { paint } = this.output
-    if (!first) this.output.plain(noneFound(flags.status))
+    if (!first) this.output.plain(noneFound(flags.status, flags.invalid))
     else if (id !== undefined && others.length === 0)
       this.printLines(recordLines(first, paint, widthOf(process.stdout)))
     else this.printLines(failureTable(requests, paint))
@@ -55,7 +56,8 @@ export class Failures extends AdminCommand {
   }
 }
 
-function noneFound(status: string | undefined): string {
+function noneFound(status: string | undefined, onlyInvalid: boolean): string {
+  if (onlyInvalid) return 'Found no request that failed validation.'
   if (status === undefined) return 'Found no failed request. --status 4xx lists refused ones.'
   return `Found no failed or refused request with the status ${status}. troop tail shows all requests, live.`
 }

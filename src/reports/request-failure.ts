@@ -1,7 +1,12 @@
 // Why a request was refused or has failed, in words.
-import { type RequestRecord, serviceError, shed } from './request-record.ts'
+import { notifyOnly, type RequestRecord, serviceError, shed } from './request-record.ts'
 
 export type RequestFailure = Pick<RequestRecord, 'status' | 'plugin' | 'reason' | 'address' | 'crowded_by'>
+
+interface Violation {
+  readonly operation?: string | undefined
+  readonly violation?: string | undefined
+}
 
 /** By reason: what an address did, and what that usually means. */
 const addressFailures: Readonly<Record<string, readonly [deed: string, advice: string]>> = {
@@ -50,9 +55,15 @@ export function causeOf({ status, plugin, reason, address, crowded_by: holder }:
   if (reason === serviceError) return `${address ?? 'the service'} answered with ${status}`
   if (reason === 'status') return `${address ?? 'the service'} answered with ${status}, so it was sent again`
   if (reason === shed) return `Troop shed it${holder ? ` because of the ${holder}` : ''}: ${status}`
+  if (reason === notifyOnly) return `${who} found it invalid, but forwarded it: ${status}`
   const [deed] = addressFailures[reason] ?? []
   if (deed) return `${address ?? 'the service'} ${deed}: ${status}`
   return `${ownFailures[reason] ?? `${who} failed (${reason.replaceAll('-', ' ')})`}: ${status}`
+}
+
+/** Returns a text such as `POST /payments: body /amount must be an integer`, if the request is invalid. */
+export function violationOf({ operation, violation }: Violation): string | undefined {
+  return operation ? `${operation}: ${violation}` : violation
 }
 
 /** Returns a sentence about the likely cause; it is empty if there is nothing to add. */
@@ -60,6 +71,7 @@ export function adviceFor({ reason }: RequestFailure): string {
   if (reason === null || reason in ownFailures) return ''
   if (reason === serviceError) return 'The error came from the service, and Troop passed it on.'
   if (reason === 'status') return 'This is a single attempt. The client received the response to a later one.'
+  if (reason === notifyOnly) return 'The plugin is configured to only report invalid requests.'
   if (reason === shed)
     return 'The worker was at capacity, and that service had the most open requests. It may be slow or hanging.'
   return addressFailures[reason]?.[1] ?? "See the node's log for the error."

@@ -14,16 +14,18 @@ export interface FilteredRequest
   readonly route: Owner
   readonly service: Owner
   readonly consumer: Owner
+  readonly violation?: string | undefined
 }
 
 export function fitsFilter(filter: RequestFilter, request: FilteredRequest): boolean {
-  const { id, client, path, status, slowerThanMs } = filter
+  const { id, client, path, status, slowerThanMs, isInvalid } = filter
   return (
     isAmong(filter.route, request.route) &&
     isAmong(filter.service, request.service) &&
     isAmong(filter.consumer, request.consumer) &&
     (status === undefined || (request.status >= status[0] && request.status <= status[1])) &&
     (slowerThanMs === undefined || (request.duration_ms ?? 0) > slowerThanMs) &&
+    (isInvalid === undefined || isInvalid === (request.violation !== undefined)) &&
     (client === undefined || request.client === client) &&
     (path === undefined || encodedPath(request.path).startsWith(path)) &&
     (id === undefined || (request.id ?? '').startsWith(id))

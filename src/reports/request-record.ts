@@ -12,6 +12,9 @@ export const serviceError = 'service-error'
 /** The reason of a request that was beyond the fair share of its service. */
 export const shed = 'shed'
 
+/** The reason of an invalid request that its validator has forwarded, unless it has failed afterwards. */
+export const notifyOnly = 'notify-only'
+
 /** The status that nginx logs if the client closed the connection before the response. */
 export const clientClosedRequest = 499
 
@@ -55,6 +58,8 @@ export function loggedRequestOf(record: RequestRecord, node?: string) {
     plugin: record.plugin ?? undefined,
     reason: record.reason ?? undefined,
     crowded_by: record.crowded_by,
+    operation: record.operation,
+    violation: record.violation,
     route: nameOf(record.route),
     service: nameOf(record.service),
     api: record.api ?? undefined,

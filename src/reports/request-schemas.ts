@@ -23,8 +23,8 @@ export const requestRecord = z.object({
   status: z.int().describe('the outcome as counted in the metrics; an interrupted response counts as 502'),
   plugin: textOrNull.describe('the plugin that rejected the request or failed'),
   reason: textOrNull.describe(
-    'why an upstream failed, such as `refused`; `service-error`; `shed`; or a gateway error code. Null ' +
-      'if the request was served, or rejected as configured',
+    'why an upstream failed, such as `refused`; `service-error`; `shed`; `notify-only`; or a gateway ' +
+      'error code. Null if the request was served, or rejected as configured',
   ),
   address: textOrNull.describe(
     'host and port of the last attempt; null if the request was never sent upstream',
@@ -33,6 +33,10 @@ export const requestRecord = z.object({
   crowded_by: text
     .exactOptional()
     .describe('with `shed`: the service, API or route with the most open requests'),
+  violation: text.exactOptional().describe('the rule that an invalid request violates'),
+  operation: text
+    .exactOptional()
+    .describe('with `violation`: the OpenAPI operation, such as `POST /payments/{id}`'),
   client: textOrNull,
   attempts: integerOrNull,
   position: integerOrNull.describe('the change number at which the request was matched'),
@@ -63,4 +67,6 @@ export const requestFilter = z.object({
   /** The lowest and the highest status. */
   status: z.tuple([z.int(), z.int()]).readonly().optional(),
   slowerThanMs: z.number().optional(),
+  /** True selects the requests with a `violation`, and false selects the others. */
+  isInvalid: z.boolean().optional(),
 })

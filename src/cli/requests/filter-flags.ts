@@ -13,6 +13,7 @@ export const filterFlags = {
     description: 'filter by path prefix as the client sent it, e.g. /orders',
   }),
   status: Flags.string({ description: 'filter by status, e.g. 502 or 4xx' }),
+  invalid: Flags.boolean({ description: 'only show requests that failed validation, even if forwarded' }),
   'slower-than': Flags.custom<number>({
     helpValue: '<duration>',
     description: 'only show requests that took longer than this, e.g. 500ms or 2s',
@@ -27,6 +28,6 @@ export const filterFlags = {
 
 /** Returns the parameters of the Admin API. */
 export function filterQuery(flags: Interfaces.InferredFlags<typeof filterFlags>) {
-  const { route, service, consumer, node, client, path, status, 'slower-than': slower_than } = flags
-  return { route, service, consumer, node, client, path, status, slower_than }
+  const { route, service, consumer, node, client, path, status, invalid, 'slower-than': slower_than } = flags
+  return { route, service, consumer, node, client, path, status, invalid, slower_than }
 }

@@ -4,7 +4,7 @@
 import { shortNodeName } from '../../base/node-name.ts'
 import { escapeControls } from '../../base/text.ts'
 import type { RefusalList } from '../../reports/cluster-activity.ts'
-import { adviceFor, causeOf } from '../../reports/request-failure.ts'
+import { adviceFor, causeOf, violationOf } from '../../reports/request-failure.ts'
 import { type LoggedRequest, listedMax, loggedRequestOf } from '../../reports/request-record.ts'
 import { tookCell } from '../cells.ts'
 import { localDate, localTime } from '../config/moment.ts'
@@ -15,7 +15,8 @@ import { wrapped } from '../wrap.ts'
 /** `12:00:01.204  gw-2  #812  502  GET shop.test/orders/7  anna  10.0.0.7:80  31 ms  refused  5f0c…` */
 export function tailLine(request: LoggedRequest, paint: Paint): string {
   const { time, node = '', position, user, target, duration_ms, request_id } = request
-  const isError = (request.outcome ?? request.status) >= 400
+  const violation = violationOf(request)
+  const isError = (request.outcome ?? request.status) >= 400 || violation !== undefined
   return [
     timestampOf(time).slice(11),
     nodeCell(node),
@@ -25,7 +26,7 @@ export function tailLine(request: LoggedRequest, paint: Paint): string {
     user ?? unknownCell,
     target ?? unknownCell,
     tookCell(duration_ms),
-    ...(isError ? [whyOf(request), request_id].filter(Boolean) : []),
+    ...(isError ? [whyOf(request), request_id, violation].filter(Boolean) : []),
   ].join('  ')
 }
 
@@ -50,11 +51,16 @@ export function cutNotice(records: RefusalList['data']): string | undefined {
 
 /** The request comes last, since a client chooses its length. */
 export function failureTable(requests: readonly LoggedRequest[], paint: Paint): string[] {
+  const violation: Column<LoggedRequest> = {
+    title: 'violation',
+    cell: (one) => violationOf(one) ?? unknownCell,
+  }
   const columns: Column<LoggedRequest>[] = [
     { title: 'time', cell: ({ time }) => timestampOf(time).slice(5, 19) },
     { title: 'request id', cell: ({ request_id }) => request_id ?? unknownCell },
     { title: 'status', cell: (request) => statusCell(request, paint) },
     { title: 'why', cell: (request) => whyOf(request) || unknownCell },
+    ...(requests.some(violationOf) ? [violation] : []),
     { title: 'target', cell: ({ target }) => target ?? unknownCell },
     { title: 'consumer', cell: ({ user }) => user ?? unknownCell },
     { title: 'request', cell: requestCell },
@@ -78,6 +84,8 @@ export function recordLines(record: RefusalList['data'][number], paint: Paint, w
     attempts: request.attempts,
     plugin: request.plugin,
     reason: request.reason,
+    operation: request.operation,
+    violation: request.violation,
     duration: request.duration_ms === undefined ? undefined : tookCell(request.duration_ms),
     node: nodeCell(record.node),
     position: request.position,

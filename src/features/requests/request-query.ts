@@ -5,7 +5,7 @@ import type { RouterContext } from '@koa/router'
 import { SubjectUnknown } from '../../admin/history/errors.ts'
 import { count, queryParameter, text } from '../../admin/server/admin-operation.ts'
 import { type CopyReadOptions, orFromCopy } from '../../admin/server/copy-reads.ts'
-import { parseInteger } from '../../admin/server/event-query.ts'
+import { parseFlag, parseInteger } from '../../admin/server/event-query.ts'
 import type { JsonObject } from '../../base/json.ts'
 import { canonicalHost, unbracketed } from '../../base/net/address.ts'
 import { isStorable } from '../../base/text.ts'
@@ -14,6 +14,7 @@ import { gatewayTables } from '../../model/stored.ts'
 import { consumer as apiConsumer } from '../../model/tables/consumer.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
 import { isUuid } from '../../model/tables/uuid.ts'
+import { flag } from '../../reports/member-types.ts'
 import { encodedPath, type RequestFilter } from '../../reports/request-filter.ts'
 import type { RequestSelection } from './request-stream.ts'
 
@@ -32,6 +33,7 @@ export const filterParameters = [
   queryParameter('path', 'a path prefix', text),
   queryParameter('status', 'such as `502` or `5xx`', text),
   queryParameter('slower_than', 'milliseconds', count),
+  queryParameter('invalid', 'whether the request failed validation, even if it was forwarded', flag),
 ]
 
 const owners = {
@@ -59,6 +61,7 @@ export async function readSelection(
     path: read('path', parsePath),
     status: read('status', parseStatus),
     slowerThanMs: read('slower_than', (ms) => parseInteger('slower_than', ms, Number.MAX_SAFE_INTEGER)),
+    isInvalid: read('invalid', (value) => parseFlag('invalid', value)),
     route: await findOwner('route'),
     service: await findOwner('service'),
     consumer: await findOwner('consumer'),

@@ -32,6 +32,9 @@ export interface AccessEntry {
   readonly plugin?: string | undefined
   readonly reason?: string | undefined
   readonly crowdedBy?: string | undefined
+  /** `operation` and `violation` are set only if a validator has found the request invalid. */
+  readonly operation?: string | undefined
+  readonly violation?: string | undefined
   readonly requestId?: string | undefined
   readonly traceId?: string | undefined
   /** Names, or else ids. */
@@ -88,6 +91,8 @@ function json(): LineFormat {
       text(',"plugin":"', entry.plugin) +
       text(',"reason":"', entry.reason) +
       text(',"crowded_by":"', entry.crowdedBy) +
+      text(',"operation":"', entry.operation) +
+      text(',"violation":"', entry.violation) +
       text(',"route":"', entry.route) +
       text(',"service":"', entry.service) +
       text(',"api":"', entry.api) +

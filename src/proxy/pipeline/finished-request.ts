@@ -3,7 +3,7 @@ import { formatAddress } from '../../base/net/address.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { NamedRow } from '../../model/entity-rows.ts'
 import type { RequestTimes } from '../../plugins/api/request.ts'
-import { clientClosedRequest, shed } from '../../reports/request-record.ts'
+import { clientClosedRequest, notifyOnly, shed } from '../../reports/request-record.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import type { ClientAddress } from '../http/client-address.ts'
 import type { StatusRejected } from '../http/errors.ts'
@@ -85,9 +85,9 @@ function countForSubject(counts: SubjectCounts, status: number, times: RequestTi
 /** A request that is served costs only comparisons here, unless there is an access log or a watch. */
 export function reportRequest(readers: RequestReaders, finished: FinishedRequest): void {
   const { accessLog, failureLog, refusals, watches } = readers
-  const { outcome, cause } = finished
+  const { outcome, cause, request } = finished
   // The 404 of a service is no refusal.
-  const isKept = outcome >= (cause ? 400 : 500)
+  const isKept = outcome >= (cause ? 400 : 500) || request?.validation?.violation !== undefined
   if (!isKept && !accessLog && watches.isEmpty) return
   const ended = endedRequest(finished, readers.clientAddress)
   accessLog?.write(ended)
@@ -118,7 +118,7 @@ export function reportDroppedResponse(
 }
 
 function endedRequest(finished: FinishedRequest, clientAddress: ClientAddress): EndedRequest {
-  const { incoming, match, request, steps, response, upstreamStatus, cause } = finished
+  const { incoming, match, request, steps, response, upstreamStatus } = finished
   const { startedAt, sentAt, headAt, endedAt } = finished
   const { method, target, httpVersion, headers, receivedAt } = incoming
   const subject = match?.answer ? undefined : match?.subject
@@ -127,6 +127,10 @@ function endedRequest(finished: FinishedRequest, clientAddress: ClientAddress): 
   const knowsPlugins = subject && (steps.length > 0 || sentAt !== undefined)
   const attempts = finished.exchange?.attempts
   const attempt = attempts?.at(-1)
+  const invalid = request?.validation?.violation && request.validation
+  // A validator that rejects a request is its cause, so an invalid request without a cause was forwarded.
+  const cause: Cause | undefined =
+    finished.cause ?? (invalid && { plugin: invalid.plugin, reason: notifyOnly })
   return {
     receivedAt,
     endedAt: receivedAt + endedAt - startedAt,
@@ -150,6 +154,8 @@ function endedRequest(finished: FinishedRequest, clientAddress: ClientAddress): 
     plugin: cause?.plugin,
     reason: cause?.crowdedBy ? shed : cause?.reason,
     crowdedBy: cause?.crowdedBy && holderName(cause.crowdedBy),
+    operation: invalid?.operation ?? undefined,
+    violation: invalid?.violation?.rule,
     // A request without a match gets its id with its response.
     requestId: request ? request.id : response.headers?.get('x-kong-request-id'),
     traceId: request?.trace?.id,

@@ -34,11 +34,12 @@ export function filteredOf(request: EndedRequest): FilteredRequest {
     route: request.routeRow,
     service: request.serviceRow,
     consumer: request.consumerRow,
+    violation: request.violation,
   }
 }
 
 export function recordOf(request: EndedRequest): RequestRecord {
-  const { routeRow, serviceRow, consumerRow, crowdedBy, upstreamMs } = request
+  const { routeRow, serviceRow, consumerRow, crowdedBy, operation, violation, upstreamMs } = request
   const { path = '', authority = request.host ?? '' } = parseTarget(request.target) ?? {}
   return {
     at: request.receivedAt,
@@ -55,6 +56,8 @@ export function recordOf(request: EndedRequest): RequestRecord {
     address: textOrNull(request.address),
     consumer: referenceOf(consumerRow?.id, consumerRow?.username),
     ...(crowdedBy !== undefined && { crowded_by: recordText(crowdedBy) }),
+    ...(operation !== undefined && { operation: recordText(operation) }),
+    ...(violation !== undefined && { violation: recordText(violation) }),
     client: recordText(request.client),
     attempts: request.attempts ?? 0,
     position: request.position ?? null,

@@ -22,6 +22,17 @@ describe('the lines of requests', () => {
     expect(lineOf(502, 'refused')).to.match(/ ms {2}refused {2}f0$/)
   })
 
+  it('end with the violation of an invalid request, even if it was served', () => {
+    const invalid = { plugin: 'oas-validation', reason: 'notify-only', requestId: 'f0' }
+    const record = recordAt('a', 200, 'pay', {
+      ...invalid,
+      operation: 'POST /',
+      violation: 'body is required',
+    })
+    const line = tailLine(loggedRequestOf(record), (_, text) => text)
+    expect(line).to.match(/ ms {2}oas-validation:notify-only {2}f0 {2}POST \/: body is required$/)
+  })
+
   it('are in the order of the times that they show', () => {
     const slow = recordAt('a', 504, 'orders', { durationMs: 60_000 })
     const quick = recordAt('a', 502)

@@ -2,7 +2,7 @@
 // each leads to its explanation.
 import { useState } from 'preact/hooks'
 import type { RefusalList, Traffic } from '../../../reports/cluster-activity.ts'
-import { causeOf } from '../../../reports/request-failure.ts'
+import { causeOf, violationOf } from '../../../reports/request-failure.ts'
 import { loggedRequestOf, type RequestRecord } from '../../../reports/request-record.ts'
 import { read } from '../state/admin-client.ts'
 import { live, useHeld, useLoad } from '../state/loading.ts'
@@ -15,7 +15,7 @@ import { TableHead } from './table-head.tsx'
 
 type Refusal = RefusalList['data'][number]
 
-/** The requests of a kind have the same route and cause, and the newest comes first. */
+/** The requests of a kind have the same route, cause and violation, and the newest comes first. */
 type Kind = readonly [key: string, alike: readonly Refusal[]]
 
 /** Failures, refusals and URLs without a route have their own limits, so that no flood hides the others. */
@@ -47,6 +47,8 @@ export function explainLink(refusal: Refusal): string {
     reason,
     address,
     crowded_by: refusal.crowded_by,
+    operation: refusal.operation,
+    violation: refusal.violation,
     route: route?.id,
     route_name: route?.name,
     service: refusal.service?.name ?? refusal.service?.id,
@@ -68,7 +70,7 @@ export function Refusals({ filter }: { readonly filter: Query }) {
   const { data, error } = useLoad(() => readRefusals(filter), [], live)
   const all = data?.data ?? []
   const { shown, events, release } = useHeld(all, data === undefined)
-  const kinds = [...Map.groupBy(shown, (one) => `${one.route?.id ?? urlOf(one)} ${causeOf(one)}`)]
+  const kinds = [...Map.groupBy(shown, kindKey)]
   const rows = chooseRows(kinds)
   const unanswered = listed(data?.unanswered.map(nodeName) ?? [])
   const isOutdated = all[0]?.at !== shown[0]?.at
@@ -103,6 +105,10 @@ export function Refusals({ filter }: { readonly filter: Query }) {
       )}
     </Section>
   )
+}
+
+function kindKey(refusal: Refusal): string {
+  return [refusal.route?.id ?? urlOf(refusal), causeOf(refusal), violationOf(refusal)].join(' ')
 }
 
 /** @param kinds  the one with the newest request first */
@@ -152,7 +158,12 @@ function RefusalRows({ alike }: { readonly alike: readonly Refusal[] }) {
   const nodes = new Set(alike.map(({ node }) => node))
   const otherUrls = new Set(alike.map(urlOf)).size - 1
   const cause = route || status !== 404 ? causeOf(last) : 'no route matched: 404'
-  const why = status >= 500 ? <span class="fail">× {cause}</span> : cause
+  const why = (
+    <>
+      {status >= 500 ? <span class="fail">× {cause}</span> : cause}
+      {last.violation && <small class="violation">{violationOf(last)}</small>}
+    </>
+  )
   return (
     <>
       <tr>

@@ -1,5 +1,5 @@
 // Single requests, a row for each. The nodes have escaped the control characters in method, host and path.
-import { causeOf } from '../../../reports/request-failure.ts'
+import { causeOf, violationOf } from '../../../reports/request-failure.ts'
 import { clientClosedRequest, type LoggedRequest } from '../../../reports/request-record.ts'
 import { nodeName } from '../words/node-name.ts'
 import { counted, duration } from '../words/numbers.ts'
@@ -64,7 +64,10 @@ function RequestRow({ line: { at, request, link } }: { readonly line: RequestLin
         {request.target}
         {attempts > 0 && <small>{counted(attempts, 'attempt')}</small>}
       </td>
-      <td class="why">{whyOf(request)}</td>
+      <td class="why">
+        {whyOf(request)}
+        {request.violation && <small class="violation">{violationOf(request)}</small>}
+      </td>
       <td data-word="on">
         {nodeName(request.node ?? '')}
         {position !== undefined && <small>at change {position}</small>}

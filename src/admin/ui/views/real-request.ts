@@ -3,13 +3,14 @@
 
 import type { ExplainedPlugin, RequestExplanation } from '../../../reports/request-explanation.ts'
 import type { RequestFailure } from '../../../reports/request-failure.ts'
-import { shed } from '../../../reports/request-record.ts'
+import { notifyOnly, shed } from '../../../reports/request-record.ts'
 import type { PageLocation } from '../state/page-location.ts'
 
 export interface RealRequest extends RequestFailure {
   readonly at: number | undefined
   /** Its id. */
   readonly route: string | null
+  readonly isInvalid: boolean
 }
 
 /** Returns undefined for a request that was typed. */
@@ -21,6 +22,7 @@ export function realRequestOf({
   address,
   route,
   crowded_by,
+  violation,
 }: PageLocation['query']): RealRequest | undefined {
   if (!got) return undefined
   return {
@@ -30,6 +32,7 @@ export function realRequestOf({
     reason: reason ?? null,
     address: address ?? null,
     route: route ?? null,
+    isInvalid: violation !== undefined,
     ...(crowded_by && { crowded_by }),
   }
 }
@@ -45,7 +48,8 @@ export function tookSameWay({ route, plugins }: RequestExplanation, real: RealRe
  * way.
  */
 export function endAsReal(told: RequestExplanation, real: RealRequest): RequestExplanation {
-  const stopsAt = told.plugins.findIndex(({ name }) => name === real.plugin)
+  const isForwarded = real.reason === notifyOnly
+  const stopsAt = isForwarded ? -1 : told.plugins.findIndex(({ name }) => name === real.plugin)
   const plugins = told.plugins.map((plugin, i): ExplainedPlugin => {
     if (real.reason === shed) return { ...plugin, outcome: 'skipped', reason: null }
     if (i === stopsAt) return { ...plugin, outcome: 'refuses' }
@@ -53,6 +57,14 @@ export function endAsReal(told: RequestExplanation, real: RealRequest): RequestE
   })
   const endsAlike =
     told.status === real.status && told.plugins[stopsAt]?.outcome === plugins[stopsAt]?.outcome
-  const message = endsAlike ? told.message : null
-  return { ...told, plugins, status: real.status, message, target: real.address, url: null }
+  // The simulation lacks the headers, query and body, so it may violate another rule.
+  const message = endsAlike && !real.isInvalid ? told.message : null
+  return {
+    ...told,
+    plugins,
+    status: isForwarded ? null : real.status,
+    message,
+    target: real.address,
+    url: null,
+  }
 }

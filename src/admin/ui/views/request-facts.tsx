@@ -15,6 +15,8 @@ export function RequestFacts() {
     Route: query.route_name ?? query.route ?? 'none',
     Service: query.service,
     API: query.api,
+    Operation: query.operation,
+    Violation: query.violation,
     Target: query.address ?? 'none',
     Attempts: query.attempts,
     'Upstream status': query.upstream_status,
