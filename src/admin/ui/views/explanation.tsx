@@ -93,6 +93,7 @@ export function RealReading({ real, children }: RealReadingProps) {
 
 function SimulatedReading({ told, failures }: ToldWithFailures) {
   const { status, message, route, api, url } = told
+  const refusal = told.plugins.find(({ outcome }) => outcome === 'refuses')
   const sentence =
     failures && hasManyErrors(failures) ? (
       <>
@@ -117,6 +118,7 @@ function SimulatedReading({ told, failures }: ToldWithFailures) {
       ) : (
         `The client would receive “${message}”. `
       )}
+      {refusal?.reason && `${capitalized(refusal.reason)}. `}
       {describeDisabledPlugins(told).map((text) => `${text} `)}
       <Advice told={told} />
       {failures && <FailureNote failures={failures} />}
