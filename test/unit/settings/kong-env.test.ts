@@ -119,6 +119,17 @@ describe("Kong's variables", () => {
     expect(warnings.map(({ reason }) => reason).join()).to.include('lists gone, but')
   })
 
+  it('need no folder for a plugin of Kong Enterprise that Troop has, but prefer one', async () => {
+    const folder = join(dir, 'enterprise/kong/plugins/request-validator')
+    await mkdir(folder, { recursive: true })
+    await writeFile(join(folder, 'handler.lua'), '')
+    const { config, warnings } = await load({
+      KONG_PLUGINS: 'bundled,oas-validation,request-validator,canary',
+      KONG_LUA_PACKAGE_PATH: `${dir}/enterprise/?.lua`,
+    })
+    expect([config.custom_plugins, warnings]).to.deep.equal([[folder], []])
+  })
+
   it("name a copy of one of Kong's plugins until it replaces the shipped one, but not a whole Kong", async () => {
     const folder = join(dir, 'copies/kong/plugins/jwt')
     await mkdir(folder, { recursive: true })
