@@ -41,6 +41,13 @@ export const accessScope: Scope = {
       'system/plugins/{acl,oauth2,session}',
     ],
   },
+  'request validation': {
+    sources: ['plugins/shipped/{oas-validation,request-validator}/*', 'plugins/kit/validation/**/*'],
+    tests: [
+      'unit/plugins/kit/validation/**/*',
+      'integration/plugins/shipped/{oas-validation,request-validator}',
+    ],
+  },
   'plugin chain': {
     sources: ['proxy/pipeline/{access-phase,once,plugin-chains,request-resolver,stored-config}'],
     tests: [

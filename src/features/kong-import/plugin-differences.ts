@@ -8,6 +8,7 @@ export type Differences = readonly (Json | undefined)[]
 const bodyLimit = 'a body larger than proxy.held_body_max is rejected'
 const ofPrompts = `form data is rejected, and ${bodyLimit}, regardless of max_request_body_size`
 const ofModels = 'an empty body is skipped, a truncated response fails, and patterns and log records differ'
+const ofValidators = 'format is not checked, and ambiguous or very complex JSON is rejected'
 const ofFunctions =
   'the call waits for all plugins, timeout applies to the whole call, forwarding headers are the ' +
   `gateway's, and ${bodyLimit}`
@@ -75,6 +76,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
   'mtls-auth': () => [
     "a route's hosts also trigger the certificate request, and X-Client-Cert-* is always sent",
   ],
+  'oas-validation': () => [ofValidators, 'only the first error is reported'],
   oauth2: ({ anonymous, global_credentials }) => [
     'codes and refresh tokens are checked more strictly, errors differ, and expired tokens are deleted sooner',
     anonymous && !global_credentials && 'a global token passes as the anonymous consumer',
@@ -101,6 +103,7 @@ const byPlugin: Readonly<Record<string, (config: JsonObject) => Differences>> = 
     hasText([config.add ?? null, config.replace ?? null], /^authorization:.*\$\(/i) &&
       'an empty Authorization is not sent',
   ],
+  'request-validator': () => [ofValidators],
   'response-ratelimiting': () => ['negative usage is ignored, and the service gets X-RateLimit-Remaining-*'],
   'response-transformer': (config) => ofTransformer(config, 'json'),
   session: () => [

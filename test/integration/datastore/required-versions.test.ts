@@ -15,8 +15,10 @@ import type { Table } from '../../../src/model/tables/define.ts'
 import { canary } from '../../../src/plugins/shipped/canary/canary.ts'
 import { compression } from '../../../src/plugins/shipped/compression/compression.ts'
 import { limitConn } from '../../../src/plugins/shipped/limit-conn/limit-conn.ts'
+import { oasValidation } from '../../../src/plugins/shipped/oas-validation/oas-validation.ts'
 import { storedEntities } from '../../../src/plugins/shipped/plugins.ts'
 import { rateLimitingAdvanced } from '../../../src/plugins/shipped/rate-limiting-advanced/rate-limiting-advanced.ts'
+import { requestValidator } from '../../../src/plugins/shipped/request-validator/request-validator.ts'
 import { completeConfig } from '../../../src/proxy/pipeline/stored-config.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
@@ -350,6 +352,27 @@ describe('nodes that are too old for some rows', () => {
     await write()
     expect(await requirements()).to.include('requires-0.4.0')
   })
+
+  for (const plugin of [requestValidator, oasValidation])
+    it(`prevent the shipped ${plugin.name}, but not a custom plugin of that name @slow`, async () => {
+      const setConfig = (config: Row) => owned.query('update gateway_plugins set config = $1', [config])
+      const ofShipped = completeConfig(plugin, plugin.example as Row)
+      const ofCustom = { api_spec: '{}', api_spec_encoded: true, body_schema: '{}', version: 'draft4' }
+      await register('old', '0.8.0')
+      await owned.query(`insert into gateway_plugins (name, config, protocols) values ($1, $2, '[]')`, [
+        plugin.name,
+        ofCustom,
+      ])
+      expect(await refusal(setConfig(ofShipped))).to.include({
+        message:
+          'nodes with a version before 0.9.0 cannot serve the plugins request-validator and oas-validation: old',
+      })
+      await owned.query('delete from nodes')
+      await setConfig(ofShipped)
+      expect((await refusal(register('old', '0.8.0'))).message).to.include('requires troop 0.9.0')
+      await setConfig(ofCustom)
+      await register('old', '0.8.0')
+    })
 
   it('do not prevent a stream route, which 0.2.0 stores too and has no port for @slow', async () => {
     await register('old', '0.2.0')

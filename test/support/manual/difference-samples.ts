@@ -2,6 +2,7 @@
 // either has an entity that the import reports, or a reason why no stored entity reveals it.
 import type { JsonObject } from '../../../src/base/json.ts'
 import { kongConfigs } from '../node/kong-rows.ts'
+import { validatorConfigs } from '../plugins/validator-configs.ts'
 
 type Sample = readonly [entity: string, fields: JsonObject]
 
@@ -85,6 +86,12 @@ export const reported: readonly (readonly [Sample, finding: string, ...phrases: 
   [plugin('session'), 'log in again', 'must log in again', '**session** ends', '**session** without'],
   [plugin('openid-connect', issuer), 'auth_methods', '[openid-connect]'],
   [plugin('mtls-auth', { ca_certificates: [id] }), 'X-Client-Cert', '[mtls-auth]'],
+  [plugin('request-validator', { body_schema: '[]' }), 'format is not checked', '[request-validator]'],
+  [
+    plugin('oas-validation', validatorConfigs({})['oas-validation']),
+    'first error',
+    '**oas-validation** reports',
+  ],
   [
     plugin('rate-limiting', { policy: 'cluster' }),
     'bursts',

@@ -31,6 +31,8 @@ export function markedFile(word = marker): JsonObject {
     'response-transformer': { add: { headers: edits.headers, json: edits.body } },
     'standard-webhooks': { secret_v1: word },
     'request-termination': { message: `see https://ann:${word}@help.test` },
+    'request-validator': { version: 'draft4', body_schema: JSON.stringify({ description: word }) },
+    'oas-validation': { api_spec: `{"openapi": "3.1.0", "paths": {"/": {"get": {"summary": "${word}"}}}}` },
     session: { secret: word },
     oauth2: { provision_key: word, enable_client_credentials: true },
     'pre-function': { access: [`local token = "${word}"`] },

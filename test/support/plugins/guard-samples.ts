@@ -13,6 +13,7 @@ import { lambdaAt } from './aws-environment.ts'
 import { ScriptedIssuer } from './scripted-issuer.ts'
 import { signedByDate } from './signing.ts'
 import { signedToken } from './token.ts'
+import { validatorConfigs } from './validator-configs.ts'
 
 export interface Caller {
   readonly headers?: Readonly<Record<string, string>>
@@ -84,6 +85,9 @@ export class GuardSamples {
       ].map((code) => ({ access: [code] })),
       callers: [{ headers: { 'x-a': '1' } }],
     }
+    const strict = validatorConfigs({ type: 'array' })
+    const lax = validatorConfigs({})
+    const withJson = [{ headers: { 'content-type': 'application/json', 'content-length': '2' }, body: '{}' }]
     return {
       acl: {
         configs: [{ allow: ['staff'] }, { deny: ['staff'] }].flatMap((list) => [
@@ -165,6 +169,14 @@ export class GuardSamples {
         reads: ['mtls_auth_credentials', 'ca_certificates'],
         effort: 6,
       },
+      'oas-validation': {
+        configs: [
+          strict['oas-validation'],
+          lax['oas-validation'],
+          { ...strict['oas-validation'], notify_only_request_validation_failure: true },
+        ],
+        callers: withJson,
+      },
       oauth2: authenticating((name) => ({ authorization: `Bearer ${name}` }), 'oauth2_credentials', {
         enable_client_credentials: true,
         global_credentials: true,
@@ -206,6 +218,10 @@ export class GuardSamples {
         configs: [{ status_code: 403 }, { status_code: 403, trigger: 'x-stop' }],
         callers: [{ headers: { 'x-stop': '1' } }],
         effort: 4,
+      },
+      'request-validator': {
+        configs: [strict['request-validator'], lax['request-validator']],
+        callers: withJson,
       },
       'response-ratelimiting': {
         configs: [1, 1e9].map((hour) => ({ limits: { units: { hour } }, policy: 'local', limit_by: 'ip' })),

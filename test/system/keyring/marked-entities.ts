@@ -93,6 +93,7 @@ function plainParts(url: string): Record<string, JsonObject> {
     'openid-connect': { issuer: url },
     'rate-limiting': { minute: 5 },
     'rate-limiting-advanced': { limit: [5], window_size: [60] },
+    'request-validator': { version: 'draft4', parameter_schema: [{ in: 'query', name: 'page' }] },
     'response-ratelimiting': { limits: { sms: { minute: 5 } } },
     ssl: { cert: certificate },
     'tcp-log': receiver,
@@ -113,6 +114,8 @@ function markedValue(path: string, { word, url }: Marking): Json {
     [/(endpoint|uri)$/, `${url}/${word}`],
     [/email$/, `${word}@example.test`],
     [/^openid-connect\.client_/, [word]],
+    [/api_spec$/, JSON.stringify({ openapi: '3.1.0', paths: { '/': { get: { summary: word } } } })],
+    [/^request-validator\..*schema$/, JSON.stringify({ description: word })],
     [/^ssl\.key$/, certificateKey],
   ]
   return forms.find(([pattern]) => pattern.test(path))?.[1] ?? word

@@ -5,7 +5,7 @@ import { mixOf } from './mix.ts'
 
 /** The ways in which a plugin gets hold of a body or queues records, itself or through the kit. */
 const holdsMemory =
-  /\.(read|readIncoming|set|pipe|change|replace)Body\(|\b(holdBodyOf|bodyLimit)\b|\/kit\/(ai\/|logging\/(\w+-sender|record-queue\.ts))/
+  /\.(read|readIncoming|set|pipe|change|replace)Body\(|\b(holdBodyOf|bodyLimit)\b|\/kit\/(ai\/|validation\/|logging\/(\w+-sender|record-queue\.ts))/
 
 describe('the mix of the load generator', () => {
   it('has each shipped plugin that touches a body or queues records', () => {

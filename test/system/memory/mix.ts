@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { lambdaAt } from '../../support/plugins/aws-environment.ts'
 import { signedByDate } from '../../support/plugins/signing.ts'
+import { validatorConfigs } from '../../support/plugins/validator-configs.ts'
 import { bodyOf, grpcMessageOf, type Order } from './payload.ts'
 import type { Transfer } from './transfer.ts'
 
@@ -135,6 +136,9 @@ function guards({ issuerUrl }: Mocks): MixedRoute[] {
     withPlugin('session', { read_body_for_logout: true }),
     withPlugin('hmac-auth', { validate_request_body: true }, { headers: signedWithDigest }),
     withPlugin('standard-webhooks', { secret_v1: caller }, { headers: signedWebhook }),
+    ...Object.entries(validatorConfigs({ required: ['messages'] })).map(([name, config]) =>
+      withPlugin(name, config),
+    ),
     withPlugin('request-size-limiting', { allowed_payload_size: 1 }),
     withPlugin('response-ratelimiting', { limits: { units: { year: 1e9 } }, policy: 'local' }),
   ]

@@ -14,6 +14,7 @@ const onFirstUse = [
   'node_modules/@aws-sdk/',
   'node_modules/@smithy/',
   'node_modules/@msgpack/',
+  'node_modules/ajv/',
   'node_modules/ioredis/',
   'node_modules/protobufjs/',
   'node_modules/re2js/',
@@ -64,6 +65,20 @@ describe('a plain start', () => {
       const files = urls.match(/(?:shipped\/(?:ai|aws|azure)-|kit\/(?:ai|functions)\/).*/g) ?? []
       expect(files).to.include('shipped/aws-lambda/schema.ts')
       expect(files.filter((file) => !declaration.test(file))).to.deep.equal([])
+    }
+  })
+
+  it('loads only the declarations of the validators', async () => {
+    for (const thread of ['agent', 'threads']) {
+      const urls = await readFile(join(dir, thread), 'utf8')
+      const files = urls.match(/(?:shipped\/(?:oas-validation|request-validator)|kit\/validation)\/.*/g)
+      expect([...new Set(files)]).to.have.members([
+        'kit/validation/validator-plugin.ts',
+        'shipped/oas-validation/oas-validation.ts',
+        'shipped/oas-validation/schema.ts',
+        'shipped/request-validator/request-validator.ts',
+        'shipped/request-validator/schema.ts',
+      ])
     }
   })
 

@@ -11,6 +11,8 @@ const configs = {
   canary: {},
   compression: {},
   'limit-conn': { conn: { type: 'number', default: 5 }, scope: { type: 'string', default: 'all' } },
+  'oas-validation': { document: { type: 'string', default: 'own' } },
+  'request-validator': { schema: { type: 'string', default: 'own' } },
 }
 
 describe('a node that lacks a custom plugin with the name of a shipped one @slow', () => {

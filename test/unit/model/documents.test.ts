@@ -36,6 +36,8 @@ const ownNames = [
   'openid-connect',
   'oidc',
   'rate-limiting-advanced',
+  'request-validator',
+  'oas-validation',
 ]
 const isKongs = (name: string) => !ownNames.includes(name)
 

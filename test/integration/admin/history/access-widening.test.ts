@@ -109,7 +109,9 @@ describe('the openings of an undo', () => {
   it('expect anything of a custom plugin, loaded or not, even under the name of a shipped one', () => {
     const replaced = modelOf(pluginTypes([definePlugin({ name: 'zipkin', phases: {} })]))
     expect(pluginRoles(replaced).roleOf(pluginRow('zipkin'))).equal('unknown')
-    for (const name of ['absent', 'limit-conn', 'canary', 'compression', 'rate-limiting-advanced'])
+    const names =
+      'absent limit-conn canary compression rate-limiting-advanced request-validator oas-validation'
+    for (const name of names.split(' '))
       expect(roleOf(pluginRow(name, { of: 'a custom plugin' })), name).equal('unknown')
   })
 

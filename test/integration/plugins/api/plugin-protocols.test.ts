@@ -21,6 +21,7 @@ import { MockProvider } from '../../../support/plugins/mock-provider.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
 import { signedByDate } from '../../../support/plugins/signing.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
+import { validatorConfigs } from '../../../support/plugins/validator-configs.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { GrpcServer } from '../../../support/proxy/grpc-server.ts'
 import { beginHttp2, openHttp2 } from '../../../support/proxy/http2-client.ts'
@@ -72,6 +73,17 @@ function observer(config: Case['config'] = {}, sends?: readonly RegExp[]): Case 
     ...(sends && { sends }),
   }
 }
+
+function validator(config: JsonObject): Case {
+  const postJson = (body: string) => post(body, 'Content-Type', 'application/json')
+  return {
+    config,
+    passes: [200, /"body":"\[ 1.0 ]"/, postJson('[ 1.0 ]')],
+    refused: [400, /conform to schema/, postJson('{}')],
+  }
+}
+const forLists = validatorConfigs({ type: 'array' })
+
 const records = (name: string) =>
   [200, 401].map((status) => new RegExp(`"host":"${name}".*"status":${status}`))
 
@@ -318,6 +330,8 @@ const cases: Readonly<Record<string, Case>> = {
     passes: [200, /"METHOD":"GET"/, withKey],
     refused: [401, /NO API KEY/],
   },
+  'oas-validation': validator(forLists['oas-validation']),
+  'request-validator': validator(forLists['request-validator']),
   'standard-webhooks': {
     config: { secret_v1: 'secret', tolerance_second: 100_000 },
     passes: [200, /"body":"{}"/, post('{}', ...signedWebhook('{}'))],

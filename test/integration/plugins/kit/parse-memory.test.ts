@@ -17,6 +17,7 @@ import {
 import { lambdaAt } from '../../../support/plugins/aws-environment.ts'
 import { LuaGateway, luaOptions } from '../../../support/plugins/lua-gateway.ts'
 import { ScriptedServer } from '../../../support/plugins/scripted-server.ts'
+import { validatorConfigs } from '../../../support/plugins/validator-configs.ts'
 import { ScriptedGrpcService } from '../../../support/proxy/scripted-grpc-service.ts'
 import { root } from '../../../support/sources.ts'
 
@@ -120,6 +121,12 @@ describe('a body that does not fit into memory', () => {
   for (const [name, configOf] of Object.entries(promptPlugins))
     it(`is rejected by ${name}`, async () => {
       await lua.add(name, configOf(lua.upstream.url))
+      await expectRejected(wide)
+    })
+
+  for (const [name, config] of Object.entries(validatorConfigs({ type: 'object' })))
+    it(`is rejected by ${name}`, async () => {
+      await lua.add(name, config)
       await expectRejected(wide)
     })
 
