@@ -36,18 +36,21 @@ export function allPairs(samples: readonly Sample[]): Pair[][] {
 }
 
 /**
- * Keeps each check alone and beside everything that serves or transcodes, and a share of the other pairs,
- * each in one of its scope combinations. Each global sample takes an apply, so only a few are global.
+ * Keeps each check alone and beside everything that serves or transcodes, all pairs of a check with
+ * `meetsAll`, and a share of the other pairs, each in one of its scope combinations. Each global sample takes
+ * an apply, so only a few are global.
  */
 export function drawPairs(all: readonly Pair[][], random: Random, share: number): Pair[] {
   const names = [...new Set(all.flat().flatMap((pair) => partsOf(pair).map(({ sample }) => sample.name)))]
   const globals = new Set(['', ...names.filter(() => random.fraction() < share)])
+  const isAlwaysDrawn = ({ check, other }: Pair) =>
+    !other || other.sample.serves || other.sample.transcodes || check.sample.meetsAll
   return all
-    .filter(
-      ([pair]) =>
-        !pair?.other || pair.other.sample.serves || pair.other.sample.transcodes || random.fraction() < share,
-    )
-    .map((placings) => placings.filter((pair) => globals.has(globalsOf(pair))))
+    .filter(([pair]) => !pair || isAlwaysDrawn(pair) || random.fraction() < share)
+    .map((placings) => {
+      const cheap = placings.filter((pair) => globals.has(globalsOf(pair)))
+      return cheap.length === 0 && placings[0]?.check.sample.meetsAll ? placings : cheap
+    })
     .flatMap((placings) => (placings.length > 0 ? [pick(random, placings)] : []))
 }
 

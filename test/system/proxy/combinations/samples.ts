@@ -9,6 +9,7 @@ import { lambdaAt } from '../../../support/plugins/aws-environment.ts'
 import { authorityId } from '../../../support/plugins/guard-samples.ts'
 import { signedByDate } from '../../../support/plugins/signing.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
+import { validatorConfigs } from '../../../support/plugins/validator-configs.ts'
 import { customGuards, luaGuard, ownHeaderOf } from './custom-guards.ts'
 import type { Servers } from './servers.ts'
 
@@ -53,6 +54,8 @@ export interface Sample {
   readonly responds?: true
   /** It serves in place of the service, or calls a model. */
   readonly serves?: true
+  /** Every run pairs this check with every other sample. */
+  readonly meetsAll?: true
 }
 
 type Facts = Partial<Sample>
@@ -65,6 +68,7 @@ export function samplesFor(servers: Servers): Sample[] {
     ...authentication(servers),
     ...recipes(),
     ...guards(servers),
+    ...validators(),
     ...limits(),
     ...standIns(servers),
     ...editors(servers),
@@ -106,11 +110,15 @@ function authentication({ issuer, ldapPort }: Servers): Sample[] {
       { header_names: ['x-jwt'] },
       by((iss) => ({ query: { jwt: signedToken({ iss }, iss) } })),
     ),
-    sample('jwt', absentClaim, {
-      ...by((iss) => ({ query: { jwt: signedToken({ iss }, iss) } })),
-      name: 'jwt with claim headers',
-      vouchesFor: absentClaim.upstream_headers_names,
-    }),
+    sample(
+      'jwt',
+      { ...absentClaim, header_names: ['x-jwt'] },
+      {
+        ...by((iss) => ({ query: { jwt: signedToken({ iss }, iss) } })),
+        name: 'jwt with claim headers',
+        vouchesFor: absentClaim.upstream_headers_names,
+      },
+    ),
     sample(
       'oauth2',
       {
@@ -215,6 +223,31 @@ function guards({ http }: Servers): Sample[] {
     ...customGuards.map((name) => sample(name, {}, ofCode(name))),
   ]
 }
+
+/** The cache does not tell requests apart by a header, so one with an invalid header would be a hit. */
+function validators(): Sample[] {
+  const message = { properties: { content: { not: { const: 'invalid' } } } }
+  const forBodies = validatorConfigs({ properties: { messages: { items: message } } })
+  const count = { in: 'header', name: 'x-count' }
+  const operation = { parameters: [{ ...count, schema: { type: 'integer' } }], requestBody: anyBody }
+  const forHeaders = {
+    'request-validator': { parameter_schema: [{ ...count, schema: '{"type":"integer"}' }] },
+    'oas-validation': {
+      api_spec: JSON.stringify({ openapi: '3.0.3', paths: { '/call': { post: operation } } }),
+    },
+  }
+  return [
+    ...Object.entries(forBodies).map(([name, config]) =>
+      sample(name, config, { rejects: { prompt: 'invalid', headers: asJson }, meetsAll: true }),
+    ),
+    ...Object.entries(forHeaders).map(([name, config]) =>
+      sample(name, config, { name: `${name} for a header`, rejects: { headers: { 'x-count': 'many' } } }),
+    ),
+  ]
+}
+
+const asJson = { 'content-type': 'application/json' }
+const anyBody = { content: { '*/*': {} } }
 
 function limits(): Sample[] {
   const byTurn = { limit_by: 'header', header_name: limitHeader, policy: 'local' }

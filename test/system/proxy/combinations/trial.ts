@@ -61,7 +61,10 @@ export class Trial {
     // The caller that was identified last counts, and acl finds no groups for one without a consumer.
     const losesConsumer =
       has('needsConsumer') && this.#samples.some(({ identifies }) => identifies === 'stranger')
-    if (isServed(exchange) || isImpossible || losesConsumer || has('responds')) return
+    // oas-validation runs after grpc-gateway, and finds no operation for the gRPC call (oas-validation.md).
+    const names = this.#samples.flatMap(({ plugins }) => plugins.map(({ name }) => name))
+    const isTranscodedFirst = names.includes('oas-validation') && names.includes('grpc-gateway')
+    if (isServed(exchange) || isImpossible || losesConsumer || isTranscodedFirst || has('responds')) return
     this.#faults.push(`the valid request "${turn}" got ${exchange.response.status}`)
   }
 
