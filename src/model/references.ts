@@ -7,4 +7,9 @@ export interface References {
   protocolsOfService(id: string): Promise<readonly (readonly string[])[]>
   /** Undefined where the route does not exist. */
   protocolsOfRoute(id: string): Promise<readonly string[] | undefined>
+  /**
+   * Ends a transaction by throwing, unless `prepare` has run for this key. The write is then repeated after
+   * `prepare`, which must make the slow check that follows this call quick.
+   */
+  readonly requirePrepared?: ((key: string, prepare: () => Promise<unknown>) => void) | undefined
 }

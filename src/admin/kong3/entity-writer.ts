@@ -15,6 +15,7 @@ import { isUuid } from '../../model/tables/uuid.ts'
 import { AdminError } from '../server/errors.ts'
 import { EntityReader, type EntityScope, idOf, keyField, scopeOf } from './entity-reader.ts'
 import { refuse, requireValid, violation } from './refusal.ts'
+import type { SlowChecks } from './slow-checks.ts'
 
 /** The body of a request. */
 export interface Input {
@@ -33,11 +34,18 @@ const ttlMax = 100_000_000
 export class EntityWriter extends EntityReader {
   /** About the rows that were written. */
   readonly warnings: Warning[] = []
+  readonly requirePrepared: References['requirePrepared']
   readonly #rows: StoreTransaction
   readonly #precondition: Precondition
 
-  constructor(rows: StoreTransaction, context: ModelContext, precondition: Precondition) {
+  constructor(
+    rows: StoreTransaction,
+    context: ModelContext,
+    precondition: Precondition,
+    slowChecks: SlowChecks,
+  ) {
     super(rows, context)
+    this.requirePrepared = slowChecks.require
     this.#rows = rows
     this.#precondition = precondition
   }

@@ -64,8 +64,12 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
     const faults = await byName.get(name)?.checkFiles?.(config)
     return faults && RecordFaults.of({ config: faults })
   }
-  const compile = async ({ name, enabled, config }: Row) =>
-    (enabled !== false && isObject(config) && (await byName.get(name)?.compile?.(config))) || []
+  const compile = async ({ name, enabled, config }: Row, references?: References) => {
+    const type = byName.get(name)
+    if (enabled === false || !isObject(config) || !type?.compile) return []
+    references?.requirePrepared?.(JSON.stringify([name, config]), async () => type.compile?.(config))
+    return type.compile(config)
+  }
   return {
     name: 'plugins',
     description:
@@ -84,7 +88,9 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
       shapeOf: (value) => shapes.get(value) ?? new Fault('plugin-name', value),
     },
     checkOthers: async (given, references, _stored, row) =>
-      (await checkProtocols(given, references)) ?? (await checkFiles(given)) ?? errorOf(await compile(row)),
+      (await checkProtocols(given, references)) ??
+      (await checkFiles(given)) ??
+      errorOf(await compile(row, references)),
     async warnOfOthers(row, references) {
       const role = byName.get(row.name)?.streams
       const messages = [warnOfRequests(row, role), references && (await warnOfStreams(row, role, references))]

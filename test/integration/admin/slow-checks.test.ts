@@ -1,0 +1,38 @@
+import { expect } from 'chai'
+import type { JsonObject } from '../../../src/base/json.ts'
+import { record, text } from '../../../src/model/fields.ts'
+import { startGatewayAdminOnPostgres } from '../../support/admin/gateway-admin.ts'
+import { send } from '../../support/node/node-process.ts'
+
+describe('a plugin that compiles its configuration @slow', () => {
+  it('first does so outside of the transaction, also for a PATCH of another field', async () => {
+    let transactions = 0
+    let calls: [config: JsonObject, transactions: number][] = []
+    const compile = async (config: JsonObject) => {
+      calls.push([config, transactions])
+      return []
+    }
+    const plugins = [{ name: 'compiled', fields: { config: record({ a: text(), b: text() }) }, compile }]
+    await using releases = new AsyncDisposableStack()
+    const { origin, store } = releases.adopt(await startGatewayAdminOnPostgres({ plugins }), (made) =>
+      made.stop(),
+    )
+    const write = store.write.bind(store)
+    store.write = (...call) => {
+      transactions++
+      return write(...call).finally(() => transactions--)
+    }
+
+    for (const [method, path, given, complete] of [
+      ['POST', '/plugins', { a: '1' }, { a: '1', b: null }],
+      ['PATCH', '/plugins/one', { b: '2' }, { a: '1', b: '2' }],
+      ['PUT', '/plugins/one', { b: '3' }, { a: null, b: '3' }],
+    ] as const) {
+      calls = []
+      const plugin = { name: 'compiled', instance_name: 'one', config: given }
+      const response = await send(method, origin + path, plugin)
+      expect(response.body.config, response.text).to.deep.equal(complete)
+      expect(calls[0], method).to.deep.equal([complete, 0])
+    }
+  })
+})
