@@ -4,7 +4,7 @@ import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { isJson, type MediaType, parseMediaType } from './media-type.ts'
 import type { Validate } from './schema/schema-compiler.ts'
-import { checkJson } from './strict-json.ts'
+import { checkJsonBytes } from './strict-json.ts'
 import type { Validation } from './validation.ts'
 import { bodySubject, contentTypeSubject, type Violation } from './violation.ts'
 
@@ -28,7 +28,7 @@ export async function checkBody(rules: BodyRules, validation: Validation): Promi
   const bytes = await request.readBody()
   if (bytes.length === 0) return whenEmpty
   if (!isUtf8(bytes)) return { subject: bodySubject, rule: 'must be valid UTF-8' }
-  return checkJson(bodySubject, found, bytes.toString(), validation)
+  return checkJsonBytes(bodySubject, found, bytes, validation)
 }
 
 /** Returns the schema for the body, the rule that its headers break, or undefined if it is not checked. */

@@ -1,6 +1,7 @@
 // Validates JSON that every parser reads alike, and whose size is bounded. Parsers disagree about which copy
 // of a repeated key counts, so the gateway could check one while the service uses the other.
-import { type Json, tryParseJson } from '../../../base/json.ts'
+import { nextTurn } from '../../../base/event-loop.ts'
+import { type Json, type JsonObject, tryParseJson } from '../../../base/json.ts'
 import { endOfString } from '../../../base/json-strings.ts'
 import { jsonCost } from '../../../base/parsing/json-cost.ts'
 import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
@@ -11,23 +12,70 @@ import { checkValue, raiseBudget, type Subject, type Violation } from './violati
 
 const depthMax = 64
 
+/** Up to this size, parsing takes a few milliseconds. */
+const unpausedBytesMax = 128 * 1024
+
+/** The end of the last check of a large text. Only one runs at a time, which bounds their memory. */
+const largeChecks = { last: Promise.resolve<unknown>(undefined) }
+
+type Outcome = Violation | undefined
+
 /** @throws {ParseRejected} */
 export function checkJson(
   subject: Subject,
   validate: Validate,
   text: string,
+  validation: Validation,
+): Outcome {
+  const stages = checkInStages(subject, validate, text, validation)
+  for (;;) {
+    const stage = stages.next()
+    if (stage.done) return stage.value
+  }
+}
+
+/**
+ * Like `checkJson`, but pauses for other requests between the stages of a large text. Each stage can take
+ * over 100 ms.
+ */
+export function checkJsonBytes(
+  subject: Subject,
+  validate: Validate,
+  bytes: Buffer,
+  validation: Validation,
+): Outcome | Promise<Outcome> {
+  if (bytes.length <= unpausedBytesMax) return checkJson(subject, validate, bytes.toString(), validation)
+  const outcome = largeChecks.last.then(async () => {
+    const stages = checkInStages(subject, validate, bytes.toString(), validation)
+    for (;;) {
+      await nextTurn()
+      const stage = stages.next()
+      if (stage.done) return stage.value
+    }
+  })
+  largeChecks.last = outcome.catch(() => undefined)
+  return outcome
+}
+
+function* checkInStages(
+  subject: Subject,
+  validate: Validate,
+  text: string,
   { request, steps, valuesMax }: Validation,
-): Violation | undefined {
+): Generator<void, Outcome> {
   const tooComplex = (rule: string) => ({ subject, rule, isTooComplex: true })
   const { depth, values, members } = measure(text)
   if (depth > depthMax) return tooComplex(`must not be nested more than ${depthMax} levels deep`)
   if (values > valuesMax) return tooComplex(`must not have more than ${valuesMax} values (${raiseBudget})`)
   using _reservation = reserveToParse(parseMemoryOf(request), text, jsonCost)
+  yield
   const value = tryParseJson(text)
   if (value === undefined) return { subject, rule: 'must be valid JSON' }
+  yield
   const parsedMembers = countMembers(value)
   if (parsedMembers === Infinity) return { subject, rule: 'must not have a number beyond 1.8e308' }
   if (parsedMembers !== members) return { subject, rule: 'must not repeat a key' }
+  yield
   return checkValue(subject, validate, value, steps)
 }
 
@@ -53,7 +101,8 @@ function measure(text: string): { depth: number; values: number; members: number
 function countMembers(value: Json): number {
   if (value === Infinity || value === -Infinity) return Infinity
   if (typeof value !== 'object' || value === null) return 0
-  const isArray = Array.isArray(value)
-  const children: readonly Json[] = isArray ? value : Object.values(value)
-  return children.reduce((sum: number, child) => sum + countMembers(child), isArray ? 0 : children.length)
+  if (Array.isArray(value)) return value.reduce((sum: number, item) => sum + countMembers(item), 0)
+  // `Object.values` takes twice as long for a large object.
+  const names = Object.keys(value)
+  return names.reduce((sum, name) => sum + countMembers((value as JsonObject)[name] as Json), names.length)
 }
