@@ -1,6 +1,8 @@
 // A node with KONG_DATABASE=off, asked as Kong's Ingress Controller and the probes of Kong's chart ask it.
-import { chmod } from 'node:fs/promises'
+import { chmod, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect } from 'chai'
+import { freeAddress } from '../../support/network/free-port.ts'
 import { NodeProcess, patientPostgres } from '../../support/node/node-process.ts'
 import { eventually } from '../../support/wait.ts'
 
@@ -80,5 +82,18 @@ describe('a node in the place of a Kong without a database', () => {
     const { body } = await node.askGateway('POST', '/config', { config })
     const { body: stored } = await node.askGateway('GET', '/upstreams/kong')
     expect(body.upstreams).to.deep.equal({ [stored.id]: stored })
+  })
+
+  it('starts with a large file that has an OpenAPI document in YAML', async () => {
+    const api_spec = `openapi: 3.1.0\npaths:\n  /known:\n    get: {}\n# ${'x'.repeat(50_000)}`
+    const plugins = [{ name: 'oas-validation', config: { api_spec } }]
+    const path = join(node.dir, 'kong.json')
+    const services = [
+      { url: `http://${await freeAddress()}`, retries: 0, routes: [{ paths: ['/'], plugins }] },
+    ]
+    await writeFile(path, JSON.stringify({ ...emptyFile, services }))
+    await stop()
+    await launch({ KONG_DECLARATIVE_CONFIG: path })
+    expect([(await node.call('/known')).status, (await node.call('/other')).status]).to.deep.equal([502, 400])
   })
 })

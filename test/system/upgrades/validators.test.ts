@@ -1,0 +1,53 @@
+// The validators beside a node on 0.8.0, which lacks them.
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { NodeGroup } from '../../support/node/node-group.ts'
+import { checkOutRelease, releases } from '../../support/node/released-checkout.ts'
+import { validatorConfigs } from '../../support/plugins/validator-configs.ts'
+
+const config = validatorConfigs({ type: 'array' })['oas-validation']
+
+const namesake = `import { definePlugin } from 'troop'
+  export default definePlugin({
+    name: 'request-validator',
+    priority: 1,
+    config: { body_schema: { type: 'string', default: 'own' } },
+    phases: { access: () => ({ status: 418 }) },
+  })`
+
+describe('the validators beside 0.8.0 @slow', () => {
+  it('are rejected until it has stopped, and then keep it away, unlike a custom plugin', async function () {
+    await using resources = new AsyncDisposableStack()
+    const { dir } = resources.adopt(await checkOutRelease(this, releases['0.8.0']), (made) => made.remove())
+    const group = resources.adopt(await NodeGroup.make(), (made) => made.remove())
+    await group.database.query('drop schema public cascade; create schema public')
+    const pluginDir = resources.adopt(await mkdtemp(join(tmpdir(), 'troop-namesake-')), (made) =>
+      rm(made, { recursive: true }),
+    )
+    const path = join(pluginDir, 'request-validator.ts')
+    await writeFile(path, namesake)
+    const old = await group.start({ custom_plugins: [path] }, { checkout: dir })
+    await old.askGateway('POST', '/services', { name: 'shop', url: group.upstream.url })
+    for (const name of ['own', 'shipped'])
+      await old.askGateway('POST', '/services/shop/routes', { name, paths: [`/${name}`] })
+    const own = await old.askGateway('POST', '/routes/own/plugins', { name: 'request-validator' })
+
+    const current = await group.start({ custom_plugins: [path] })
+    const edit = { config: { body_schema: 'edited' } }
+    expect((await current.askGateway('PATCH', `/plugins/${own.body.id}`, edit)).status).to.equal(200)
+    for (const node of [old, current]) expect((await node.call('/own')).status).to.equal(418)
+    const add = () =>
+      current.askGateway('POST', '/routes/shipped/plugins', { name: 'oas-validation', config })
+    expect((await add()).text).to.include('before 0.9.0 cannot serve the plugins request-validator and oas')
+
+    old.signal('SIGQUIT')
+    await old.ended()
+    const added = await add()
+    expect([added.status, (await current.call('/shipped/a/b')).status]).to.deep.equal([201, 400])
+    expect(await old.launch().catch(String)).to.include('0.9.0')
+    await current.askGateway('DELETE', `/plugins/${added.body.id}`)
+    await old.launch()
+  })
+})
