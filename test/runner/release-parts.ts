@@ -93,7 +93,7 @@ const parts: Readonly<Record<string, Part>> = {
       'clients/{many-writers,rolling-replacement,sponsored-replacement}',
     ],
   },
-  memory: { needs: [], files: ['system/memory/{container,gates,parsers,mixed-load}'] },
+  memory: { needs: [], files: ['system/memory/{container,gates,parsers,validators,mixed-load}'] },
   jobs: { needs: [], files: ['system/admin/many-consumers'] },
   consumers: { needs: ['gcc', 'postgresql'], files: ['system/consumers/*'] },
   autoscaling: { needs: ['nftables', 'nginx'], files: ['system/autoscaling/autoscaling'] },

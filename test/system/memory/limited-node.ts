@@ -92,7 +92,8 @@ export class LimitedNode {
     // A node ignores a limit above the memory of its machine.
     const group = await MemoryGroup.make(isLimited ? limitMb * 2 ** 20 : 2 * totalmem(), releases)
     if (countsSockets) await group.countSockets()
-    const how = { ...program, through: group.through, ...(isDbless && { env: { KONG_DATABASE: 'off' } }) }
+    const env = { ...program.env, ...(isDbless && { KONG_DATABASE: 'off' }) }
+    const how = { ...program, through: group.through, env }
     const process = await NodeProcess.prepare(
       database,
       { workers, ...(isDbless && dbless), ...settings },

@@ -1,6 +1,6 @@
 // Bodies that take many times their size to parse must not kill a node, and ordinary ones must still pass.
 import { once } from 'node:events'
-import { createServer, request } from 'node:http'
+import { createServer } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
 import type { AddressInfo, Server } from 'node:net'
 import { join } from 'node:path'
@@ -14,6 +14,7 @@ import { lambdaAt } from '../../support/plugins/aws-environment.ts'
 import { root } from '../../support/sources.ts'
 import { Bystander } from './bystander.ts'
 import { describeSize, LimitedNode, programUnderTest, sizes } from './limited-node.ts'
+import { post } from './post.ts'
 import { Services } from './services.ts'
 import { tally } from './transfer.ts'
 
@@ -201,18 +202,3 @@ for (const size of sizes)
       await expectSurvived(await sendEach({ ...jsonBodies, ...formBodies }, urls, post))
     })
   })
-
-/** Returns the status, or the error of the connection. */
-function post(url: string, { type, bytes }: Body): Promise<string> {
-  return new Promise((resolve) => {
-    const headers = { 'Content-Type': type, 'Content-Length': bytes.length }
-    request(url, { method: 'POST', headers, agent: false }, (response) =>
-      response
-        .resume()
-        .on('error', (error) => resolve(error.message))
-        .on('end', () => resolve(String(response.statusCode))),
-    )
-      .on('error', (error) => resolve(error.message))
-      .end(bytes)
-  })
-}
