@@ -115,6 +115,7 @@ const toyRuns: Readonly<Record<string, readonly ToyRun[]>> = {
   ],
   uploads: [{ prints: [/\| Troop \| chunked \| \d+ \| \d+ \| 0 \| holds \|/] }],
   upstreams: [{ prints: [/no probes \| \d+ MB \| \S+ % \| 0 \|/, /probes every 0.5 s \| \d+ MB/] }],
+  validation: [{ prints: [/\| oas-validation \| \d+ \| [\d.]+× \|/] }],
   writes: [
     {
       programs: ['deck'],
