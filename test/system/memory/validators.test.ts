@@ -72,7 +72,9 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
     async function sendAlone(step: string, call: CostlyCall): Promise<number> {
       const outcome = await send(call)
       const turnMs = await endStep(`${step} (${outcome})`)
-      expect(outcome, step).to.equal(String(call.status))
+      // A DB-less node shares its memory with its database, and may lack the room for the widest bodies.
+      const mayLackRoom = size.isDbless && call.body.length > 2 ** 20
+      expect(outcome, step).to.be.oneOf([String(call.status), ...(mayLackRoom ? ['503'] : [])])
       return turnMs
     }
 

@@ -1,12 +1,13 @@
 // Turns the outcome of compiling a document into the error or warning of a write.
 import { type Json, tryParseJson } from '../../../base/json.ts'
 import { jsonCost } from '../../../base/parsing/json-cost.ts'
-import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { checkMemory, type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
 import { UnsupportedSchema } from './schema/errors.ts'
 
 /** 98% of public OpenAPI documents are smaller, once they are minified. */
 const jsonBytesMax = 2 * 2 ** 20
+const compilerRoomBytes = 4 * 2 ** 20
 const listedPartsMax = 5
 
 /** @param compile  returns the parts of requests that are not checked */
@@ -24,6 +25,15 @@ export async function compileField(
     if (!(error instanceof UnsupportedSchema)) throw error
     return [{ field, message: error.pointer === '#' ? error.reason : error.message, isError: true }]
   }
+}
+
+/**
+ * Compiled schemas stay in memory, and a dense document needs 25 times its size. So compiling stops before the
+ * node is full, and the request gets 503.
+ * @throws {ParseRejected}
+ */
+export function checkRoomToCompile(memory: ParseMemory): void {
+  checkMemory(memory, compilerRoomBytes)
 }
 
 /** An error that concerns a document as a whole. */

@@ -18,8 +18,10 @@ export const invalidRequests: SeriesMetric = {
 
 /** The exports of the module that a validator loads at its first use. */
 export interface ValidatorModule<Config> {
-  /** Compiles everything that a request can reach, in short steps. */
-  compile(config: Config, memory?: ParseMemory): Promise<CompileResult>
+  /** For a write: finds the errors in everything that a request can reach, in short steps. */
+  compile(config: Config): Promise<CompileResult>
+  /** For a worker: compiles now what requests would compile at their first use. */
+  prepare(config: Config, memory: ParseMemory): Promise<unknown>
   access(request: TypedRequest, config: Config, tools: AccessTools, host: NodeHost): Promise<undefined>
 }
 
@@ -30,8 +32,7 @@ export function validatorParts<Schema extends Shape>(
 ) {
   type Config = ConfigOfSchema<Schema>
   const load = once(importModule)
-  const compile = async (config: JsonObject, memory?: ParseMemory) =>
-    (await load()).compile(config as Config, memory)
+  const compile = async (config: JsonObject) => (await load()).compile(config as Config)
   return {
     foresees: true,
     metrics: [invalidRequests],
@@ -39,7 +40,8 @@ export function validatorParts<Schema extends Shape>(
     open: (host: NodeHost) => ({
       access: async (request: TypedRequest, config: Config, tools: AccessTools) =>
         (await load()).access(request, config, tools, host),
-      prepare: async (config: JsonObject) => void (await compile(config, host.memory)),
+      prepare: async (config: JsonObject) =>
+        void (await (await load()).prepare(config as Config, host.memory)),
     }),
   }
 }

@@ -1,7 +1,7 @@
 // An OpenAPI document that is ready to match requests. Its operations are compiled at their first use.
 import type { JsonObject } from '../../../base/json.ts'
 import { unusableDocument } from '../../kit/validation/compilation.ts'
-import { SchemaCompiler } from '../../kit/validation/schema/schema-compiler.ts'
+import { type CompilerOptions, SchemaCompiler } from '../../kit/validation/schema/schema-compiler.ts'
 import { DocumentNode } from './document-node.ts'
 import { Operation } from './operation.ts'
 import { PathTree } from './path-tree.ts'
@@ -18,10 +18,14 @@ export interface Api {
 }
 
 /** @throws {UnsupportedSchema} */
-export function readApi(document: JsonObject, config: OasConfig): Api {
+export function readApi(
+  document: JsonObject,
+  config: OasConfig,
+  options: Omit<CompilerOptions, 'dialect'>,
+): Api {
   const root = new DocumentNode(document)
   const dialect = String(document.openapi).startsWith('3.1') ? 'openapi31' : 'openapi30'
-  const context = { root, config, compiler: new SchemaCompiler(document, { dialect }) }
+  const context = { root, config, compiler: new SchemaCompiler(document, { dialect, ...options }) }
   const operations: Operation[] = []
   const paths = new PathTree<Operation>()
   for (const [template, item] of root.entries('paths', (name) => !name.startsWith('x-'))) {

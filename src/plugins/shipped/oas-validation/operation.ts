@@ -11,6 +11,7 @@ import {
 } from '../../kit/validation/parameter.ts'
 import { type Location, locations } from '../../kit/validation/parameter-values.ts'
 import type { BodyRules } from '../../kit/validation/request-body.ts'
+import { UnsupportedSchema } from '../../kit/validation/schema/errors.ts'
 import type { SchemaCompiler, Validate } from '../../kit/validation/schema/schema-compiler.ts'
 import type { DocumentNode } from './document-node.ts'
 import type { OasConfig } from './schema.ts'
@@ -50,7 +51,7 @@ export class Operation {
   readonly #template: string
   readonly #nodes: readonly [pathItem: DocumentNode, operation: DocumentNode]
   readonly #context: OperationContext
-  readonly #unchecked: string[] = []
+  #unchecked: string[] = []
   #checks: Promise<OperationChecks> | undefined
 
   constructor(
@@ -66,14 +67,19 @@ export class Operation {
     this.#context = context
   }
 
-  /** @throws {UnsupportedSchema} */
+  /** @throws {UnsupportedSchema}, {ParseRejected} */
   checks(): Promise<OperationChecks> {
-    this.#checks ??= this.#compile()
+    this.#checks ??= this.#compile().catch((error) => {
+      // A lack of memory can pass.
+      if (!(error instanceof UnsupportedSchema)) this.#checks = undefined
+      throw error
+    })
     return this.#checks
   }
 
   async #compile(): Promise<OperationChecks> {
     const { config } = this.#context
+    this.#unchecked = []
     const all = this.#readParameters()
     const parameters: Parameter[] = []
     for (const declared of all.filter((one) => this.#isValidated(one))) {

@@ -1,11 +1,12 @@
 // Checks requests against the operations of an OpenAPI document.
 import { nextTurn } from '../../../base/event-loop.ts'
 import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
+import type { Json } from '../../../base/json.ts'
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
-import { compileField } from '../../kit/validation/compilation.ts'
+import { checkRoomToCompile, compileField } from '../../kit/validation/compilation.ts'
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
 import { checkBody } from '../../kit/validation/request-body.ts'
 import { SharedResults } from '../../kit/validation/shared-results.ts'
@@ -18,19 +19,23 @@ import type { PathEntry, PathMatch } from './path-tree.ts'
 import type { OasConfig } from './schema.ts'
 
 const apis = new SharedResults<Api>()
+const results = new SharedResults<CompileResult>()
 
 const noOperation: Violation = {
   subject: { part: 'operation', label: 'method and path' },
   rule: 'must match an operation',
 }
 
-export function compile(config: OasConfig, memory?: ParseMemory): Promise<CompileResult> {
-  return compileField('api_spec', async () => {
-    const unchecked: string[] = []
-    for (const operation of (await apiOf(config, memory)).operations)
-      unchecked.push(...(await operation.checks()).unchecked)
-    return unchecked
-  })
+export function compile(config: OasConfig): Promise<CompileResult> {
+  return results.get(
+    config,
+    () => inputsOf(config),
+    () => compileAll(loadApi(config, undefined, true)),
+  )
+}
+
+export function prepare(config: OasConfig, memory: ParseMemory): Promise<CompileResult> {
+  return compileAll(apiOf(config, memory))
 }
 
 export function access(request: TypedRequest, config: OasConfig, tools: AccessTools, host: NodeHost) {
@@ -43,16 +48,31 @@ export function access(request: TypedRequest, config: OasConfig, tools: AccessTo
   })
 }
 
+function compileAll(api: Promise<Api>): Promise<CompileResult> {
+  return compileField('api_spec', async () => {
+    const unchecked: string[] = []
+    for (const operation of (await api).operations) unchecked.push(...(await operation.checks()).unchecked)
+    return unchecked
+  })
+}
+
 function apiOf(config: OasConfig, memory: ParseMemory): Promise<Api> {
   return apis.get(
     config,
-    () => Object.entries(config).sort(([a], [b]) => a.localeCompare(b)),
-    async () => {
-      const document = await readDocument(config.api_spec, config.api_spec_encoded, memory)
-      await nextTurn()
-      return readApi(document, config)
-    },
+    () => inputsOf(config),
+    () => loadApi(config, memory, false),
   )
+}
+
+/** Postgres and the Admin API order the fields differently. */
+function inputsOf(config: OasConfig): Json {
+  return Object.entries(config).sort(([a], [b]) => a.localeCompare(b))
+}
+
+async function loadApi(config: OasConfig, memory: ParseMemory, isDryRun: boolean): Promise<Api> {
+  const document = await readDocument(config.api_spec, config.api_spec_encoded, memory)
+  await nextTurn()
+  return readApi(document, config, { isDryRun, onPause: () => checkRoomToCompile(memory) })
 }
 
 async function checkRequest(config: OasConfig, validation: Validation): Promise<Violation | undefined> {

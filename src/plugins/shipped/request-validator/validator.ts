@@ -5,7 +5,12 @@ import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
-import { compileField, parseJsonDocument, unusableDocument } from '../../kit/validation/compilation.ts'
+import {
+  checkRoomToCompile,
+  compileField,
+  parseJsonDocument,
+  unusableDocument,
+} from '../../kit/validation/compilation.ts'
 import { isJson, type MediaType, parseMediaType, rangesOf } from '../../kit/validation/media-type.ts'
 import { isCheckable, Parameter, subjectOf } from '../../kit/validation/parameter.ts'
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
@@ -40,6 +45,8 @@ export async function compile(config: ValidatorConfig, memory?: ParseMemory): Pr
   })
   return [...ofBody, ...ofParameters]
 }
+
+export const prepare = compile
 
 export function access(request: TypedRequest, config: ValidatorConfig, tools: AccessTools, host: NodeHost) {
   const validation = new Validation(request, tools, host)
@@ -76,7 +83,12 @@ function bodyRulesOf(config: ValidatorConfig, memory: ParseMemory): Promise<Body
     const given = parseJsonDocument(config.body_schema as string, memory)
     const isKong = config.version === 'kong'
     const content = {
-      validate: await compileSchema(isKong ? translateKongSchema(given) : given, config, 'draft202012'),
+      validate: await compileSchema(
+        isKong ? translateKongSchema(given) : given,
+        config,
+        'draft202012',
+        memory,
+      ),
     }
     const allowed = allowedTypesOf(config)
     const allows = (type: MediaType, { essence, charset }: MediaType) =>
@@ -108,7 +120,8 @@ function parameterOf(
   return parameters.get(parameter, inputs, async () => {
     try {
       const schema = parameter.schema === null ? undefined : parseJsonDocument(parameter.schema, memory)
-      const validate = schema === undefined ? undefined : await compileSchema(schema, config, 'draft4')
+      const validate =
+        schema === undefined ? undefined : await compileSchema(schema, config, 'draft4', memory)
       if (!isCheckable(parameter, schema, schema ?? null)) return undefined
       return new Parameter(parameter, validate && { validate })
     } catch (error) {
@@ -123,8 +136,13 @@ function compileSchema(
   schema: Json,
   { version, array_length_compat }: ValidatorConfig,
   kongDialect: 'draft4' | 'draft202012',
+  memory: ParseMemory,
 ): Promise<Validate> {
   const dialect = version === 'kong' ? kongDialect : version
   const arrayLengthCompat = array_length_compat && dialect === 'draft4'
-  return new SchemaCompiler(schema, { dialect, arrayLengthCompat }).compile(schema, '#')
+  return new SchemaCompiler(schema, {
+    dialect,
+    arrayLengthCompat,
+    onPause: () => checkRoomToCompile(memory),
+  }).compile(schema, '#')
 }

@@ -118,7 +118,9 @@ export class CodeGenerator {
     return (value, steps) => {
       if (validate.call(steps, value)) return undefined
       const error = validate.errors?.[0] as ErrorObject
-      steps.spend((error.keyword === 'type' ? 1 : 5) + error.instancePath.length / 2)
+      // Errors that hundreds of functions keep would survive minor collections, and fill the old generation.
+      validate.errors = null
+      steps.spend((error.keyword === 'type' ? 3 : 16) + error.instancePath.length / 2)
       return toViolation(error)
     }
   }

@@ -26,6 +26,13 @@ export interface CompilerOptions {
   readonly dialect: Dialect
   /** Whether `minLength` and `maxLength` also limit arrays. */
   readonly arrayLengthCompat?: boolean
+  /**
+   * Finds the same errors, but leaves out ajv's code, which cannot fail and takes most of the time and
+   * memory. The results must not be used on requests.
+   */
+  readonly isDryRun?: boolean
+  /** Called before each pause. It can end the compilation by throwing. */
+  readonly onPause?: () => void
 }
 
 /** A schema that is compiled in a step of its own, after the one that refers to it. */
@@ -53,7 +60,8 @@ const notAllowed = violation('false', 'must not be present')
 export class SchemaCompiler {
   readonly #document: SchemaDocument
   readonly #arrayLengthCompat: boolean
-  readonly #generator = new CodeGenerator()
+  readonly #generator: CodeGenerator | undefined
+  readonly #onPause: (() => void) | undefined
   readonly #compiled = new Map<string, Target>()
   /** Targets move to `#compiled` only if the whole call succeeds, since they may refer to each other. */
   readonly #pending = new Map<string, Target>()
@@ -66,6 +74,8 @@ export class SchemaCompiler {
   constructor(document: Json, options: CompilerOptions) {
     this.#document = new SchemaDocument(document, options.dialect)
     this.#arrayLengthCompat = options.arrayLengthCompat ?? false
+    this.#generator = options.isDryRun ? undefined : new CodeGenerator()
+    this.#onPause = options.onPause
   }
 
   /**
@@ -78,6 +88,7 @@ export class SchemaCompiler {
   compile(schema: Json, pointer: string): Promise<Validate> {
     const compiled = this.#idle.then(async () => {
       const steps = this.steps(schema, pointer)
+      using _cleanup = steps
       for (;;) {
         await this.#pauseIfDue()
         const step = steps.next()
@@ -110,6 +121,7 @@ export class SchemaCompiler {
 
   async #pauseIfDue(): Promise<void> {
     if (systemClock.monotonic() < this.#sliceEndMs) return
+    this.#onPause?.()
     await nextTurn()
     this.#sliceEndMs = systemClock.monotonic() + sliceMs
   }
@@ -119,7 +131,7 @@ export class SchemaCompiler {
     if (--this.#stepRoom < 0) return this.#later({ node, readOnly: inherited })
     if (node.isFalse) return sequence([() => notAllowed])
     const { schema, checks } = this.#split(node, inherited, { schemas: schemasPerFunction })
-    const generated = Object.keys(schema).length > 0 ? [this.#generator.generate(schema)] : []
+    const generated = Object.keys(schema).length > 0 ? [this.#generator?.generate(schema)] : []
     const unevaluated = [unevaluatedProperties(node, this.#nested), unevaluatedItems(node, this.#nested)]
     const all = [...generated, ...checks, evaluatedMarker(node), ...unevaluated].filter((check) => !!check)
     const check = unevaluated.some(Boolean) ? withOwnEvaluated(sequence(all)) : sequence(all)

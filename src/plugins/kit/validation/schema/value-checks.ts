@@ -24,13 +24,12 @@ export function valueChecks({ keywords, pointer, document }: SchemaNode): (Check
 function oneOfValues(allowed: readonly Json[], keyword: string, rule: string): Check {
   const unlimited = new StepBudget(Infinity)
   const scalars = new Set(allowed.filter(isScalar))
-  const others = new Set(
-    allowed.filter((value) => !isScalar(value)).map((value) => fingerprint(value, unlimited)),
-  )
+  const prints = allowed.filter((value) => !isScalar(value)).map((value) => fingerprint(value, unlimited))
+  const others = prints.length > 0 ? new Set(prints) : undefined
   const different = violation(keyword, rule)
   return (value, steps) => {
     if (isScalar(value)) return scalars.has(value) ? undefined : different
-    return others.size > 0 && others.has(fingerprint(value, steps)) ? undefined : different
+    return others?.has(fingerprint(value, steps)) ? undefined : different
   }
 }
 
