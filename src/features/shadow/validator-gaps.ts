@@ -5,7 +5,10 @@ import type { ShadowFindings, ValidatedRequests } from '../../reports/shadow-rep
 
 type GuardRisk = Risk & { readonly kind: 'guard' }
 
-/** So many comparisons miss a rule that rejects a tenth of the requests in one of 200 runs. */
+/**
+ * So many comparisons miss rules that reject a tenth of the requests in one of 200 runs. Each route needs its
+ * share of them, since decK makes a route of each operation.
+ */
 const comparedMin = 50
 
 /** Returns the new and changed validators that can reject requests. */
@@ -17,16 +20,19 @@ export function changedValidators({ risks }: ShadowPlan, plugins: readonly Shipp
 /** Returns entries for `ShadowReport.unjudged`. */
 export function validatorGaps(validators: readonly GuardRisk[], findings: ShadowFindings): string[] {
   const { validated = [], unjudged = [], requests, represented, compared } = findings
-  if (validators.length > 0 && represented < requests / 2)
-    return validators.map(({ label }) => tooFew(label, compared, requests))
-  const met = new Set([...validated.map(({ plugin }) => plugin), ...unjudged])
+  const reached = new Set(validated.map(({ plugin }) => plugin))
+  // A change of routes can bring requests to a validator that is unchanged.
+  const subjects = validators.length > 0 ? validators.map(({ label }) => label) : [...reached]
+  if (represented < requests / 2) return subjects.map((subject) => tooFew(subject, compared, requests))
+  const met = reached.union(new Set(unjudged))
+  const neededPerRequest = comparedMin / Math.max(1, sumOf(validated, 'requests'))
   return [
     ...validators.flatMap(({ name, label }) => (met.has(name) ? [] : `${label}, which no request reached`)),
     ...validated.filter(({ skipped, bodies }) => skipped > bodies / 2).map(mostlySkipped),
     ...[...Map.groupBy(validated, placeOf)].flatMap(([place, operations]) => {
       const [compared, requests] = [sumOf(operations, 'compared'), sumOf(operations, 'requests')]
-      const isEnough = compared >= Math.min(comparedMin, (requests - sumOf(operations, 'skipped')) / 2)
-      return isEnough ? [] : tooFew(place, compared, requests)
+      const needed = Math.min(requests * neededPerRequest, (requests - sumOf(operations, 'skipped')) / 2)
+      return compared >= Math.round(needed) ? [] : tooFew(place, compared, requests)
     }),
   ]
 }

@@ -117,7 +117,9 @@ export class RequestComparer {
         : [],
       limits: isServed ? limits.map(({ row }) => String(row.id)) : [],
       routes: [before, after].flatMap(({ shown }) => shown.route?.id ?? []),
-      validations: after.validations.filter(({ step }) => this.#copiesBodies && newGuards.includes(step)),
+      validations: after.validations.filter(
+        ({ step }) => newGuards.includes(step) && !after.unknown.includes(step),
+      ),
       routeName: after.shown.route?.name ?? after.shown.route?.id ?? null,
     }
   }

@@ -38,6 +38,8 @@ interface Lane {
 const timeShare = 0.05
 /** Unused time is saved up to this much, so that a burst of requests on a quiet gateway is compared. */
 const creditMsMax = 25
+/** A longer comparison has waited for the document of an unchanged validator, which is read only once. */
+const validationMsMax = 100
 /** So many requests may wait. The further places are for rare routes, which busy ones would crowd out. */
 const waitingMax = { usual: 16, first: 128 }
 /** Copying 10,000 routes takes 200 ms, so the copy pauses for real requests. */
@@ -186,8 +188,10 @@ export class ShadowRun {
       if (this.#waiting.size === 0) await this.#nextOffer()
       await clock.sleep(Math.max(0, dueMs - clock.monotonic()))
       const startMs = clock.monotonic()
-      await this.#compareNext(comparer)
-      dueMs = Math.max(dueMs, startMs - creditMsMax / timeShare) + (clock.monotonic() - startMs) / timeShare
+      const compared = await this.#compareNext(comparer)
+      const costMsMax = compared?.validations.length ? validationMsMax : Number.POSITIVE_INFINITY
+      const costMs = Math.min(clock.monotonic() - startMs, costMsMax)
+      dueMs = Math.max(dueMs, startMs - creditMsMax / timeShare) + costMs / timeShare
     }
   }
 
@@ -197,21 +201,22 @@ export class ShadowRun {
     })
   }
 
-  async #compareNext(comparer: RequestComparer): Promise<void> {
+  async #compareNext(comparer: RequestComparer): Promise<ComparedRequest | undefined> {
     const [next] = this.#waiting
-    if (!next) return
+    if (!next) return undefined
     const [lane, { incoming, sample }] = next
     const { requests } = lane
     this.#waiting.delete(lane)
     lane.candidates = 0
     const compared = await comparer.compare({ incoming, sample })
     sample?.release()
-    if (!compared) return
+    if (!compared) return undefined
     const waiting = lane.hadTurn ? 0 : -lane.requests
     this.#tally.add({ ...findingsOf(compared, requests, incoming.body !== null), waiting })
     lane.hadTurn = true
     lane.requests -= requests
     if (compared.difference?.kind === 'slow') this.stop()
+    return compared
   }
 }
 

@@ -16,6 +16,7 @@ import { nextEvent, until } from '../../support/wait.ts'
 /** The bodies that the copies of requests have shown to a plugin. */
 const copies: string[] = []
 let prepared = Promise.resolve()
+let onCopy = () => {}
 
 /** Rejects a body that contains `config.word`, or only notes it. */
 const validator = defineShippedPlugin({
@@ -31,6 +32,7 @@ const validator = defineShippedPlugin({
       request.validation = { plugin: 'validator', operation: 'POST /payments/{id}' }
       const body = String(await request.readBody())
       if (explain) copies.push(body)
+      if (explain) onCopy()
       if (!body.includes(String(word))) return undefined
       request.validation = { ...request.validation, violation: { part: 'body', rule: 'body must be good' } }
       if (notifies) return undefined
@@ -59,20 +61,27 @@ describe('the bodies of a shadow run', () => {
   const clock = new ManualClock()
   /** The run takes its next turn when this promise resolves. */
   let turn = Promise.resolve()
-  clock.sleep = () => turn
+  let lastPauseMs = 0
+  clock.sleep = (delayMs) => {
+    lastPauseMs = delayMs
+    return turn
+  }
   let gateway: TestGateway
   let upstream: Upstream
+  let payRoute: Row
 
   before(async () => {
     upstream = await new Upstream().start()
     gateway = await new TestGateway({ plugins: [validator, reader, limit], pluginClock: clock }).start()
     const service = gateway.add('services', { host: '127.0.0.1', port: upstream.port })
-    gateway.add('routes', { name: 'pay', paths: ['/'], protocols: ['http'], service: service.id ?? null })
+    const route = { name: 'pay', paths: ['/'], protocols: ['http'], service: service.id ?? null }
+    payRoute = gateway.add('routes', route)
   })
   afterEach(() => {
     gateway.gateway.setShadow(undefined)
     gateway.catalog.remove('gateway_plugins', () => true)
     copies.length = 0
+    onCopy = () => {}
   })
   after(() => Promise.all([gateway?.stop(), upstream?.stop()]))
 
@@ -260,6 +269,19 @@ describe('the bodies of a shadow run', () => {
       expect([(await findings()).unknown, copies]).to.deep.equal([['validator'], []])
     })
 
+    it('counts the requests that a new route brings to an unchanged validator', async () => {
+      const api_spec = JSON.stringify({ openapi: '3.1.0', paths: { '/payments': { get: {} } } })
+      const service = gateway.add('services', { host: '127.0.0.1', port: upstream.port }).id ?? null
+      gateway.add('plugins', { name: 'oas-validation', enabled: true, config: { api_spec }, service })
+      const route = { ...payRoute, id: 'new', name: 'new', paths: ['/payments'], strip_path: false, service }
+      const patches = JSON.stringify(['gateway_routes', null, route])
+      gateway.gateway.setShadow({ patches, urgentRoutes: [] })
+      await until(() => gateway.gateway.takeShadow() !== 'preparing')
+      await answeredTo(begin(gateway.port, '/payments', {}))
+      const { validated } = await findings()
+      expect(validated?.map(({ operation }) => operation)).to.deep.equal(['GET /payments'])
+    })
+
     it('reports only the requests whose fate a changed validator changes', async () => {
       await shadow({ id: addPlugin('validator', { word: 'old' }).id ?? null })
       const kinds = []
@@ -289,6 +311,16 @@ describe('the bodies of a shadow run', () => {
       expect(gateway.gateway.takeShadow()).to.equal('preparing')
       resolve()
       await until(() => gateway.gateway.takeShadow() !== 'preparing')
+    })
+
+    it('pauses only briefly after a validator has waited for its document', async () => {
+      await shadow()
+      onCopy = () => clock.advance(1000)
+      for (const body of ['1', '2']) {
+        await send({ body })
+        await findings()
+      }
+      expect(lastPauseMs).to.be.within(1, 2000)
     })
 
     it('finds a tenth although each invalid request is the first after a turn', async () => {

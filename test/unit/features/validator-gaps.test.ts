@@ -29,9 +29,21 @@ describe('the gaps of a shadow run with a new validator', () => {
     expect(gapsOf([{ compared: 49 }]).join()).to.include('route pay, where only 49 of 400 requests')
   })
 
+  it('needs no more comparisons for many routes than for one', () => {
+    const routes = (compared: number) => ['a', 'b', 'c', 'd', 'e'].map((route) => ({ route, compared }))
+    expect([gapsOf(routes(10)).length, gapsOf(routes(9)).length]).to.deep.equal([0, 5])
+  })
+
   it('lists the validator if most requests still wait for a comparison', () => {
     const stalled = { requests: 407, compared: 1, represented: 1 }
     expect(gapsOf([{ compared: 1, requests: 1 }], stalled).join()).to.include('only 1 of 407 requests')
+  })
+
+  it('lists an unchanged validator that gets new requests, if most of them still wait', () => {
+    const tally = new ShadowTally()
+    const counts = { plugin, route: 'pay', operation: null, compared: 1, requests: 1, bodies: 0, skipped: 0 }
+    tally.add({ validated: [counts], requests: 839, compared: 1, represented: 1 })
+    expect(validatorGaps([], tally.report()).join()).to.include(`${plugin}, where only 1 of 839 requests`)
   })
 
   it('lists a validator without requests', () => {
