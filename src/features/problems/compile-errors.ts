@@ -1,6 +1,7 @@
 // Finds stored configurations that do not compile, such as an OpenAPI document that was written with SQL.
 // Compiling can take seconds, so it runs in the background, for one configuration at a time.
 import { hash } from 'node:crypto'
+import { systemClock } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { completeConfig } from '../../proxy/pipeline/stored-config.ts'
@@ -18,6 +19,8 @@ export class CompileErrors {
     if (this.#reasons.has(digest)) return this.#reasons.get(digest)
     this.#reasons.set(digest, undefined)
     this.#queue = this.#queue
+      // This timer lets a stopped node exit, however long the queue is.
+      .then(() => new Promise<void>((resolve) => systemClock.after(0, resolve)))
       .then(() => compile(completeConfig(plugin, stored)))
       .then((findings) => {
         const error = findings.find(({ isError }) => isError)
