@@ -11,6 +11,9 @@ type GuardRisk = Risk & { readonly kind: 'guard' }
  */
 const comparedMin = 50
 
+/** Every skipped body may be invalid, so a larger share could hide rules that reject a tenth. */
+const skippedShareMax = 0.05
+
 /** Returns the new and changed validators that can reject requests. */
 export function changedValidators({ risks }: ShadowPlan, plugins: readonly ShippedPlugin[]): GuardRisk[] {
   const names = plugins.filter((plugin) => plugin[traitsKey]?.validatesRequests).map(({ name }) => name)
@@ -28,7 +31,7 @@ export function validatorGaps(validators: readonly GuardRisk[], findings: Shadow
   const neededPerRequest = comparedMin / Math.max(1, sumOf(validated, 'requests'))
   return [
     ...validators.flatMap(({ name, label }) => (met.has(name) ? [] : `${label}, which no request reached`)),
-    ...validated.filter(({ skipped, bodies }) => skipped > bodies / 2).map(mostlySkipped),
+    ...validated.filter(({ skipped, bodies }) => skipped > bodies * skippedShareMax).map(describeSkipped),
     ...[...Map.groupBy(validated, placeOf)].flatMap(([place, operations]) => {
       const [compared, requests] = [sumOf(operations, 'compared'), sumOf(operations, 'requests')]
       const needed = Math.min(requests * neededPerRequest, (requests - sumOf(operations, 'skipped')) / 2)
@@ -41,7 +44,7 @@ function sumOf(all: readonly ValidatedRequests[], name: 'compared' | 'requests' 
   return all.reduce((sum, counts) => sum + counts[name], 0)
 }
 
-function mostlySkipped(counts: ValidatedRequests): string {
+function describeSkipped(counts: ValidatedRequests): string {
   const { operation, skipped, bodies } = counts
   const place = operation ? `${placeOf(counts)}: ${operation}` : placeOf(counts)
   return `${place}, where ${skipped} of ${bodies} bodies were too large or incomplete`

@@ -112,7 +112,7 @@ export function costlyCalls(): Record<string, CostlyCall> {
     'the last of 500 branches': call('branches', lastBranch, 413),
     'unique objects': call('unique', shapes, 200),
     'unique large objects': call('unique', [members, 0], 413),
-    'names of many members': call('closed', members, 200),
+    'names of many members': call('closed', members, 413),
     'long decimals': call('decimals', decimals, 413),
     'too many values': call('any', emptyObjects, 413),
     'too many levels': { operation: 'any', body: '['.repeat(4e6) + ']'.repeat(4e6), status: 413 },

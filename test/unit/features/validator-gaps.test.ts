@@ -16,13 +16,17 @@ describe('the gaps of a shadow run with a new validator', () => {
 
   it('accepts some skipped bodies, a rare operation and a quiet route', () => {
     const quiet = { route: 'quiet', compared: 2, requests: 3, bodies: 0 }
-    expect(gapsOf([{ skipped: 200 }, { operation: 'POST /b', compared: 1 }, quiet])).to.deep.equal([])
+    expect(gapsOf([{ skipped: 20 }, { operation: 'POST /b', compared: 1 }, quiet])).to.deep.equal([])
   })
 
   it('lists an operation with mostly skipped bodies, however many others were compared', () => {
     expect(
       gapsOf([{}, { operation: 'PUT /b', compared: 1, requests: 3, bodies: 3, skipped: 2 }]),
     ).to.deep.equal(['oas-validation on route pay: PUT /b, where 2 of 3 bodies were too large or incomplete'])
+  })
+
+  it('lists an operation whose skipped bodies could hide a tenth of its requests', () => {
+    expect(gapsOf([{ skipped: 40 }]).join()).to.include('40 of 400 bodies were too large')
   })
 
   it('lists a route with few comparisons', () => {

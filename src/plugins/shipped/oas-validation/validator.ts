@@ -70,6 +70,8 @@ function inputsOf(config: OasConfig): Json {
 }
 
 async function loadApi(config: OasConfig, memory: ParseMemory, isDryRun: boolean): Promise<Api> {
+  // Each of these steps can take over 100 ms for a large document.
+  await nextTurn()
   const document = await readDocument(config.api_spec, config.api_spec_encoded, memory)
   await nextTurn()
   return readApi(document, config, { isDryRun, onPause: () => checkRoomToCompile(memory) })

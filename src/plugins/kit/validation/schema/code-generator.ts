@@ -120,7 +120,7 @@ export class CodeGenerator {
       const error = validate.errors?.[0] as ErrorObject
       // Errors that hundreds of functions keep would survive minor collections, and fill the old generation.
       validate.errors = null
-      steps.spend((error.keyword === 'type' ? 3 : 16) + error.instancePath.length / 2)
+      steps.spend((error.keyword === 'type' ? 1 : 16) + error.instancePath.length / 2)
       return toViolation(error)
     }
   }
