@@ -3,7 +3,7 @@
 import { Readable } from 'node:stream'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
 import { BodyStore, type Intake } from './body-store.ts'
-import type { BodyHolder } from './request.ts'
+import type { BodyHolder, RequestStream } from './request.ts'
 
 /** Default of `proxy.held_body_max`. */
 export const heldBytesMaxDefault = 8 * 1024 * 1024
@@ -15,7 +15,7 @@ const sliceBytes = 64 * 1024
 const bodies = new WeakMap<Readable, BufferedBody>()
 
 export class BufferedBody {
-  readonly #source: Readable
+  readonly #source: RequestStream
   readonly #store: BodyStore
   #bytes = 0
   #isWhole = false
@@ -24,6 +24,8 @@ export class BufferedBody {
   /** True if all bytes read so far are in memory, and have their room. */
   #isLoaded = false
   #isPassedOn = false
+  /** True if the source has handed over a short body in one piece. It goes upstream in the same way. */
+  #isText = false
   /** Settles after the last read: concurrent reads run one after the other. */
   #idle: Promise<unknown> = Promise.resolve()
 
@@ -32,7 +34,7 @@ export class BufferedBody {
     this.#store = new BodyStore(holder)
     // A paused source ends too, if it has given its last chunk.
     source.once('end', () => {
-      this.#isWhole = !this.#isDropped && (this.#isReading || source.isPaused())
+      if (!this.#isText) this.#isWhole = !this.#isDropped && (this.#isReading || source.isPaused())
     })
   }
 
@@ -69,12 +71,24 @@ export class BufferedBody {
   }
 
   async #read(bytesMax: number, declaredBytes: number): Promise<Buffer | undefined> {
+    this.#takeText()
     if (this.#bytes > bytesMax) return undefined
     if (!this.#isWhole && !this.#isDropped) await this.#receive(bytesMax, declaredBytes)
     if (!this.#isLoaded) await this.#store.load()
     this.#isLoaded = true
     if (this.#isDropped) throw new Error('the body is no longer held')
     return this.#bytes > bytesMax ? undefined : this.#store.join()
+  }
+
+  /** Saves the stream's work for a body that has arrived with its head. */
+  #takeText(): void {
+    const isUnread = this.#bytes === 0 && !this.#isDropped && !this.#isPassedOn
+    const text = isUnread && this.#source.readableFlowing === null ? this.#source.takeText?.() : undefined
+    if (text === undefined) return
+    this.#store.add(Buffer.from(text, 'latin1'))
+    this.#bytes = text.length
+    this.#isText = true
+    this.#isWhole = true
   }
 
   /** Reads until the body ends or exceeds `bytesMax`. */
@@ -133,12 +147,12 @@ export class BufferedBody {
   }
 
   /** Returns the buffered bytes, then the rest of the source. The stream can fail with BodyBudgetSpent. */
-  stream(): Readable {
+  stream(): RequestStream {
     // A plugin has not awaited `read`, or has ignored its failure. Bytes on disk cannot be put back into the
     // source, and a read that is under way would take the others a second time.
     if (this.#store.fileBytes > 0 || (this.#isReading && this.#bytes > 0))
       return Readable.from(this.#chunksAfterReads(), { objectMode: false }).on('error', ignore)
-    if (this.#isWhole) return streamOf(this.#store.join())
+    if (this.#isWhole) return (this.#isText ? textStreamOf : streamOf)(this.#store.join())
     this.#isPassedOn = true
     this.#store.stopIntake()
     this.#store.closeFile()
@@ -156,6 +170,13 @@ export class BufferedBody {
 }
 
 function ignore(): void {}
+
+function textStreamOf(bytes: Buffer): RequestStream {
+  const stream = streamOf(bytes)
+  return Object.assign(stream, {
+    takeText: () => (stream.readableFlowing === null ? bytes.toString('latin1') : undefined),
+  })
+}
 
 /** Returns a stream that gives `bytes` no faster than they are read, and does not keep them afterwards. */
 export function streamOf(bytes: Buffer): Readable {
