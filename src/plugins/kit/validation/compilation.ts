@@ -28,8 +28,8 @@ export async function compileField(
 }
 
 /**
- * Compiled schemas stay in memory, and a dense document needs 25 times its size. So compiling stops before the
- * node is full, and the request gets 503.
+ * Compiled schemas stay in memory, and a dense document needs 25 times its size. So compiling stops before
+ * the node is full, and the request gets 503.
  * @throws {ParseRejected}
  */
 export function checkRoomToCompile(memory: ParseMemory): void {
