@@ -83,6 +83,19 @@ describe('the image', () => {
       ])
     })
 
+    it('validates requests against an OpenAPI document in YAML', async () => {
+      const get = '{parameters: [{in: header, name: x-count, required: true, schema: {type: integer}}]}'
+      const api_spec = `openapi: 3.1.0\npaths: {/: {get: ${get}}, /orders: {get: ${get}}}\n`
+      const plugins = JSON.stringify([{ name: 'oas-validation', config: { api_spec } }])
+      await startGateway({
+        environment: withoutDatabase,
+        files: { '/kong/kong.yml': `${file}plugins: ${plugins}\n` },
+      })
+      await expectOrders(orders, '--header', 'x-count: 7')
+      const invalid = await engine.curl(orders, '--header', `apikey: ${key}`, '--header', 'x-count: many')
+      expect(invalid.status).to.equal(400)
+    })
+
     it("runs a plugin in Go by Kong's variables, with its socket in Kong's prefix", async function () {
       const volume = await engine.volume()
       await chmod(await buildGoProgram(requireProgram(this, 'go'), 'go-guard', volume), 0o755)

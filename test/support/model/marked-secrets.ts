@@ -123,3 +123,10 @@ async function add(ask: Ask, path: string, row: JsonObject) {
   expect(status, `${path}: ${text}`).to.equal(201)
   return body
 }
+
+/** Returns `markedFile` without the plugins that an older release lacks. */
+export function markedFileWith(enabledPlugins: readonly string[]) {
+  return JSON.parse(JSON.stringify(markedFile()), (name, value) =>
+    name === 'plugins' ? value.filter(({ name }: { name: string }) => enabledPlugins.includes(name)) : value,
+  )
+}

@@ -8,7 +8,7 @@ import { openDatabase } from '../../support/event-log/log.ts'
 import {
   addMarkedApis,
   addMarkedTokens,
-  markedFile,
+  markedFileWith,
   marker,
   showsSecret,
 } from '../../support/model/marked-secrets.ts'
@@ -126,9 +126,7 @@ async function fillApis(ask: Ask, upstream_url: string): Promise<void> {
 /** Leaves out of the marked file what the release does not have. */
 async function fillRoutes(ask: Ask, url: string, version: string): Promise<void> {
   const { enabled_plugins } = (await ask('GET /plugins/enabled')).body
-  const file = JSON.parse(JSON.stringify(markedFile()), (name, value) =>
-    name === 'plugins' ? value.filter(({ name }: JsonObject) => enabled_plugins.includes(name)) : value,
-  )
+  const file = markedFileWith(enabled_plugins)
   file.services.push({ name: 'open', url, routes: [{ paths: ['/route'], plugins: [{ name: 'key-auth' }] }] })
   // With this row, the data requires 0.3.0 because of a column that the keyring rewrites.
   if (version >= '0.3.0')

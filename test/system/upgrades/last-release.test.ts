@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { asking, filesOf } from '../../support/admin/users.ts'
-import { addMarkedRows, markedFile } from '../../support/model/marked-secrets.ts'
+import { addMarkedRows, markedFileWith } from '../../support/model/marked-secrets.ts'
 import { troopProgram } from '../../support/node/bundle.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type Launch, NodeProcess, patientCluster } from '../../support/node/node-process.ts'
@@ -118,7 +118,8 @@ describe(`an upgrade from ${lastRelease.version}`, () => {
 
 /** Writes entities of all kinds, and a route that needs a key. */
 async function fill(node: NodeProcess, url: string): Promise<void> {
-  const { services, consumers, ...others } = markedFile() as Record<string, JsonObject[]>
+  const { enabled_plugins } = (await node.askGateway('GET', '/plugins/enabled')).body
+  const { services, consumers, ...others } = markedFileWith(enabled_plugins) as Record<string, JsonObject[]>
   const route = { paths: ['/keyed'], plugins: [{ name: 'key-auth' }] }
   const file = {
     ...others,
