@@ -4,13 +4,16 @@ import { nextTurn } from '../../../base/event-loop.ts'
 import { type Json, type JsonObject, tryParseJson } from '../../../base/json.ts'
 import { endOfString } from '../../../base/json-strings.ts'
 import { jsonCost } from '../../../base/parsing/json-cost.ts'
-import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
+import { type ParseMemory, reserveBytes, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { parseMemoryOf } from '../../api/shipped.ts'
 import type { Validate } from './schema/schema-compiler.ts'
 import type { Validation } from './validation.ts'
 import { checkValue, raiseBudget, type Subject, type Violation } from './violation.ts'
 
 const depthMax = 64
+
+/** Checks allocate lists of names, and `uniqueItems` a fingerprint of each value. */
+const checkBytesPerValue = 150
 
 /** Up to this size, parsing takes a few milliseconds. */
 const unpausedBytesMax = 128 * 1024
@@ -67,16 +70,22 @@ function* checkInStages(
   const { depth, values, members } = measure(text)
   if (depth > depthMax) return tooComplex(`must not be nested more than ${depthMax} levels deep`)
   if (values > valuesMax) return tooComplex(`must not have more than ${valuesMax} values (${raiseBudget})`)
-  using _reservation = reserveToParse(parseMemoryOf(request), text, jsonCost)
-  yield
-  const value = tryParseJson(text)
+  const memory = parseMemoryOf(request)
+  const value = yield* parse(text, memory)
   if (value === undefined) return { subject, rule: 'must be valid JSON' }
+  using _reservation = reserveBytes(memory, values * checkBytesPerValue)
   yield
   const parsedMembers = countMembers(value)
   if (parsedMembers === Infinity) return { subject, rule: 'must not have a number beyond 1.8e308' }
   if (parsedMembers !== members) return { subject, rule: 'must not repeat a key' }
   yield
   return checkValue(subject, validate, value, steps)
+}
+
+function* parse(text: string, memory: ParseMemory): Generator<void, Json | undefined> {
+  using _reservation = reserveToParse(memory, text, jsonCost)
+  yield
+  return tryParseJson(text)
 }
 
 /** Accepts any text. The counts cover at least the part that a parser reads before its first error. */

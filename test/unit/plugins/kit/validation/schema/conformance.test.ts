@@ -17,7 +17,7 @@ interface Group {
 const folders = { draft4: 'draft4', draft7: 'draft7', draft202012: 'draft2020-12' }
 
 describe('the JSON Schema Test Suite', () => {
-  it('gets no wrong result, and rejects the schemas of at most 6% of the tests', function () {
+  it('gets no wrong result, and rejects the schemas of at most 6% of the tests @slow', function () {
     const samples = requireShared(this, 'samples/json-schema')
     const total = { right: 0, rejected: 0 }
     for (const [dialect, name] of Object.entries(folders)) {
