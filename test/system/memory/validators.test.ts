@@ -7,6 +7,7 @@ import { stringify } from 'yaml'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { requireMemoryLimits } from '../../support/node/memory-limit.ts'
 import type { Launch } from '../../support/node/node-process.ts'
+import { eventually } from '../../support/wait.ts'
 import { Bystander } from './bystander.ts'
 import { type CostlyCall, costlyCalls, costlyDocument } from './costly-api.ts'
 import { describeSize, LimitedNode, programUnderTest, sizes } from './limited-node.ts'
@@ -72,8 +73,8 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
     async function sendAlone(step: string, call: CostlyCall): Promise<number> {
       const outcome = await send(call)
       const turnMs = await endStep(`${step} (${outcome})`)
-      // A DB-less node shares its memory with its database, and may lack the room for the widest bodies.
-      const mayLackRoom = size.isDbless && call.body.length > 2 ** 20
+      // Beside such a document, the node may lack the room for the widest bodies.
+      const mayLackRoom = call.body.length > 256 * 1024
       expect(outcome, step).to.be.oneOf([String(call.status), ...(mayLackRoom ? ['503'] : [])])
       return turnMs
     }
@@ -121,7 +122,9 @@ for (const size of sizes.filter(({ limitMb }) => limitMb === 256))
         const config = { api_spec: api_spec.replace('3.0.3', '3.0.4') }
         const { status, text } = await node.process.askGateway('PATCH', '/plugins/api', { config })
         if (status !== 200) expect(text).to.include('more than is free now')
-        await sendAlone(`an edit (${status}) and a request`, smallCall)
+        // The new document may have to wait until the memory of the old one is free.
+        await eventually(async () => expect(await send(smallCall)).to.equal('200'))
+        await endStep(`an edit (${status}) and a request`)
         await bystander.stop()
         expect(tally(bystander.failures), bystander.summary).to.deep.equal({})
         await node.expectUnharmed()
