@@ -73,6 +73,8 @@ function* checkInStages(
   const memory = parseMemoryOf(request)
   const value = yield* parse(text, memory)
   if (value === undefined) return { subject, rule: 'must be valid JSON' }
+  // A reservation can collect garbage, so it is a stage of its own.
+  yield
   using _reservation = reserveBytes(memory, values * checkBytesPerValue)
   yield
   const parsedMembers = countMembers(value)
