@@ -1,5 +1,5 @@
-// What request-validator and oas-validation report about a request. All texts come from the plugin's
-// configuration and none from the request, so they may leave the worker.
+// The validation result of request-validator and oas-validation. Its texts come from the OpenAPI document or
+// JSON Schema and never from the request, so reports and logs may contain them.
 
 /** `operation` stands for a path or method that the document lacks. */
 export type RequestPart = 'operation' | 'path' | 'query' | 'header' | 'cookie' | 'body'

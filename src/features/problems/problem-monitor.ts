@@ -92,7 +92,7 @@ export class ProblemMonitor {
     return this.#scan()
   }
 
-  /** For changes that the log does not show, such as those of vault files. */
+  /** Rescans all rows after a change outside the event log: a vault file, or a late compile error. */
   scanAgain(): void {
     if (this.#watch) void this.#scan()
   }

@@ -110,7 +110,7 @@ export function subjectOf({ in: part, name }: ParameterName): Subject {
 }
 
 /**
- * False for the parameters whose values are spread over several names or have a syntax of their own.
+ * False for object parameters and for the `deepObject`, `label` and `matrix` styles, which are not parsed.
  * @param document  the root for the references in `schema`, which must have been compiled
  */
 export function isCheckable(

@@ -20,7 +20,7 @@ export const invalidRequests: SeriesMetric = {
 export interface ValidatorModule<Config> {
   /** For a write: finds the errors in everything that a request can reach, in short steps. */
   compile(config: Config): Promise<CompileResult>
-  /** For a worker: compiles now what requests would compile at their first use. */
+  /** Compiles all schemas before a shadow run, instead of at each operation's first request. */
   prepare(config: Config, memory: ParseMemory): Promise<unknown>
   access(request: TypedRequest, config: Config, tools: AccessTools, host: NodeHost): Promise<undefined>
 }

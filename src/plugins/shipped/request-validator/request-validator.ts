@@ -1,4 +1,5 @@
-// Rejects requests whose body or parameters do not match a schema. See kit/validation/DESIGN.md.
+// The request-validator plugin checks bodies and parameters against JSON Schemas.
+// See kit/validation/DESIGN.md.
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { validatorParts } from '../../kit/validation/validator-plugin.ts'
 import { schema } from './schema.ts'

@@ -3,7 +3,7 @@
 import { memoize } from '../../../../base/memoize.ts'
 import type { SchemaNode } from './schema-node.ts'
 
-/** Returns `inherited` plus the read-only properties of the schema and of those that always apply with it. */
+/** Returns `inherited` plus the `readOnly` property names of a JSON Schema and its `allOf` parts. */
 export function readOnlyNames(node: SchemaNode, inherited: readonly string[]): readonly string[] {
   if (!node.document.isOpenApi) return inherited
   return [...new Set([...inherited, ...node.included('allOf').flatMap(declaredReadOnly)])]
