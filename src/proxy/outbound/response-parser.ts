@@ -30,7 +30,10 @@ export interface ParserCallbacks {
   /** An informational head (1xx) other than 101. */
   onInformational(status: number, headers: Headers): void
   onHead(status: number, reason: string, headers: Headers): void
-  /** A chunk of the body, from `from` to `to` in `bytes`, which can be overwritten afterwards. */
+  /**
+   * All of the body that one read contained, without its framing: `from` to `to` in `bytes`, which can be
+   * overwritten afterwards.
+   */
   onData(bytes: Buffer, from: number, to: number): void
   /** @param reusable  true if the connection can carry another request */
   onEnd(trailers: readonly string[], reusable: boolean): void
@@ -109,6 +112,9 @@ export class ResponseParser {
   #left = 0
   /** Digits of a chunk size so far, or 1 after the CR that ends a chunk. */
   #count = 0
+  /** The range of the current read in which the data of its chunks has been joined. */
+  #joinedFrom = 0
+  #joinedTo = 0
 
   /** True until the first byte of the response. */
   get isUntouched(): boolean {
@@ -152,7 +158,7 @@ export class ResponseParser {
   }
 
   /**
-   * Parses the first `length` of `bytes`.
+   * Parses the first `length` of `bytes`, and may overwrite them.
    * @throws {MalformedResponse} for invalid and unexpected data; later data is not parsed
    */
   read(bytes: Buffer, length: number): void {
@@ -162,6 +168,8 @@ export class ResponseParser {
     } catch (error) {
       this.#state = 'done'
       throw error
+    } finally {
+      this.#passJoined(bytes)
     }
   }
 
@@ -445,7 +453,7 @@ export class ResponseParser {
       if (++this.#lineBytes > chunkLineBytesMax) throw new MalformedResponse('chunk line too long')
       // Some readers take an LF within an extension for a part of it.
       if (byte === lineFeed && this.#count > 0 && this.#state !== 'chunk-extension') {
-        this.#beginChunk()
+        this.#beginChunk(bytes)
         return i + 1
       }
       if (this.#state === 'chunk-size' || this.#state === 'chunk-size-blanks') this.#readSize(byte)
@@ -470,20 +478,38 @@ export class ResponseParser {
     else throw new MalformedResponse('invalid chunk size')
   }
 
-  #beginChunk(): void {
+  #beginChunk(bytes: Buffer): void {
     this.#closes ||= this.#state !== 'chunk-size-end'
     this.#state = this.#left === 0 ? 'trailers' : 'chunk'
     this.#count = 0
     this.#lineBytes = 0
-    if (this.#left === 0) this.#clearFields()
+    if (this.#left > 0) return
+    this.#clearFields()
+    this.#passJoined(bytes)
   }
 
+  /**
+   * Moves the chunk's data next to that of the previous chunks of this read. An event stream has a chunk for
+   * each event, and passing one on costs more than moving it. nginx joins chunks too.
+   */
   #readChunk(bytes: Buffer, at: number, length: number): number {
     const to = Math.min(length, at + this.#left)
     this.#left -= to - at
     if (this.#left === 0) this.#state = 'chunk-end'
-    this.#callbacks?.onData(bytes, at, to)
+    if (this.#joinedFrom === this.#joinedTo) {
+      this.#joinedFrom = at
+      this.#joinedTo = to
+    } else {
+      bytes.copyWithin(this.#joinedTo, at, to)
+      this.#joinedTo += to - at
+    }
     return to
+  }
+
+  #passJoined(bytes: Buffer): void {
+    const from = this.#joinedFrom
+    this.#joinedFrom = this.#joinedTo
+    if (from < this.#joinedTo) this.#callbacks?.onData(bytes, from, this.#joinedTo)
   }
 
   #readChunkEnd(bytes: Buffer, at: number): number {
