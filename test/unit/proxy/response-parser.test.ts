@@ -145,6 +145,51 @@ describe('ResponseParser', () => {
     })
   })
 
+  describe('joins chunks', () => {
+    const events = ['data: 1\n\n', 'x', 'data: \xe9\r\n0\r\n\r\n', 'data: 1234567890123\n\n']
+    const head = `${ok}Transfer-Encoding: chunked\r\n\r\n`
+    const chunks = events.map((event) => `${event.length.toString(16)}\r\n${event}\r\n`).join('')
+
+    /** Returns the callbacks of each read. */
+    function callsOf(...reads: string[]) {
+      const parser = new ResponseParser()
+      const calls: string[][] = []
+      parser.begin('GET', {
+        onInformational() {},
+        onHead() {},
+        onUpgrade() {},
+        onData: (bytes, from, to) => calls.at(-1)?.push(bytes.toString('latin1', from, to)),
+        onEnd: () => calls.at(-1)?.push('end'),
+      })
+      for (const text of reads) {
+        calls.push([])
+        try {
+          parser.read(Buffer.from(text, 'latin1'), text.length)
+        } catch {
+          calls.at(-1)?.push('malformed')
+        }
+      }
+      return calls
+    }
+
+    it('of one read into one piece, before the end or an error', () => {
+      const body = events.join('')
+      expect(callsOf(head + chunks, `${chunks}0\r\n\r\n`)).deep.equal([[body], [body, 'end']])
+      expect(callsOf(`${head + chunks}z`)).deep.equal([[body, 'malformed']])
+    })
+
+    it('without holding back a byte, wherever a read ends', () => {
+      const bytewise = callsOf(head, ...chunks).map((calls) => calls.join(''))
+      expect(bytewise.join('')).equal(events.join(''))
+      for (let cut = 0; cut <= chunks.length; cut++) {
+        const pieces = [bytewise.slice(0, cut + 1).join(''), bytewise.slice(cut + 1).join('')]
+        expect(callsOf(head + chunks.slice(0, cut), chunks.slice(cut))).deep.equal(
+          pieces.map((piece) => (piece === '' ? [] : [piece])),
+        )
+      }
+    })
+  })
+
   it('keeps names, values and order, without white space around values', () => {
     const text = `${ok}b:\t 1 \t\r\nB: \xe9\xff\r\na:\r\nC:x y\r\nContent-Length:0\r\n\r\n`
     expect(read(text).headers).deep.equal([

@@ -214,6 +214,54 @@ describe('distinct data on many connections at once', () => {
   for (const seed of [1, 2, 3, 4, 5, 6])
     it(`arrives unchanged with seed ${seed} ${seed > 1 ? slowTag : ''}`, () => runSeed(seed))
 
+  it(`arrives event by event, wherever a read splits a burst of events ${slowTag}`, async () => {
+    const eventsOf = (name: string) => ['a', 'bb', 'ccc'].map((id) => `data: ${name} ${id.repeat(7)}\n\n`)
+    const framed = (event: string) => `${event.length.toString(16)}\r\n${event}\r\n`
+    const sockets = new Map<string, Socket>()
+    const onRequest = ({ url, socket }: IncomingMessage) => {
+      sockets.set(url as string, socket)
+      socket.write('HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n')
+    }
+    for (const [protocol, server] of [
+      ['http', http.createServer(onRequest)],
+      ['https', https.createServer(pair, onRequest)],
+    ] as const) {
+      const service = await addService(protocol, server)
+      gateway.add('routes', { protocols: ['http', 'https'], hosts: [`events.${protocol}`], service })
+    }
+
+    async function stream(index: number): Promise<void> {
+      const path = `/${index}`
+      const request = { headers: ['Host', `events.${index % 2 === 0 ? 'http' : 'https'}`] }
+      const session = index % 3 === 0 ? openHttp2(gateway.tlsPort) : undefined
+      const [port, secure] = index % 3 === 1 ? [gateway.tlsPort, { tls: {} }] : [gateway.port, {}]
+      const pending = session
+        ? beginHttp2(session, path, request)
+        : begin(port, path, { ...request, ...secure })
+      const { body } = await pending.answer
+      let [received, expected] = ['', '']
+      body.on('data', (chunk: Buffer) => {
+        received += chunk
+      })
+      // Each write ends a byte later in its burst. Its complete events must arrive before the next write.
+      let rest = ''
+      for (let cut = 1; cut <= eventsOf(`${path} 000`).map(framed).join('').length; cut++) {
+        const [first = '', ...others] = eventsOf(`${path} ${String(cut).padStart(3, '0')}`)
+        const burst = [first, ...others].map(framed).join('')
+        sockets.get(path)?.write(rest + framed(first) + burst.slice(0, cut))
+        rest = burst.slice(cut)
+        expected += first
+        while (received.length < expected.length) await nextEvent(body, 'data')
+        expected += first + others.join('')
+      }
+      sockets.get(path)?.write(`${rest}0\r\n\r\n`)
+      await nextEvent(body, 'end')
+      session?.destroy()
+      expect(received).to.equal(expected)
+    }
+    await Promise.all(Array.from({ length: transfersAtOnce }, (_, index) => stream(index)))
+  })
+
   for (const seed of [7, 8])
     it(`arrives unchanged with seed ${seed} if sockets cannot be read in place ${slowTag}`, async () => {
       const symbolsOf = Object.getOwnPropertySymbols
