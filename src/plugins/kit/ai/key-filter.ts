@@ -6,7 +6,7 @@ import { longestFirst, replaceSecrets, secretCharsMin, spellingsOf } from '../..
 import type { PluginHeaders } from '../../api/request.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import type { Provider } from './llm-fields.ts'
-import { dataOf, eventEnd, splitEvents } from './usage-event.ts'
+import { dataOf, endsWithEvent, eventEnd, splitEvents } from './usage-event.ts'
 
 /** Errors are shorter. A longer event or body passes without waiting for its end. */
 const errorBytesMax = 16 * 1024
@@ -70,6 +70,11 @@ export class KeyFilter {
     }
     for await (const chunk of body) {
       const received = held + chunk.toString('latin1')
+      // Nearly every chunk of a stream has only whole events and no key, so its events need not be judged.
+      if (isStream && !held && !ofStart && endsWithEvent(received) && !this.#hasKey(received)) {
+        yield chunk
+        continue
+      }
       const parts = isStream ? splitEvents(received) : received.split(end)
       const last = parts.at(-1) ?? ''
       const isFramed = isStream || (/json|^$/i.test(contentType) && /^\s*\{/.test(last))
@@ -82,6 +87,10 @@ export class KeyFilter {
       if (sent > 0) yield Buffer.from(text.slice(0, sent), 'latin1')
     }
     yield Buffer.from(clean(held), 'latin1')
+  }
+
+  #hasKey(text: string): boolean {
+    return this.#spellings.some((key) => text.includes(key))
   }
 
   /** @param ofStart  the result for the earlier part of the same body or event */

@@ -106,7 +106,7 @@ export function estimateAnswer(piece: Json): number {
   for (const value of values) {
     if (Array.isArray(value)) for (const element of value) values.push(element)
     if (!isObject(value)) continue
-    for (const name of Object.keys(value)) {
+    for (const name in value) {
       const member = value[name]
       if (typeof member === 'object') values.push(member)
       else if (typeof member === 'string' && textNames.has(name)) bytes += Buffer.byteLength(member)

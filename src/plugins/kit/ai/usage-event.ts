@@ -8,6 +8,12 @@ const eventBytesMax = 16 * 1024
 /** Matches after the empty line that ends a server-sent event. */
 export const eventEnd = /(?<=\n\r?\n|\r\r)/
 
+/** Matches an event with one `data` line and at most a name, which is the form that providers send. */
+const simpleEvent = /^(?:event:[^\r\n]*\r?\n)?data:([^\r\n]*)[\r\n]*$/
+
+/** Generated text cannot match, since its quotes are escaped. */
+const usageMark = /"usage"\s*:\s*\{/
+
 /** Equals `text.split(eventEnd)`, which tests every character and would dominate the cost of a stream. */
 export function splitEvents(text: string): string[] {
   if (text.includes('\r')) return text.split(eventEnd)
@@ -20,9 +26,15 @@ export function splitEvents(text: string): string[] {
   return [...events, text.slice(start)]
 }
 
+/** True if `text` ends with a line and one empty line, so that it has no incomplete event. */
+export function endsWithEvent(text: string): boolean {
+  return /[^\r\n]\r?\n\r?\n$/.test(text.slice(-5))
+}
+
 /** Joins the `data` lines of an event. */
 export function dataOf(event: string): string {
-  return event.match(/(?<=(?:^\ufeff?|[\r\n])data:)[^\r\n]*/g)?.join('\n') ?? ''
+  const single = simpleEvent.exec(event)?.[1]
+  return single ?? event.match(/(?<=(?:^\ufeff?|[\r\n])data:)[^\r\n]*/g)?.join('\n') ?? ''
 }
 
 /** Returns a prompt that asks for the event, or the same object if nothing has to be added. */
@@ -37,7 +49,12 @@ export function withUsageEvent(prompt: JsonObject): JsonObject {
 export async function* dropUsageEvent(body: AsyncIterable<Buffer>): AsyncIterable<Uint8Array> {
   let held = ''
   for await (const chunk of body) {
-    const events = splitEvents(held + chunk.toString('latin1'))
+    const received = held + chunk.toString('latin1')
+    if (!held && endsWithEvent(received) && !usageMark.test(received)) {
+      yield chunk
+      continue
+    }
+    const events = splitEvents(received)
     const last = events.at(-1) ?? ''
     held = eventEnd.test(last) || last.length > eventBytesMax ? '' : (events.pop() ?? '')
     const kept = events.filter((event) => !isUsageEvent(event)).join('')
@@ -47,6 +64,6 @@ export async function* dropUsageEvent(body: AsyncIterable<Buffer>): AsyncIterabl
 }
 
 function isUsageEvent(event: string): boolean {
-  if (!/"usage"\s*:\s*\{/.test(event)) return false
+  if (!usageMark.test(event)) return false
   return isEmptyList(tryParseObject(dataOf(event))?.choices)
 }

@@ -98,7 +98,8 @@ export class UsageReader {
 
   /** Reads the held bytes, at the end of an event or of the response. */
   flush(): void {
-    const [held, outline] = [this.#held, this.#outline]
+    const held = this.#held
+    const outline = this.#outline
     this.#held = ''
     this.#outline = undefined
     outline?.write(held)
@@ -107,13 +108,13 @@ export class UsageReader {
   }
 
   #readText(bytes: string): void {
-    const text = Buffer.from(bytes, 'latin1').toString()
+    const text = decodeUtf8(bytes)
     if (!text.includes('{')) return
     const value =
       tryParseJson(this.#isStream ? dataOf(text) : text) ??
       tryParseObject(`{${text.match(usageMember)?.slice(-2).join() ?? ''}}`)
     // Without events, Gemini streams the elements of one list.
-    for (const piece of [value].flat()) if (isObject(piece)) this.#read(piece)
+    for (const piece of Array.isArray(value) ? value : [value]) if (isObject(piece)) this.#read(piece)
   }
 
   #read(piece: JsonObject): void {
@@ -125,7 +126,8 @@ export class UsageReader {
     this.unreportedTokens += tokens
     this.textTokens += tokens
     this.hasError ||= piece.error != null
-    for (const part of [piece, piece.response, piece.message, piece.delta].filter(isObject)) {
+    for (const part of [piece, piece.response, piece.message, piece.delta]) {
+      if (!isObject(part)) continue
       const model = part.model ?? part.modelVersion
       if (typeof model === 'string' && model) this.model = model.slice(0, modelCharsMax)
       if (typeof part.id === 'string' && typeof part.status === 'string')
@@ -162,6 +164,11 @@ export class UsageReader {
   #sumOf(names: readonly string[]): number | undefined {
     return sumOf(names.map((name) => this.#counts[name]))
   }
+}
+
+/** @param bytes  one character for each byte; most events are ASCII, and need no conversion */
+function decodeUtf8(bytes: string): string {
+  return /[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
 }
 
 function hasFinishReason({ choices }: JsonObject): boolean {
