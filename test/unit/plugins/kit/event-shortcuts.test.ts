@@ -79,6 +79,17 @@ describe('the shortcuts for server-sent events', () => {
     return passesLikeSingleBytes((body) => filter.cleanAnswer(body, 'text/event-stream'), numRuns)
   })
 
+  it('redact a key in the event that follows a very long one', async () => {
+    const filter = new KeyFilter([])
+    filter.add([key])
+    const chunks = [`data: {"text":"${'y'.repeat(17_000)}`, 'y"}\n\n', `data: {"detail":"bad ${key}"}\n\n`]
+    const outputs = await outputsOf(
+      (body) => filter.cleanAnswer(body, 'text/event-stream'),
+      chunks.map((chunk) => Buffer.from(chunk)),
+    )
+    expect(outputs.at(-1)).to.include('bad REDACTED')
+  })
+
   itHolds('drop the same usage events, wherever a chunk ends', 100, (numRuns) =>
     passesLikeSingleBytes(dropUsageEvent, numRuns),
   )
