@@ -113,6 +113,8 @@ export interface Exchange {
   readonly cookie?: string | undefined
   /** Tells the balancer how the last attempt has ended (pipeline/request-outcome.ts). */
   onOutcome?(outcome: number, error?: UpstreamFailed): void
+  /** Sends the request to another destination after a failure. Returns false if the failure is final. */
+  fallBack?(error: UpstreamFailed): boolean
   resume(): void
   /**
    * The client has left before the response. The upstream still gets a buffered body if it is complete, or
