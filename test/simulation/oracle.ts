@@ -198,8 +198,8 @@ export class Oracle {
       apply(events)
       for (const held of newer) this.#checkNotOlder(node, held, state as State)
     }
-    const resume = cluster.resume.bind(cluster)
-    cluster.resume = (resources, saved) => {
+    const resume = cluster.registration.resume.bind(cluster.registration)
+    cluster.registration.resume = (resources, saved) => {
       this.#resumes(node, saved)
       return resume(resources, saved)
     }
@@ -350,7 +350,7 @@ export class Oracle {
     const complete = this.#complete
     const hasHadCopy = watchCopy(this.#world, node)
     const { missingPlugin, agent } = node
-    const wasExcluded = agent.cluster.excluded !== undefined
+    const wasExcluded = agent.cluster.registration.excluded !== undefined
     const isClosedAt = ({ tables }: State) => missingPlugin && needsPlugin(tables, question, missingPlugin)
     return (answer) => {
       const what = () => `${node.label} answered ${question.path} with ${question.key}: ${answer}`
@@ -358,7 +358,7 @@ export class Oracle {
       // Of what was asked for it can't tell any more what has become of it, where that was evicted meanwhile.
       const hasChangedTooOften = states.length > attemptsMax
       // The claim `health` checks that an exclusion has a cause, and C4 that it ends.
-      if (answer === '503' && (wasExcluded || agent.cluster.excluded))
+      if (answer === '503' && (wasExcluded || agent.cluster.registration.excluded))
         return void this.#world.marks.note('request: refused by a node that cannot register')
       if (answer === '503' && states.some(isClosedAt))
         return void this.#world.marks.note('request: refused for a missing plugin')
@@ -580,7 +580,8 @@ export class Oracle {
     const { datastore, nodes, trace } = this.#world
     const { head } = datastore
     for (const node of nodes) {
-      if (!node.serves() || node.agent.cluster.excluded) this.fail('C4', `${node.label} does not serve`)
+      if (!node.serves() || node.agent.cluster.registration.excluded)
+        this.fail('C4', `${node.label} does not serve`)
       const { position, digest } = node.applied
       if (digest !== head.digest)
         this.fail('C4', `${node.label} is at ${position}, the log at ${head.position}`)

@@ -51,7 +51,7 @@ function createOwn(node: FeatureNode): NodeActivity {
     arrivals: () => cluster.arrivals.all,
     problems: () => features.named('problems').all().slice(0, problemsMax),
     addresses: () => ({
-      adminUrl: pageUrl(listeners.bound, cluster.address),
+      adminUrl: pageUrl(listeners.bound, cluster.registration.address),
       proxyPort: workers.portFor('http') ?? 0,
     }),
   })

@@ -11,7 +11,7 @@ export function agentStatus(
   'name' | 'position' | 'datastoreAnswers' | 'datastoreFault' | 'excluded' | 'freshnessMs' | 'copy'
 > {
   const fault = agent.datastoreFault
-  const { excluded } = agent.cluster
+  const { excluded } = agent.cluster.registration
   return {
     name: agent.cluster.name,
     position: agent.position,

@@ -21,7 +21,7 @@ export interface SponsorDeps {
   readonly copy: Pick<LocalCopy, 'completeId' | 'purged' | 'lastChange' | 'readPage'>
   readonly receipts: Pick<ReceiptKeeper, 'leaseMs'>
   readonly circumstances: () => Receipt['circumstances']
-  readonly cluster: Pick<Cluster, 'id' | 'name' | 'excluded' | 'isStopping' | 'sponsorships'>
+  readonly cluster: Pick<Cluster, 'id' | 'name' | 'registration' | 'sponsorships'>
   readonly follower: Pick<Follower, 'applied' | 'contains'>
   readonly time: HistoryTime
   readonly keyring: Keyring
@@ -87,8 +87,8 @@ export class Sponsor implements Sponsoring {
   #findObstacle({ circumstances, mode, held }: SponsorTerms): string | undefined {
     const { copy, receipts, cluster, isInOutage } = this.#deps
     if (!isInOutage()) return 'it has not detected a Postgres outage'
-    if (cluster.isStopping) return 'it is stopping'
-    if (cluster.excluded) return 'it cannot register'
+    if (cluster.registration.isStopping) return 'it is stopping'
+    if (cluster.registration.excluded) return 'it cannot register'
     if (copy.completeId === undefined) return 'its local copy is incomplete'
     if (mode === 'counted' && receipts.leaseMs === 0)
       return 'writes may no longer count it (cluster.start_without_postgres: always accepts that)'

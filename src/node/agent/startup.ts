@@ -124,7 +124,7 @@ export class Startup {
     if (kept) return this.#joinWithCopy(kept, resources, steps)
     await this.#checkBeforeVoiding()
     this.#requireRunning()
-    const bound = await cluster.start(resources)
+    const bound = await cluster.registration.start(resources)
     await this.#load(steps)
     resources.use('pull', pull).start()
     return bound
@@ -167,7 +167,7 @@ export class Startup {
     // A registration that hangs may commit later, and would end the life that the node resumes meanwhile.
     await registry.requireWritable()
     this.#requireRunning()
-    const bound = await cluster.start(resources, life)
+    const bound = await cluster.registration.start(resources, life)
     events.onReload(stamp)
     let isCurrent = false
     const catchingUp = this.#catchUp(stamp).then(() => {
@@ -207,7 +207,7 @@ export class Startup {
    */
   async #catchUp(stamp: Stamp): Promise<void> {
     const { cluster, follower, resumption } = this.#deps
-    await follower.resume(stamp, cluster.savedLife?.life)
+    await follower.resume(stamp, cluster.registration.savedLife?.life)
     // The log ends before the receipt's position, so it has lost changes.
     if (resumption?.owed) await this.#reload().catch(() => undefined)
   }
@@ -222,9 +222,12 @@ export class Startup {
     pull.markAway(error)
     events.onReload(stamp)
     const caughtUp = this.#followControlPlane(follower.resume(stamp))
-    // `cluster.resume` may throw before this is awaited.
+    // `resume` may throw before this is awaited.
     caughtUp.catch(() => undefined)
-    const bound = await cluster.resume(resources, seekSponsor ? await caughtUp.then(seekSponsor) : life)
+    const bound = await cluster.registration.resume(
+      resources,
+      seekSponsor ? await caughtUp.then(seekSponsor) : life,
+    )
     resources.use('pull', pull).start()
     await caughtUp
     void this.#runSkipped(resources, steps, () => this.#registerAgain())
@@ -257,7 +260,7 @@ export class Startup {
   }
 
   #findObstacle(): string | undefined {
-    const { excluded } = this.#deps.cluster
+    const { excluded } = this.#deps.cluster.registration
     if (excluded) return excluded.reason
     if (this.#phase === 'catching-up') return this.#deps.resumption?.obstacle
     return this.#phase === 'reloading'
@@ -287,7 +290,7 @@ export class Startup {
 
   async #registerAgain(): Promise<void> {
     const { cluster, pull } = this.#deps
-    const registered = cluster.registerAgain()
+    const registered = cluster.registration.registerAgain()
     pull.readNow()
     await registered
     if (this.#phase !== 'catching-up') return

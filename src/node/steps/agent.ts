@@ -64,7 +64,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
       ...clusterSettings(node),
       zones,
       sponsored: datastore.database && sponsorshipFile(node.dir.sponsorshipFile),
-      rename: () => rename(config, agent.cluster.address),
+      rename: () => rename(config, agent.cluster.registration.address),
       staleness: stalenessOf(config),
       answers: { [permitsMethod]: (params) => permits.receive(params) },
       load: () => later.features?.named('activity').load(),

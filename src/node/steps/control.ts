@@ -52,7 +52,7 @@ function methodsOf(node: FeatureNode): ControlMethods {
     },
     stop: () => stopOnCommand(node, 'stop'),
     quit: () => stopOnCommand(node, 'quit'),
-    wouldPause: () => agent.cluster.wouldPause(),
+    wouldPause: () => agent.cluster.registration.wouldPause(),
     positions: () => wholeCluster().positions(),
     ownPosition: () => agent.cluster.positions({ isReport: true }),
     reachability: () => wholeCluster().query.reachability(),
@@ -77,6 +77,6 @@ async function stopOnCommand({ life, agent }: FeatureNode, how: 'stop' | 'quit')
   life.stop(how)
   if (life.state === 'starting') return { pauses: false }
   const { remainingMs: delayMs } = life.drainDelay
-  if (delayMs > 0) return { pauses: await agent.cluster.wouldPause(), delayMs }
-  return { pauses: (await agent.cluster.depart()) === 'paused' }
+  if (delayMs > 0) return { pauses: await agent.cluster.registration.wouldPause(), delayMs }
+  return { pauses: (await agent.cluster.registration.depart()) === 'paused' }
 }

@@ -42,7 +42,7 @@ function statusOf(node: FeatureNode): NodeStatus {
     datastore: node.datastore.description,
     ...agentStatus(agent),
     ...linkOf(node),
-    ...(agent.cluster.isSponsored && { sponsor: agent.sponsoredStart?.sponsorName ?? null }),
+    ...(agent.cluster.registration.isSponsored && { sponsor: agent.sponsoredStart?.sponsorName ?? null }),
     ...(sponsored.length > 0 && { sponsored }),
     ...(waitsFor !== undefined && { waitsFor }),
     problems: node.features.named('problems').all(),
@@ -60,7 +60,7 @@ function linkOf({ datastore: { uplink } }: FeatureNode): Pick<NodeStatus, 'link'
 
 async function findSameAddress({ agent, services }: FeatureNode): Promise<string[]> {
   if (agent.isAway()) return []
-  const names = agent.cluster.roster.readSharing(agent.cluster.address)
+  const names = agent.cluster.roster.readSharing(agent.cluster.registration.address)
   return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
 }
 

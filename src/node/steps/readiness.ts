@@ -45,7 +45,8 @@ function readinessOf(node: FeatureNode): { ready: boolean; reason?: string } {
   const { expected } = node.features.named('problems')
   if (life.state !== 'serving') return { ready: false, reason: 'the node starts or stops' }
   if (workers.running === 0) return { ready: false, reason: 'no worker runs' }
-  if (agent.cluster.excluded) return { ready: false, reason: agent.cluster.excluded.reason }
+  if (agent.cluster.registration.excluded)
+    return { ready: false, reason: agent.cluster.registration.excluded.reason }
   if (isStale(node))
     return { ready: false, reason: 'configuration not confirmed up to date within cluster.max_staleness' }
   if (expected.lack) return { ready: false, reason: expected.lack }

@@ -7,7 +7,7 @@ export async function shutDown(node: WithWorkers, how: 'stop' | 'quit'): Promise
   logger.info('stopping', { how })
   if (how === 'quit') await life.drainDelay.wait(node.setup.config['proxy.drain_delay'], workers, logger)
   // Announced before requests finish, so that other nodes stop waiting for this one.
-  const announced = node.agent.cluster.announceLeave()
+  const announced = node.agent.cluster.registration.announceLeave()
   await (how === 'quit' ? workers.drain() : workers.stop())
   await announced
   logger.info('stopped')

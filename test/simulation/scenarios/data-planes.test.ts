@@ -111,7 +111,7 @@ describe('simulated cluster with data planes', () => {
       expect(holders).to.deep.equal({ confirmed: [node(1).name, node(2).name].sort(), lagging: [] })
       run(11_000)
       const { id } = world.datastore.credentials('')
-      expect(node(3).agent.cluster.savedLife?.credentials).to.deep.equal({ id, secret: '' })
+      expect(node(3).agent.cluster.registration.savedLife?.credentials).to.deep.equal({ id, secret: '' })
     }))
 
   it('refuses a copy of one that still runs @slow', () =>

@@ -36,7 +36,12 @@ function controlPlane() {
     },
     receipts: { leaseMs: 30_000 },
     circumstances: () => ({ 'the version': '1', 'the host name': 'control' }),
-    cluster: { id: 'cluster', name: 'control', excluded: false, isStopping: false, sponsorships },
+    cluster: {
+      id: 'cluster',
+      name: 'control',
+      registration: { excluded: false, isStopping: false },
+      sponsorships,
+    },
     follower: {
       applied: () => stampAt(10),
       contains: ({ position, digest }: HeldPosition['stamp']) =>
@@ -79,8 +84,8 @@ describe('a control plane that is asked to sponsor a data plane', () => {
 
   const obstacles: [string, (state: State) => unknown][] = [
     ['has not detected a Postgres outage', (state) => Object.assign(state, { isInOutage: () => false })],
-    ['is stopping', ({ cluster }) => Object.assign(cluster, { isStopping: true })],
-    ['cannot register', ({ cluster }) => Object.assign(cluster, { excluded: true })],
+    ['is stopping', ({ cluster }) => Object.assign(cluster.registration, { isStopping: true })],
+    ['cannot register', ({ cluster }) => Object.assign(cluster.registration, { excluded: true })],
     ['copy is incomplete', ({ copy }) => Object.assign(copy, { completeId: undefined })],
     ['may no longer count it', ({ receipts }) => Object.assign(receipts, { leaseMs: 0 })],
     [

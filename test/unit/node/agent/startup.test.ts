@@ -24,7 +24,7 @@ describe('Startup', () => {
       if (name === step && failures.length > 0) throw failures.pop()
     }
     const startup = new Startup({
-      cluster: { start: failAt('register') },
+      cluster: { registration: { start: failAt('register') } },
       follower: { start: async () => {} },
       pull: { start() {}, stop() {} },
       clock: { sleep: async () => {}, after: () => ({ cancel() {} }) },
