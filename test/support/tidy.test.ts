@@ -31,7 +31,7 @@ describe('the repository', () => {
   after(() => console.log(`\n  ${linesByFolder(sources)}`))
 
   it('has the folders of the architecture in src, each of which imports only those before it', () => {
-    expect(readdirSync(join(root, 'src')).filter((name) => !name.endsWith('.ts'))).to.have.members(topFolders)
+    expect(readdirSync(join(root, 'src')).filter((name) => !name.includes('.'))).to.have.members(topFolders)
     expect(wrongImports(validateTopFolders)).to.deep.equal([])
   })
 
@@ -240,8 +240,8 @@ describe('the repository', () => {
     expect(missing).to.deep.equal([])
   })
 
-  it('cites existing tests for the weaknesses in docs/internals/weaknesses.md', () => {
-    expect(missingTests(read('docs/internals/weaknesses.md'))).to.deep.equal([])
+  it('cites existing tests for the weaknesses in test/weaknesses.md', () => {
+    expect(missingTests(read('test/weaknesses.md'))).to.deep.equal([])
   })
 
   it('explains every setting in docs/reference/configuration.md', () => {
@@ -298,7 +298,7 @@ describe('the repository', () => {
 
   it('links to docs/internals and docs/archive from no page of the package, which lacks these folders', () => {
     const links = pages()
-      .filter((page) => !/^(docs\/internals|test)\//.test(page))
+      .filter((page) => !/^(docs\/internals|src|test)\//.test(page))
       .flatMap(linksOf)
       .filter(({ target }) => /^docs\/(internals|archive)\//.test(target))
     expect(links.map(({ label }) => label)).to.deep.equal([])
@@ -366,7 +366,7 @@ function cycles(all: readonly Source[]): string[] {
 
 /** Paths of all pages, from the root. */
 function pages(): string[] {
-  const below = ['docs', 'test'].flatMap((folder) =>
+  const below = ['docs', 'src', 'test'].flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((path) => join(folder, path)),
   )
   return ['README.md', 'CHANGELOG.md', 'SECURITY.md', ...below.filter((path) => path.endsWith('.md'))]

@@ -1,5 +1,5 @@
 // The receipt says what a node has acknowledged, and under which registration. A node starts from its copy
-// only if the copy has everything that the receipt names. docs/internals/architecture.md has the rules.
+// only if the copy has everything that the receipt names. cluster/DESIGN.md has the rules.
 import { z } from 'zod'
 import { keyIdOf } from '../../base/keyring.ts'
 import { CopyKeyMissing } from './errors.ts'

@@ -41,7 +41,7 @@ export const generatedPages: readonly GeneratedPage[] = [
     path: 'docs/reference/plugins.md',
     make: () => pluginsPage(readFileSync(join(root, 'docs/reference/plugins.md'), 'utf8')),
   },
-  { path: 'docs/internals/contract-coverage.md', make: contractPage },
+  { path: 'test/contract-coverage.md', make: contractPage },
   { path: 'test/integration/proxy/protocols/hostile/README.md', make: hostilePage },
 ]
 
