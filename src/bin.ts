@@ -17,8 +17,8 @@ requireNode(pjson.engines.node)
 if (process.argv[2] === 'start' && process.argv.includes('--foreground'))
   (await import('./node/host/heap-flags.ts')).restartWithHeapFlags()
 handleEarlySignals()
-keepCompiled()
-await describeUser()
+enableCompileCache()
+await setUserEnvDefaults()
 const oclif = await import('@oclif/core')
 // Node runs TypeScript itself, so oclif need not look for a compiler.
 oclif.settings.enableAutoTranspile = false
@@ -38,7 +38,10 @@ function requireNode(range: string): void {
   process.exit(1)
 }
 
-/** The kernel ignores signals to process 1 without a handler. A handler of the command replaces this one. */
+/**
+ * The kernel ignores signals to PID 1 unless it has a handler. A command's own handler takes precedence over
+ * this one.
+ */
 function handleEarlySignals(): void {
   if (process.pid !== 1) return
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
@@ -48,19 +51,21 @@ function handleEarlySignals(): void {
   }
 }
 
-/** oclif reads both from /etc/passwd, and throws if the user is missing there. */
-async function describeUser(): Promise<void> {
+/**
+ * Sets HOME and SHELL. Otherwise oclif reads them from /etc/passwd, and throws if the user is missing there.
+ */
+async function setUserEnvDefaults(): Promise<void> {
   const { homeDir } = await import('./base/os/home.ts')
   process.env.HOME ||= homeDir()
   process.env.SHELL ||= '/bin/sh'
 }
 
 /**
- * Caches compiled code between calls, which saves a third of the start. The cache lies in the program's
- * folder, so writing to it needs the same permission as changing the program. Without write access there is
- * no cache.
+ * Caches compiled code between calls, which saves a third of the startup time. The cache lies in the
+ * program's folder, so writing to it needs the same permission as changing the program. Without write access
+ * there is no cache.
  */
-function keepCompiled(): void {
+function enableCompileCache(): void {
   const directory = join(root, 'node_modules', '.cache', 'compiled')
   const { status } = module.enableCompileCache(directory)
   // Threads and child processes read this variable.
@@ -72,22 +77,22 @@ async function main(argv: readonly string[]): Promise<number> {
   const [first, second, ...rest] = argv
   const { isTTY } = process.stdout
   if (first === undefined)
-    return isTTY ? runCommand(config, 'overview', []) : refuse(config, 'Missing <command>')
+    return isTTY ? runCommand(config, 'overview', []) : failWithHelp(config, 'Missing <command>')
   if (isHelp(first)) return isTTY ? runCommand(config, 'overview', ['--commands']) : showHelp(config, [])
   if (first === 'help') return main([...argv.slice(1), '--help'])
   if (first === '--version') return runCommand(config, 'version', [])
   if (config.commandIDs.includes(first)) return runCommand(config, first, argv.slice(1))
   if (!config.commandIDs.some((id) => id.startsWith(`${first}:`))) {
-    const meant = await suggest(config, first, '')
-    if (meant) return refuseBriefly(`Invalid <command>: ${first}${meant}`)
+    const suggestion = await suggest(config, first, '')
+    if (suggestion) return failWithMessage(`Invalid <command>: ${first}${suggestion}`)
     const advice = first === 'health' ? '. "troop status" shows whether the node is serving.' : ''
-    return refuse(config, `Invalid <command>: ${first}${advice}`)
+    return failWithHelp(config, `Invalid <command>: ${first}${advice}`)
   }
-  if (second === undefined) return refuseTopic(config, first, 'Missing required <command>.')
+  if (second === undefined) return failWithTopicHint(config, first, 'Missing required <command>.')
   if (isHelp(second)) return showHelp(config, [first])
   const id = `${first}:${second}`
   if (!config.commandIDs.includes(id))
-    return refuseTopic(
+    return failWithTopicHint(
       config,
       first,
       `Invalid command: ${second}${await suggest(config, second, `${first}:`)}`,
@@ -95,7 +100,7 @@ async function main(argv: readonly string[]): Promise<number> {
   return runCommand(config, id, rest)
 }
 
-/** Returns a question about the command that was probably meant, or an empty text. */
+/** Returns a "Did you mean" suggestion for a mistyped command, or an empty string. */
 async function suggest({ commandIDs }: Config, word: string, topic: string): Promise<string> {
   const { meantCommands, questionAbout } = await import('./cli/suggestions.ts')
   return questionAbout(meantCommands(word, topic, commandIDs))
@@ -133,18 +138,18 @@ async function runCommand(config: Config, id: string, argv: string[]): Promise<n
   return Number(process.exitCode ?? 0)
 }
 
-async function refuse(config: Config, why: string): Promise<number> {
+async function failWithHelp(config: Config, why: string): Promise<number> {
   process.stdout.write(`${why}\n\n`)
   await showHelp(config, [])
   return 1
 }
 
-function refuseBriefly(why: string): number {
+function failWithMessage(why: string): number {
   process.stdout.write(`${why}\n`)
   return 1
 }
 
-function refuseTopic(config: Config, topic: string, why: string): number {
+function failWithTopicHint(config: Config, topic: string, why: string): number {
   process.stderr.write(`${why}\nSee "${config.bin} ${topic} --help".\n`)
   return 1
 }

@@ -1,4 +1,5 @@
-// What the package offers to programs: writing plugins. Everything else is the command line's.
+// The package's public API, which is for writing plugins. Everything else is only available through the
+// command line.
 export { type Kysely, sql } from 'kysely'
 export type { Migration } from 'kysely/migration'
 export type { Clock } from './base/clock.ts'

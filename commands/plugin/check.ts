@@ -1,6 +1,6 @@
 import { relative, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
-import { replacePrefix, withoutReplace } from '../../src/base/plugin-entry.ts'
+import { replacePrefix, withoutReplacePrefix } from '../../src/base/plugin-entry.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { loadConfig } from '../../src/settings/config.ts'
@@ -35,7 +35,7 @@ export class PluginCheck extends TroopCommand {
     if (flags.server !== undefined) return this.#checkServer(flags.server, flags.config, flags.json)
     const { checkLuaPlugin } = await import('../../src/plugins/lua/lua.ts')
     const { isFreeForRoutes } = await import('../../src/node/host/plugins.ts')
-    const folder = resolve(this.callerDir, withoutReplace(args.folder))
+    const folder = resolve(this.callerDir, withoutReplacePrefix(args.folder))
     const report = await checkLuaPlugin(folder)
     const findings = report.findings.map((one) => ({ ...one, file: relative(this.callerDir, one.file) }))
     if (report.plugin && !isFreeForRoutes(report.plugin.name) && !args.folder.startsWith(replacePrefix)) {

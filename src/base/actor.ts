@@ -1,7 +1,7 @@
-// The author of a write. The write of a user commits only if that user still has its roles at the commit.
+// The author of a write. A user's write commits only if that user still has the same roles at commit time.
 import { AsyncLocalStorage } from 'node:async_hooks'
 
-/** Events record the name. */
+/** The name is recorded as the author of the logged events. */
 export type Actor = string | UserActor
 
 export interface UserActor {
@@ -17,7 +17,9 @@ export function nameOfActor(actor: Actor): string {
   return typeof actor === 'string' ? actor : actor.name
 }
 
-/** Runs a request. Work that outlasts the request is not its user's any more. */
+/**
+ * Runs a request on behalf of `actor`. Work that outlasts the request is no longer attributed to its user.
+ */
 export async function actAs<T>(actor: Actor, run: () => Promise<T>): Promise<T> {
   if (typeof actor === 'string') return run()
   const request: { user: UserActor | undefined } = { user: actor }
@@ -29,8 +31,8 @@ export async function actAs<T>(actor: Actor, run: () => Promise<T>): Promise<T> 
 }
 
 /**
- * Returns the actor for a part that writes under its own name, such as a plugin. Within `actAs`, its write
- * depends on that user.
+ * Returns the actor for a component that writes under its own name, such as a plugin. Within `actAs`, the
+ * write still requires that the calling user keeps its roles.
  */
 export function onBehalfOfCaller(name: string): Actor {
   const user = requests.getStore()?.user

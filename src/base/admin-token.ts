@@ -1,4 +1,4 @@
-// The text of an admin token in the settings: `token`, or `name:token`.
+// Parses an admin token from the settings: `token`, or `name:token`.
 
 export interface AdminToken {
   /** A word or an e-mail address. The history records it as the author. */

@@ -3,13 +3,13 @@ import type { Random } from './random.ts'
 
 export interface BackoffOptions {
   readonly initialMs: number
-  /** Higher loads a struggling peer less, and notices its recovery later. */
+  /** A higher value puts less load on a struggling peer, but detects its recovery later. */
   readonly maxMs: number
 }
 
 /**
  * Delay before retry `attempt` (from 0). It doubles from `initialMs` to `maxMs`. A random part of up to half
- * is subtracted, so that nodes don't retry in step.
+ * is subtracted, so that nodes don't all retry at the same time.
  */
 export function backoffMs(attempt: number, { initialMs, maxMs }: BackoffOptions, random: Random): number {
   const full = Math.min(maxMs, initialMs * 2 ** Math.min(attempt, 30))

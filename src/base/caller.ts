@@ -1,4 +1,4 @@
-// Tells callers apart. Limits, canary and the balancer's hash all use this one rule.
+// Identifies the caller of a request. Rate limits, canary and the balancer's hashing all use this same rule.
 
 export interface Identified {
   readonly consumer: { readonly id?: unknown } | null

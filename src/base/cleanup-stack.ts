@@ -5,12 +5,12 @@ export class CleanupStack {
   #released = false
 
   /**
-   * Registers `release`. Runs it at once after `release()`, for a start that was interrupted. `name`
-   * identifies it in errors.
+   * Registers `release`. If the stack has already been released, as after an interrupted startup, it runs
+   * immediately. `name` identifies it in errors.
    */
   defer(name: string, release: () => unknown): void {
     this.#releases.push({ name, release })
-    // The caller has given up already and was told the reason.
+    // Errors are ignored, since the caller has already given up and received the original error.
     if (this.#released) this.release().catch(() => undefined)
   }
 

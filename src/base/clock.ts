@@ -31,7 +31,7 @@ export const systemClock: Clock = {
     return seconds * 1e3 + nanoseconds / 1e6
   },
   after(delayMs, call) {
-    const timeout = setTimeout(call, wholeMs(delayMs)).unref()
+    const timeout = setTimeout(call, roundUpDelay(delayMs)).unref()
     // Without `ref`, Node keeps the emptied list of the timer, and wakes the thread when that list is due.
     return { cancel: () => clearTimeout(timeout.ref()) }
   },
@@ -50,17 +50,18 @@ export const systemClock: Clock = {
   },
 }
 
-/** Returns the CPU time of this thread. Unlike a clock, it stands still while other programs run. */
+/** Returns the CPU time of this thread. Unlike a clock, it does not advance while other programs run. */
 export function threadCpuMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
 }
 
 /**
- * Node cuts the fractions off a timer's start and delay, so the timer can fire 2 ms early. A delay with a
- * fraction is the rest of the time until a deadline, and an early call would only set another timer.
+ * Node truncates a timer's start time and delay to whole milliseconds, so the timer can fire 2 ms early. A
+ * fractional delay is the time left until a deadline, where firing early would only set another timer, so it
+ * is rounded up.
  */
-function wholeMs(delayMs: number): number {
+function roundUpDelay(delayMs: number): number {
   return Number.isInteger(delayMs) ? delayMs : Math.ceil(delayMs) + 1
 }
 

@@ -1,24 +1,24 @@
 // Limits how many tasks run at once. The others wait in order.
 
 export class ConcurrencyLimiter {
-  readonly #atOnce: number
+  readonly #maxConcurrent: number
   readonly #waiting: (() => void)[] = []
   #running = 0
 
-  constructor(atOnce: number) {
-    this.#atOnce = atOnce
+  constructor(maxConcurrent: number) {
+    this.#maxConcurrent = maxConcurrent
   }
 
-  /** Number of waiting tasks; unlimited here. */
+  /** The number of waiting tasks. This class does not limit it. */
   get waiting(): number {
     return this.#waiting.length
   }
 
-  /** @param signal  ends the wait for a turn, with its reason as the error. It does not end `work`. */
+  /** @param signal  aborts the wait for a slot, with its reason as the error. It does not abort `work`. */
   async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted()
-    if (this.#running < this.#atOnce) this.#running++
-    else await this.#turn(signal)
+    if (this.#running < this.#maxConcurrent) this.#running++
+    else await this.#waitForSlot(signal)
     try {
       return await work()
     } finally {
@@ -29,7 +29,7 @@ export class ConcurrencyLimiter {
     }
   }
 
-  #turn(signal: AbortSignal | undefined): Promise<void> {
+  #waitForSlot(signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const begin = () => {
         signal?.removeEventListener('abort', leave)

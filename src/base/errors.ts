@@ -1,8 +1,8 @@
 // Base class of Troop's errors, with a subclass for each case that callers treat differently. Test `code`,
-// never the text. docs/reference/errors.md explains the codes whose message is not enough.
+// never the message. docs/reference/errors.md explains the codes whose message is not enough.
 
 export interface ErrorOptions {
-  /** The original error, if it comes from another folder. */
+  /** The original error, if it comes from another module. */
   readonly cause?: unknown
   /** A remedy, printed on its own line. */
   readonly hint?: string | undefined
@@ -25,9 +25,9 @@ export class TroopError extends Error {
   }
 }
 
-/** A value of a row is damaged, or sealed with a key that this node lacks. */
+/** A value in a row cannot be decrypted: it is damaged, or was encrypted with a key that this node lacks. */
 export class RowUnopened extends TroopError {
-  /** @param reason  continues a sentence that begins with the column */
+  /** @param reason  the rest of a message that begins with the column's name */
   constructor(table: string, id: string, column: string, reason: string) {
     super('row-unopened', `${column} of the entity ${id} in ${table} ${reason}`, {
       hint: 'replace that entity using PUT, or delete it',
@@ -37,12 +37,12 @@ export class RowUnopened extends TroopError {
 }
 
 /** Node adds this to errors about untrusted certificates, for which Troop has settings. */
-const adviceOfNode = /; if the root CA is installed locally, try running Node\.js with +--use-system-ca/
+const nodeCaAdvice = /; if the root CA is installed locally, try running Node\.js with +--use-system-ca/
 
 /** The message with its causes, on one line. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
-  const message = error.message.replace(adviceOfNode, '')
+  const message = error.message.replace(nodeCaAdvice, '')
   const own = message || (error as NodeJS.ErrnoException).code || error.name
   // Node combines refused connections to several addresses in one error without a message.
   const causes =
@@ -50,7 +50,7 @@ export function describeError(error: unknown): string {
   // Skips causes that the message already contains.
   return causes
     .map(describeError)
-    .reduce((told, cause) => (told.includes(cause) ? told : `${told}: ${cause}`), own)
+    .reduce((joined, cause) => (joined.includes(cause) ? joined : `${joined}: ${cause}`), own)
 }
 
 /** Code of a Troop, Node or Postgres error. */

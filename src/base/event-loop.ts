@@ -1,4 +1,7 @@
-/** Lets other work of this thread go on, such as messages of other nodes. */
-export function nextTurn(): Promise<void> {
+/**
+ * Yields to the event loop, so that this thread can do other work, such as handling messages from other
+ * nodes.
+ */
+export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }

@@ -43,7 +43,7 @@ export class Histogram {
     return this.#numbers[this.bounds.length + 1] as number
   }
 
-  #add(place: number, amount: number): void {
-    this.#numbers[place] = (this.#numbers[place] as number) + amount
+  #add(index: number, amount: number): void {
+    this.#numbers[index] = (this.#numbers[index] as number) + amount
   }
 }

@@ -1,7 +1,7 @@
 // Finds the strings in JSON text without parsing it.
 
-/** Each piece costs more memory than its text, so pieces are joined early. */
-const piecesMax = 1000
+/** Each string piece has a memory overhead, so pieces are joined once there are this many. */
+const maxPieces = 1000
 
 /** Returns the index of the closing quote, or the length of `text` if it is missing. Validates nothing. */
 export function endOfString(text: string, start: number): number {
@@ -44,7 +44,7 @@ export function withPlainNames(text: string): string {
     if (!hasOptionalEscape(name)) continue
     pieces.push(text.slice(copied, start), JSON.stringify(JSON.parse(name)))
     copied = end
-    if (pieces.length >= piecesMax) joined.push(pieces.splice(0).join(''))
+    if (pieces.length >= maxPieces) joined.push(pieces.splice(0).join(''))
   }
   return [...joined, ...pieces, text.slice(copied)].join('')
 }

@@ -19,7 +19,7 @@ export function isObject(value: unknown): value is { [key: string]: Json } {
 
 /**
  * Returns an object with the results of `change`; members for which it returns undefined are left out. Large
- * files call it for each entity, so it makes no lists of entries.
+ * files call it for each entity, so it avoids allocating entry arrays.
  */
 export function mapObject(
   object: JsonObject,
@@ -47,9 +47,9 @@ export function stringsIn(value: Json | undefined): string[] {
 }
 
 /**
- * Returns an object with these members, all null, as a template for rows. V8 makes a hash table of an object
- * that gets more than 12 members one by one. Copies of a template stay compact, and are several times faster
- * to read and to copy.
+ * Returns an object with these members, all null, as a template for rows. V8 turns an object into a hash
+ * table if more than 12 properties are added one by one. Copies of a template stay compact, and are several
+ * times faster to read and to copy.
  */
 export function blankObject(names: readonly string[]): JsonObject {
   return Object.fromEntries(names.map((name) => [name, null]))
@@ -73,7 +73,10 @@ export function memberAt(value: Json | undefined, path: readonly string[]): Json
   )
 }
 
-/** Returns undefined for a text that is no JSON. The parser's error is dropped, as it can quote a secret. */
+/**
+ * Returns undefined for a string that is not valid JSON. The parser's error is dropped, as it can quote a
+ * secret.
+ */
 export function tryParseJson(text: string): Json | undefined {
   try {
     return JSON.parse(withPlainNames(text))
@@ -82,7 +85,7 @@ export function tryParseJson(text: string): Json | undefined {
   }
 }
 
-/** Returns undefined for a text that is no JSON object. */
+/** Returns undefined for a string that is not a JSON object. */
 export function tryParseObject(text: string): JsonObject | undefined {
   const value = tryParseJson(text)
   return isObject(value) ? value : undefined

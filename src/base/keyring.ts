@@ -1,13 +1,14 @@
-// The keys that seal secrets in Postgres and on a node's disk. The sealed form is a stored format, which test
-// vectors pin (test/unit/base/keyring.test.ts):
+// The keys that seal (encrypt) secrets in Postgres and on a node's disk. The sealed form is a stored format,
+// which test vectors pin (test/unit/base/keyring.test.ts):
 //
 //   $troop$1$<key id>$<base64url of nonce ‖ ciphertext ‖ tag>
 //
 // The cipher is AES-256-GCM (NIST SP 800-38D), with the table and the column as associated data. The nonce is
-// an HMAC of these and the value, so equal values of one column give equal texts, and indexes keep working.
-// That reveals lengths and equality. Two different values share a nonce as rarely as two random nonces do, so
-// the standard's limit applies (8.3): a key may seal 2^32 different values, those of lookups included. The
-// standard itself allows only counted and random nonces (8.2), so Troop does not claim to conform to it.
+// an HMAC of these and the value, so equal values of one column give equal ciphertexts, and indexes keep
+// working. That reveals lengths and equality. Two different values share a nonce as rarely as two random
+// nonces do, so the standard's limit applies (8.3): a key may seal 2^32 different values, those of lookups
+// included. The standard itself allows only counted and random nonces (8.2), so Troop does not claim to
+// conform to it.
 import {
   createCipheriv,
   createDecipheriv,
@@ -16,28 +17,31 @@ import {
   hkdfSync,
   type KeyObject,
 } from 'node:crypto'
-import { UnopenedRows } from './unopened-rows.ts'
+import { UndecryptableRows } from './undecryptable-rows.ts'
 
-/** It takes any version, so that no node mistakes a later form for a clear value. */
+/** Matches any format version, so that no node mistakes a future format for a plaintext value. */
 const sealedStart = /^\$troop\$\d+\$/
 const sealedForm = /^\$troop\$1\$([\da-f]{16})\$/
 const [nonceBytes, tagBytes] = [12, 16]
 const cipherOptions = { authTagLength: tagBytes }
 
-/** A sealed value opens only in the place for which it was sealed. */
-export interface Place {
+/**
+ * The table and column of a value. A sealed value can only be decrypted for the location that it was sealed
+ * for.
+ */
+export interface ColumnLocation {
   readonly table: string
   readonly column: string
 }
 
 export class SealingKey {
-  /** Public. It is made like the id of a cluster key. */
+  /** Not secret. It is derived in the same way as the id of a cluster key. */
   readonly id: string
   readonly #text: string
-  readonly #start: string
-  readonly #forCipher: KeyObject
-  readonly #forNonces: KeyObject
-  readonly #forDigests: KeyObject
+  readonly #prefix: string
+  readonly #cipherKey: KeyObject
+  readonly #nonceKey: KeyObject
+  readonly #digestKey: KeyObject
 
   /** @param text  32 bytes in base64 */
   constructor(text: string) {
@@ -48,15 +52,15 @@ export class SealingKey {
       createSecretKey(Buffer.from(hkdfSync('sha256', secret, '', `troop 1 ${use}`, 32)))
     this.id = createHmac('sha256', secret).update('troop key id').digest('hex').slice(0, 16)
     this.#text = text
-    this.#start = `$troop$1$${this.id}$`
-    this.#forCipher = derive('cipher')
-    this.#forNonces = derive('nonce')
-    this.#forDigests = derive('digest')
+    this.#prefix = `$troop$1$${this.id}$`
+    this.#cipherKey = derive('cipher')
+    this.#nonceKey = derive('nonce')
+    this.#digestKey = derive('digest')
   }
 
-  /** All texts that this key seals begin with it. */
-  get start(): string {
-    return this.#start
+  /** The prefix of every value that this key seals. */
+  get prefix(): string {
+    return this.#prefix
   }
 
   /** Returns the secret, for another thread of this node. */
@@ -64,32 +68,33 @@ export class SealingKey {
     return this.#text
   }
 
-  seal(place: Place, value: string): string {
-    const [associated, bytes] = [associatedData(place), Buffer.from(value)]
-    const nonce = createHmac('sha256', this.#forNonces)
+  seal(location: ColumnLocation, value: string): string {
+    const [associated, bytes] = [associatedData(location), Buffer.from(value)]
+    const nonce = createHmac('sha256', this.#nonceKey)
       .update(associated)
       .update(bytes)
       .digest()
       .subarray(0, nonceBytes)
-    const cipher = createCipheriv('aes-256-gcm', this.#forCipher, nonce, cipherOptions).setAAD(associated)
+    const cipher = createCipheriv('aes-256-gcm', this.#cipherKey, nonce, cipherOptions).setAAD(associated)
     const parts = [nonce, cipher.update(bytes), cipher.final(), cipher.getAuthTag()]
-    return this.#start + Buffer.concat(parts).toString('base64url')
+    return this.#prefix + Buffer.concat(parts).toString('base64url')
   }
 
-  /** Returns undefined if the text is damaged, or of another key or place. */
-  open(place: Place, sealed: string): string | undefined {
-    const encoded = sealed.slice(this.#start.length)
+  /** Returns undefined if the value is damaged, or was sealed with another key or for another location. */
+  decrypt(location: ColumnLocation, sealed: string): string | undefined {
+    const encoded = sealed.slice(this.#prefix.length)
     const bytes = Buffer.from(encoded, 'base64url')
-    // Node's decoder skips stray characters. A second spelling of a value would escape lookups and deletions.
-    const isWellFormed = sealed.startsWith(this.#start) && bytes.toString('base64url') === encoded
+    // Node's decoder skips stray characters. Accepting a second encoding of the same value would let it evade
+    // lookups and deletions.
+    const isWellFormed = sealed.startsWith(this.#prefix) && bytes.toString('base64url') === encoded
     if (!isWellFormed || bytes.length < nonceBytes + tagBytes) return undefined
     const decipher = createDecipheriv(
       'aes-256-gcm',
-      this.#forCipher,
+      this.#cipherKey,
       bytes.subarray(0, nonceBytes),
       cipherOptions,
     )
-    decipher.setAAD(associatedData(place)).setAuthTag(bytes.subarray(-tagBytes))
+    decipher.setAAD(associatedData(location)).setAuthTag(bytes.subarray(-tagBytes))
     const value = decipher.update(bytes.subarray(nonceBytes, -tagBytes))
     try {
       decipher.final()
@@ -100,22 +105,22 @@ export class SealingKey {
   }
 
   /** Returns a keyed hash, by which a value can be found, but not read. */
-  digest(place: Place, value: string): string {
-    return createHmac('sha256', this.#forDigests)
-      .update(associatedData(place))
+  digest(location: ColumnLocation, value: string): string {
+    return createHmac('sha256', this.#digestKey)
+      .update(associatedData(location))
       .update(value)
       .digest('base64url')
   }
 }
 
-/** The keys of a node. Without any, nothing is sealed or opened. */
+/** The keys of a node. Without any, nothing is encrypted or decrypted. */
 export class Keyring {
-  readonly unopened = new UnopenedRows()
+  readonly unopened = new UndecryptableRows()
   #configured: ReadonlyMap<string, SealingKey> = new Map()
   #active: SealingKey | undefined
   #isActiveKnown = false
 
-  /** @param texts  as in the setting `keyring_keys` */
+  /** @param texts  the base64 keys, as in the setting `keyring_keys` */
   constructor(texts: readonly string[]) {
     this.replace(texts)
   }
@@ -139,7 +144,7 @@ export class Keyring {
     return this.#active
   }
 
-  /** The active key stays in memory, so that a wrong edit of a key file stops no traffic. */
+  /** The active key stays in memory, so that a mistake in a key file does not interrupt traffic. */
   replace(texts: readonly string[]): void {
     this.#configured = new Map(texts.map((text) => new SealingKey(text)).map((key) => [key.id, key]))
   }
@@ -154,28 +159,34 @@ export class Keyring {
     this.#isActiveKnown = true
   }
 
-  /** After a start from the local copy, its key counts as active until the datastore has been inspected. */
+  /**
+   * After a startup from the node's local copy of the configuration, that copy's key counts as active until
+   * the datastore has been inspected.
+   */
   assumeActive(id: string | undefined): void {
     if (!this.#isActiveKnown) this.#active = this.find(id)
   }
 
-  /** Returns undefined if the text is not sealed, is damaged, or needs a key that is missing. */
-  open(place: Place, sealed: string): string | undefined {
-    return this.find(keyIdOf(sealed))?.open(place, sealed)
+  /** Returns undefined if the value is not sealed, is damaged, or needs a key that is missing. */
+  decrypt(location: ColumnLocation, sealed: string): string | undefined {
+    return this.find(keyIdOf(sealed))?.decrypt(location, sealed)
   }
 }
 
-/** Returns true if a text begins like a sealed one, even if the rest is damaged. */
+/** Returns true if a string begins like a sealed value, even if the rest is damaged. */
 export function looksSealed(text: string): boolean {
   return sealedStart.test(text)
 }
 
-/** Returns the id of the key that has sealed a text; undefined for any other text. */
+/** Returns the id of the key that sealed a value, or undefined if the string is not a sealed value. */
 export function keyIdOf(text: string): string | undefined {
   return sealedForm.exec(text)?.[1]
 }
 
-/** Names have no zero byte, so no two places have the same data, and none is the beginning of another. */
-function associatedData({ table, column }: Place): Buffer {
+/**
+ * Names contain no NUL byte, so no two locations have the same associated data, and none is a prefix of
+ * another.
+ */
+function associatedData({ table, column }: ColumnLocation): Buffer {
   return Buffer.from(`${table}\0${column}\0`)
 }

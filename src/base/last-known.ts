@@ -1,10 +1,11 @@
-// A value from the datastore for a scrape or a status, which a slow or absent datastore must not hold up.
+// Caches a value from the datastore for a metrics scrape or a status report, which must not be delayed by a
+// slow or unreachable datastore.
 import { type Clock, waitAtMost } from './clock.ts'
 
 export interface LastKnownOptions<T> {
   readonly read: () => Promise<T | undefined>
-  readonly isAway: () => boolean
-  /** The longest wait for an answer. A later answer serves the next reader. */
+  readonly isUnreachable: () => boolean
+  /** How long to wait for the datastore. A result that arrives later is used by the next read. */
   readonly waitMs: number
   readonly clock: Clock
 }
@@ -18,10 +19,10 @@ export class LastKnown<T> {
     this.#options = options
   }
 
-  /** Returns the last known value, if any, when the datastore does not answer in time. Never rejects. */
+  /** Returns the last known value, if any, when the datastore does not respond in time. Never rejects. */
   async read(): Promise<T | undefined> {
-    const { isAway, waitMs, clock } = this.#options
-    if (isAway()) return this.#value
+    const { isUnreachable, waitMs, clock } = this.#options
+    if (isUnreachable()) return this.#value
     this.#reading ??= this.#refresh()
     await waitAtMost(clock, waitMs, this.#reading)
     return this.#value
@@ -34,7 +35,7 @@ export class LastKnown<T> {
   }
 
   async #refresh(): Promise<void> {
-    // HeadPoller reports the faults of the datastore.
+    // Errors are ignored here, since `HeadPoller` reports datastore failures.
     await this.readFresh().catch(() => {})
     this.#reading = undefined
   }

@@ -1,4 +1,4 @@
-// The functions of glibc for which Node has no call.
+// The functions of glibc that Node does not expose.
 import { createRequire } from 'node:module'
 import { once } from './packages.ts'
 
@@ -9,7 +9,7 @@ export const loadLibc = once(() => {
     return {
       trim: libc.func('int malloc_trim(size_t pad)'),
       advise: libc.func('int madvise(uintptr_t address, size_t length, int advice)'),
-      // Setting no bytes only returns their address.
+      // Called with a length of 0, only to get the address of a buffer.
       memset: libc.func('uintptr_t memset(void *bytes, int value, size_t length)'),
       setSocketOption: libc.func('int setsockopt(int fd, int level, int name, int *value, uint32_t length)'),
       control: libc.func('int ioctl(int fd, unsigned long request, _Out_ int *value)'),

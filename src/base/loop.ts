@@ -2,9 +2,9 @@
 import type { Clock } from './clock.ts'
 
 export interface Loop {
-  /** Aborts at the stop. */
+  /** Aborts when the loop is stopped. */
   readonly signal: AbortSignal
-  /** Does nothing after the stop. */
+  /** Does nothing once the loop has been stopped. */
   start(): void
   /** Ends the current pause, or the next one if a round is running. */
   wake(): void

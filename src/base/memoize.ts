@@ -1,6 +1,6 @@
 /**
- * Computes a value once per object, such as a configuration or a row: a change makes a new object. Values are
- * dropped with their objects.
+ * Computes a value once per object, such as a configuration or a row: these are immutable, so a change
+ * creates a new object. Values are dropped with their objects.
  */
 export function memoize<Key extends object, Value extends NonNullable<unknown>>(
   compute: (key: Key) => Value,

@@ -6,22 +6,22 @@ export function hostOf(name: string): string {
 }
 
 /**
- * Returns the second half of the id, which each new name in a working directory takes from the one before.
- * Undefined for a name without an id.
+ * Returns the second half of the id, which stays the same for all nodes that are started in one working
+ * directory. Undefined for a name without an id.
  */
 export function lineageOf(name: string): string | undefined {
   return /_[\da-f]{16}([\da-f]{16})$/.exec(name)?.[1]
 }
 
-/** Cuts names, `<host>_<address>_<id>`, to what tells the nodes apart. */
+/** Shortens each name (`<host>_<address>_<id>`) to the shortest form that is still unique. */
 export function shortNames(members: readonly { readonly name: string }[]): ReadonlyMap<string, string> {
   const names = members.map(({ name }) => name)
-  const ways = [hostOf, shortNodeName].map((cut) => ({
+  const shorteners = [hostOf, shortNodeName].map((cut) => ({
     cut,
     groups: Map.groupBy(names, cut),
   }))
   const shorten = (name: string) =>
-    ways.find(({ cut, groups }) => groups.get(cut(name))?.length === 1)?.cut(name)
+    shorteners.find(({ cut, groups }) => groups.get(cut(name))?.length === 1)?.cut(name)
   return new Map(names.map((name) => [name, shorten(name) ?? name]))
 }
 

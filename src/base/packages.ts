@@ -4,14 +4,14 @@ import { createRequire } from 'node:module'
 
 const require = createRequire(import.meta.url)
 
-/** For the Lua of users. */
+/** For parsing user-supplied Lua. */
 export const loadLuaparse = once(() => require('luaparse') as typeof import('luaparse'))
-/** Workers send their log lines to the agent. */
+/** Only the agent (the main thread) needs it, since workers send their log lines there. */
 export const loadPino = once(() => require('pino') as typeof import('pino'))
 /** For regular expressions in routes and plugins. */
 export const loadRe2 = once(() => require('re2js') as typeof import('re2js'))
 /**
- * For a file of settings, for exports, and for the YAML that admin/declarative/yaml/plain-yaml.ts does not
+ * For the settings file, for exports, and for the YAML that admin/declarative/yaml/plain-yaml.ts does not
  * read.
  */
 export const loadYaml = once(() => require('yaml') as typeof import('yaml'))

@@ -1,6 +1,9 @@
-/** Before a Lua plugin in `custom_plugins` or `KONG_PLUGINS`, it lets that plugin replace a shipped one. */
+/**
+ * Prefix for a Lua plugin's entry in `custom_plugins` or `KONG_PLUGINS`. It lets that plugin replace a
+ * built-in plugin.
+ */
 export const replacePrefix = 'replace:'
 
-export function withoutReplace(entry: string): string {
+export function withoutReplacePrefix(entry: string): string {
   return entry.startsWith(replacePrefix) ? entry.slice(replacePrefix.length) : entry
 }

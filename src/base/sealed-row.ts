@@ -1,130 +1,149 @@
-// The sealed values of a row. A text is replaced by its sealed form. An object is sealed whole into its
-// member `$sealed`, and keeps beside it what SQL asks about: its names, its flags, nulls and empty lists, and
-// the vault references in it. This, too, is a stored format.
+// Seals (encrypts with the keyring) and decrypts the secret values of a row. A string is replaced by its
+// sealed form. An entire object is sealed into its member `$sealed`. The parts that SQL queries need stay
+// readable next to it: member names, booleans, nulls, empty lists and vault references. This format is stored
+// in the database.
 //
-// Opening never fails. A value that cannot be opened stays as it is, so that nothing is lost, and
+// Decryption never throws. A value that cannot be decrypted stays as it is, so that nothing is lost, and
 // `findSealed` finds it.
 import { RowUnopened } from './errors.ts'
 import { isObject, type Json, type JsonObject, mapObject, type Row, stringsIn } from './json.ts'
-import { type Keyring, keyIdOf, looksSealed, type Place, type SealingKey } from './keyring.ts'
+import { type ColumnLocation, type Keyring, keyIdOf, looksSealed, type SealingKey } from './keyring.ts'
 import { isStorable } from './text.ts'
 import { referencesIn } from './vault-reference.ts'
 
 export const sealedMember = '$sealed'
 const referencesMember = '$references'
 
-/** Stands beside `$sealed` for each member that is not kept. */
-const hidden = '******'
+/** Replaces the value of each member that does not stay readable next to `$sealed`. */
+const mask = '******'
 
-/** A whole reference names a secret, and is none. */
-const wholeReference = /^\{vault:\/\/[^\s{}]+\}$/
+/** A value that consists of one vault reference points to a secret, but is not a secret itself. */
+const bareVaultReference = /^\{vault:\/\/[^\s{}]+\}$/
 
-/** The users of a portal choose these values. Only a custom plugin may seal a column of such a name. */
+/**
+ * Columns whose values portal users can choose, so a value may look sealed without being so. Only a custom
+ * plugin may seal a column with such a name.
+ */
 const nameColumns: readonly string[] = ['username', 'custom_id', 'name', 'group']
 
-/** The length of the sealed empty text. */
+/** The length of the sealed empty string. */
 const sealedLengthMin = 64
 
-/** Continues a sentence that begins with a column, where the keys are not at hand to say why. */
-export const unopened = 'is sealed and cannot be opened'
+/**
+ * The part of an error message that follows the column name. Used where the keyring is not available to give
+ * the exact reason.
+ */
+export const undecryptableReason = 'is sealed and cannot be opened'
 
 export interface SealedValue {
   readonly column: string
-  /** Undefined if the value is too damaged to tell. */
+  /** Undefined if the value is too damaged to read its key id. */
   readonly keyId: string | undefined
 }
 
 /**
- * Returns null, and any value that is neither a text nor an object, as it is.
- * @param isKey  true if rows are found by the value. All such values are sealed, references too.
+ * Seals a string or an object. Returns any other value unchanged, including null.
+ * @param isKey  true if rows are looked up by the value. All such values are sealed, even vault references.
  */
-export function sealValue(key: SealingKey, place: Place, value: Json, isKey: boolean): Json {
-  // Postgres must refuse what it cannot store in clear, or the keyring could never be switched off.
+export function sealValue(key: SealingKey, location: ColumnLocation, value: Json, isKey: boolean): Json {
+  // Leave the value unsealed so that Postgres rejects it. If a value could not be stored as plaintext, the
+  // keyring could never be switched off.
   if (!canBeStored(value)) return value
-  if (isObject(value)) return sealObject(key, place, value)
-  if (typeof value !== 'string' || (!isKey && wholeReference.test(value))) return value
-  return key.seal(place, value)
+  if (isObject(value)) return sealObject(key, location, value)
+  if (typeof value !== 'string' || (!isKey && bareVaultReference.test(value))) return value
+  return key.seal(location, value)
 }
 
-/** Returns the same row if it has nothing to open. */
-export function openRow(keyring: Keyring, table: string, row: Row): Row {
+/** Returns the same row if it has nothing to decrypt. */
+export function decryptRow(keyring: Keyring, table: string, row: Row): Row {
   if (keyring.isEmpty) return row
-  let opened: Record<string, Json> | undefined
+  let decrypted: Record<string, Json> | undefined
   for (const column in row) {
     const value = row[column] as Json
-    if (sealedTextOf(value) === undefined) continue
-    opened ??= { ...row }
-    opened[column] = openValue(keyring, { table, column }, value)
+    if (ciphertextOf(value) === undefined) continue
+    decrypted ??= { ...row }
+    decrypted[column] = decryptValue(keyring, { table, column }, value)
   }
-  return opened ?? row
+  return decrypted ?? row
 }
 
-/** Opens a row of a table. Unlike the image in an old event, it is a problem if it stays sealed. */
-export function openLiveRow(keyring: Keyring, table: string, row: Row): Row {
-  const opened = openRow(keyring, table, row)
-  if (opened !== row) noteIfSealed(keyring, table, opened)
-  return opened
+/**
+ * Decrypts a current table row, and records a problem if a value stays sealed. That would not be a problem
+ * for a row image in an old event.
+ */
+export function decryptLiveRow(keyring: Keyring, table: string, row: Row): Row {
+  const decrypted = decryptRow(keyring, table, row)
+  if (decrypted !== row) recordIfSealed(keyring, table, decrypted)
+  return decrypted
 }
 
-/** @param row  an opened one */
-export function noteIfSealed(keyring: Keyring, table: string, row: Row): void {
+/** @param row  a row that has already been through decryption */
+export function recordIfSealed(keyring: Keyring, table: string, row: Row): void {
   if (!keyring.isEmpty && findSealed(row)) keyring.unopened.note(table, row)
 }
 
-export function openValue(keyring: Keyring, place: Place, value: Json): Json {
-  const sealed = sealedTextOf(value)
-  const text = sealed === undefined ? undefined : keyring.open(place, sealed)
+export function decryptValue(keyring: Keyring, location: ColumnLocation, value: Json): Json {
+  const sealed = ciphertextOf(value)
+  const text = sealed === undefined ? undefined : keyring.decrypt(location, sealed)
   if (text === undefined || !isObject(value)) return text ?? value
-  // The members beside the sealed one count, so that SQL can still set or remove one.
-  const whole = JSON.parse(text) as JsonObject
+  // The readable members next to `$sealed` take precedence, so that SQL can still set or remove a member.
+  const original = JSON.parse(text) as JsonObject
   return mapObject(value, (member, name) => {
     if (name === sealedMember || name === referencesMember) return undefined
-    return member === hidden && Object.hasOwn(whole, name) ? whole[name] : member
+    return member === mask && Object.hasOwn(original, name) ? original[name] : member
   })
 }
 
-/** Returns the first value of a row that is sealed, or looks so. In an opened row, it could not be opened. */
+/**
+ * Returns the first value of a row that is sealed, or looks so. After `decryptRow`, such a value is
+ * undecryptable.
+ */
 export function findSealed(row: Row): SealedValue | undefined {
   for (const column in row) {
-    const sealed = sealedTextIn(row, column)
+    const sealed = ciphertextIn(row, column)
     if (sealed !== undefined) return { column, keyId: keyIdOf(sealed) }
   }
   return undefined
 }
 
-/** In an opened row, such a value could not be opened. */
+/** After `decryptRow`, a value that is still sealed is undecryptable. */
 export function isSealed(value: Json | undefined): boolean {
-  return sealedTextOf(value ?? null) !== undefined
+  return ciphertextOf(value ?? null) !== undefined
 }
 
 /**
- * For those who would otherwise store or hand out the masks of an opened row.
- * @param changes  of a PATCH, which replaces a text, but would be merged into the masks of an object
+ * Throws if a value is still sealed after `decryptRow`. Call it before storing or returning the row, which
+ * would contain masks in place of the values.
+ * @param changes  the fields of a PATCH. A PATCH replaces a sealed string, but would be merged into the masks
+ *   of a sealed object.
  * @throws {RowUnopened}
  */
-export function refuseSealed(table: string, row: Row, changes: JsonObject = {}): void {
+export function rejectIfSealed(table: string, row: Row, changes: JsonObject = {}): void {
   for (const column in row) {
-    if (sealedTextIn(row, column) !== undefined && (isObject(row[column]) || changes[column] === undefined))
-      throw new RowUnopened(table, String(row.id), column, unopened)
+    if (ciphertextIn(row, column) !== undefined && (isObject(row[column]) || changes[column] === undefined))
+      throw new RowUnopened(table, String(row.id), column, undecryptableReason)
   }
 }
 
-/** Continues a sentence that begins with the name of a value which `keyring` could not open. */
-export function whyUnopened(keyring: Keyring, { keyId }: SealedValue): string {
+/**
+ * Returns why `keyring` could not decrypt a value, as the part of an error message that follows the value's
+ * name.
+ */
+export function whyUndecryptable(keyring: Keyring, { keyId }: SealedValue): string {
   if (keyId === undefined) return 'is sealed and corrupted'
   return keyring.find(keyId)
     ? `is corrupted: it cannot be decrypted with the key ${keyId}`
     : `is sealed with the key ${keyId}, which is not in keyring_keys`
 }
 
-/** Leaves out a name that only begins like a sealed value. */
-function sealedTextIn(row: Row, column: string): string | undefined {
-  const text = sealedTextOf(row[column] as Json)
+/** Returns a column's ciphertext. Ignores a user-chosen name that merely begins like a sealed value. */
+function ciphertextIn(row: Row, column: string): string | undefined {
+  const text = ciphertextOf(row[column] as Json)
   if (text === undefined || !nameColumns.includes(column)) return text
   return text.length >= sealedLengthMin || keyIdOf(text) ? text : undefined
 }
 
-function sealedTextOf(value: Json): string | undefined {
+function ciphertextOf(value: Json): string | undefined {
   if (typeof value === 'string') return looksSealed(value) ? value : undefined
   return isObject(value) && sealedMember in value ? String(value[sealedMember]) : undefined
 }
@@ -135,20 +154,20 @@ function canBeStored(value: Json): boolean {
   return Object.entries(value).every(([name, member]) => isStorable(name) && canBeStored(member as Json))
 }
 
-function sealObject(key: SealingKey, place: Place, value: JsonObject): JsonObject {
+function sealObject(key: SealingKey, location: ColumnLocation, value: JsonObject): JsonObject {
   const isKept = (member: Json) =>
     member === null || typeof member === 'boolean' || (Array.isArray(member) && member.length === 0)
   const references = stringsIn(value).flatMap(referencesIn)
   return {
-    ...mapObject(value, (member) => (member === undefined || isKept(member) ? member : hidden)),
+    ...mapObject(value, (member) => (member === undefined || isKept(member) ? member : mask)),
     ...(references.length > 0 && { [referencesMember]: references.sort() }),
-    [sealedMember]: key.seal(place, JSON.stringify(inStoredOrder(value))),
+    [sealedMember]: key.seal(location, JSON.stringify(inStoredOrder(value))),
   }
 }
 
 /**
- * Orders members as `jsonb` does, by length and then by bytes. So equal objects give equal texts, and an
- * opened object is the one that Postgres would have returned.
+ * Orders members as `jsonb` does, by length and then by bytes. So equal objects give equal strings, and a
+ * decrypted object equals the one that Postgres would have returned.
  */
 function inStoredOrder(value: Json): Json {
   if (Array.isArray(value)) return value.map(inStoredOrder)

@@ -1,4 +1,4 @@
-// Removes known secrets from texts.
+// Removes known secrets from strings.
 
 /** A shorter value, such as `eu` or `none`, also occurs by chance inside other words. */
 export const secretCharsMin = 8
@@ -16,21 +16,27 @@ export function spellingsOf(secrets: readonly string[]): string[] {
   return longestFirst(spellings.filter((spelling) => spelling !== ''))
 }
 
-/** One secret can be a part of another, whose rest would otherwise remain. */
+/**
+ * Sorts longest first. One secret can contain another, and replacing the shorter first would leave the rest
+ * of the longer visible.
+ */
 export function longestFirst(spellings: readonly string[]): string[] {
   return [...new Set(spellings)].sort((a, b) => b.length - a.length)
 }
 
-/** Replaces each of `spellings`. One that is shorter than `secretCharsMin` must be a whole word. */
+/** Replaces each of `spellings`. A spelling that is shorter than `secretCharsMin` must be a whole word. */
 export function replaceSecrets(text: string, spellings: readonly string[], mask: string): string {
-  const replace = (found: string, at: number, whole: string) =>
-    found.length >= secretCharsMin || isWholeWord(whole, at, at + found.length) ? mask : found
+  const replace = (found: string, at: number, fullText: string) =>
+    found.length >= secretCharsMin || isWholeWord(fullText, at, at + found.length) ? mask : found
   return spellings.reduce((cleaned, spelling) => cleaned.replaceAll(spelling, replace), text)
 }
 
 /** A shorter piece of a secret can also be a word of a message, such as `https://` or `certificate`. */
 const pieceChars = 12
-/** Each character costs a piece in memory, and messages quote a long value from its start. */
+/**
+ * Only this many leading characters of a secret are split into pieces. Each character adds one piece to
+ * memory, and messages quote a long value from its start.
+ */
 const piecedCharsMax = 4096
 
 /** Returns a function that replaces pieces of secrets, as in a quotation that was cut short or split. */

@@ -1,8 +1,9 @@
-// Looks up one place in the `mappings` of a source map (ECMA-426). `SourceMap` of node:module first makes an
-// array of each mapping, which blocks a node for about 100 ms per map just when it has trouble to report.
+// Looks up one location in the `mappings` of a source map (ECMA-426). `SourceMap` from node:module first
+// builds an array for every mapping. That blocks a node for about 100 ms per map, just when it has an error
+// to report.
 
 /** All numbers count from 0. */
-export interface MappedPlace {
+export interface MappedLocation {
   /** Index in the map's `sources`. */
   readonly source: number
   readonly line: number
@@ -11,14 +12,14 @@ export interface MappedPlace {
 
 const base64 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 const digits = Int8Array.from({ length: 128 }, (_, code) => base64.indexOf(String.fromCharCode(code)))
-const continues = 0b10_0000
+const continuationBit = 0b10_0000
 const semicolon = 0x3b
 
 /** Returns the last mapping in `line` that begins at `column` or before it. */
-export function findMapping(mappings: string, line: number, column: number): MappedPlace | undefined {
+export function findMapping(mappings: string, line: number, column: number): MappedLocation | undefined {
   // A segment has the differences to the previous one: generated column, source, line, column and name.
   const sums: [number, number, number, number, number] = [0, 0, 0, 0, 0]
-  let found: MappedPlace | undefined
+  let found: MappedLocation | undefined
   let linesLeft = line
   let field = 0
   let bits = 0
@@ -33,9 +34,9 @@ export function findMapping(mappings: string, line: number, column: number): Map
       sums[0] = 0
       continue
     }
-    bits |= (digit & ~continues) << shift
+    bits |= (digit & ~continuationBit) << shift
     shift += 5
-    if (digit & continues) continue
+    if (digit & continuationBit) continue
     // The lowest bit is the sign.
     sums[field] = (sums[field] as number) + (bits & 1 ? -(bits >>> 1) : bits >>> 1)
     bits = 0

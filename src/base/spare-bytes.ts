@@ -7,7 +7,7 @@
 /** A smaller buffer costs the garbage collector less than the call that frees it. */
 const freedBytesMin = 8 * 1024
 
-/** Returns a copy that `freeBytes` can free if it is worth that. */
+/** Returns a copy that `freeBytes` can free if it is large enough to be worth freeing. */
 export function copyBytes(bytes: Uint8Array): Buffer {
   const copy =
     bytes.length < freedBytesMin ? Buffer.allocUnsafe(bytes.length) : Buffer.allocUnsafeSlow(bytes.length)
@@ -23,7 +23,10 @@ export function freeBytes(bytes: Uint8Array): void {
   if (canBeFreed(bytes)) (bytes.buffer as ArrayBuffer).transfer(0)
 }
 
-/** Returns the callback for a write of owned bytes. After a failure, the system may still refer to them. */
+/**
+ * Returns a write callback that frees the owned bytes on success. After a failure, the system may still refer
+ * to them.
+ */
 export function freeAfterWrite(bytes: Uint8Array): ((error?: Error | null) => void) | undefined {
   if (!canBeFreed(bytes)) return undefined
   return (error) => {

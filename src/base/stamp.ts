@@ -1,5 +1,5 @@
-// Positions in the log, which label reads, cache entries and acknowledgements
-// (docs/internals/architecture.md).
+// Positions in the event log, which records every configuration change. They show how current a read, a cache
+// entry or an acknowledgement is (docs/internals/architecture.md).
 
 /** Number of an event: 1, 2, 3 … without gaps, in commit order. 0 is the genesis event. */
 export type Position = number
@@ -11,7 +11,7 @@ export interface Stamp {
   readonly digest: string
 }
 
-/** A value with the head of the log from the same snapshot. */
+/** A value with the stamp of the log's head (its latest event), read from the same snapshot. */
 export interface Stamped<T> {
   readonly value: T
   readonly stamp: Stamp

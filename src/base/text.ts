@@ -23,8 +23,8 @@ export function nearest(text: string, names: readonly string[]): string | undefi
 }
 
 /**
- * The name that `text` is a typing mistake of: `key_auth`, `rate-limitng`. Unlike `nearest`, it takes names
- * such as `key-auth-enc` and `saml` for what they are, those of something else.
+ * Returns the name that `text` is a typo of, as with `key_auth` or `rate-limitng`. Unlike `nearest`, it
+ * treats names such as `key-auth-enc` and `saml` as different names, not as typos.
  */
 export function misspelt(text: string, names: readonly string[]): string | undefined {
   const typed = lettersOf(text)
@@ -35,7 +35,7 @@ export function misspelt(text: string, names: readonly string[]): string | undef
   })
 }
 
-/** The only name that has these letters in it: `username` for `name`. */
+/** Returns the only name that contains `text`: `username` for `name`. */
 export function longerForm(text: string, names: readonly string[]): string | undefined {
   const letters = lettersOf(text)
   const [name, ...others] = names.filter((name) => lettersOf(name).includes(letters))
@@ -66,15 +66,17 @@ export function isStorable(text: string): boolean {
 }
 
 /**
- * Writes control characters as `\u001b`, so that the text stays on its line and commands no terminal. The
- * marks that reverse the direction of text count as such.
+ * Writes control characters as `\u001b`, so that the text stays on its line and cannot control a terminal.
+ * Bidirectional text marks count as control characters.
  */
 export function escapeControls(text: string): string {
   const escapeOne = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
   return text.replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, escapeOne)
 }
 
-/** Returns a text of the manual for a place in which its relative links lead nowhere. */
+/**
+ * Replaces Markdown links with their labels, for showing manual text where its relative links would not work.
+ */
 export function withoutLinks(markdown: string): string {
   return markdown.replace(/\[([^\]]+)\]\([^)\s]+\)/g, '$1')
 }

@@ -1,5 +1,5 @@
-// The files of the vault `fs` as one value in memory, and what a reference finds in them. No file is read
-// here.
+// An in-memory snapshot of the files of the `fs` vault, and the lookup of vault references in it. No file is
+// read here.
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import { memberAt, tryParseJson } from './json.ts'
 
@@ -8,11 +8,14 @@ export interface VaultFiles {
   readonly folder: string
   /** The same folder, with its links resolved. */
   readonly realFolder: string
-  /** By the path below the folder. */
+  /** The file contents, by path relative to the folder. */
   readonly texts: ReadonlyMap<string, string>
-  /** The pairs that stay in use, by the `pairKey` of a certificate and a key that cannot serve together. */
-  readonly formerPairs?: ReadonlyMap<string, PemPair>
-  /** Why paths have no text. */
+  /**
+   * The previous certificate and key, which stay in use while the current pair is unusable. Keyed by the
+   * `pairKey` of the unusable pair.
+   */
+  readonly previousPairs?: ReadonlyMap<string, PemPair>
+  /** By path, the reason why a file or directory could not be read. */
   readonly faults?: ReadonlyMap<string, { readonly reason: string }>
 }
 
@@ -20,7 +23,7 @@ export type PemPair = readonly [certificate: string, key: string]
 
 export type FileValue =
   | { readonly value: string; readonly file: string }
-  /** The cause is a clause, and repeats nothing of a file's text. */
+  /** `cause` is a clause for an error message. It never quotes file contents. */
   | { readonly value: undefined; readonly cause: string }
 
 export function pairKey(pair: PemPair): string {
@@ -28,24 +31,26 @@ export function pairKey(pair: PemPair): string {
 }
 
 /**
- * A path that names a file gives its text. Otherwise its last segment is a member of the file's JSON.
+ * Resolves a vault reference. If its path is a file, the value is the file's content. Otherwise the last
+ * segment is a member of a JSON file.
  * @param reference  such as `{vault://fs/db/shop.json/password}`
  * @param prefix     the folder where the path starts: absolute, or relative to the vault's folder
  */
 export function findFileValue(files: VaultFiles | undefined, reference: string, prefix = ''): FileValue {
-  if (!files) return lacking('vault_fs_prefix is not set')
+  if (!files) return missingValue('vault_fs_prefix is not set')
   const [start, segments] = [pathInVault(files, prefix), segmentsOf(reference)]
-  if (start === undefined || segments.includes('..')) return lacking('the path points outside its directory')
+  if (start === undefined || segments.includes('..'))
+    return missingValue('the path points outside its directory')
   const path = [...start.split(sep), ...segments].filter((segment) => segment !== '' && segment !== '.')
   const text = files.texts.get(path.join('/'))
   if (text !== undefined) return { value: text, file: path.join('/') }
   const [file, member = ''] = [path.slice(0, -1).join('/'), path.at(-1)]
   const json = files.texts.get(file)
-  if (json === undefined) return lacking(whyNoFile(files, path.join('/')))
+  if (json === undefined) return missingValue(whyNoFile(files, path.join('/')))
   const value = memberOf(json, member)
   return value
     ? { value, file }
-    : lacking(`${resolve(files.folder, file)} is not a JSON file with a string named ${member}`)
+    : missingValue(`${resolve(files.folder, file)} is not a JSON file with a string named ${member}`)
 }
 
 /** Returns the path from the vault's folder to `prefix`, or undefined if `prefix` lies outside. */
@@ -54,25 +59,28 @@ export function pathInVault({ folder, realFolder }: VaultFiles, prefix: string):
   return pathBelow(folder, path) ?? pathBelow(realFolder, path)
 }
 
-/** Compares the names alone, and follows no link. Returns an empty text for the folder itself. */
+/**
+ * Returns `path` relative to `folder`, or undefined if it lies outside. Follows no symlinks. Returns an empty
+ * string for the folder itself.
+ */
 export function pathBelow(folder: string, path: string): string | undefined {
   const below = relative(folder, path)
   return below.split(sep)[0] === '..' || isAbsolute(below) ? undefined : below
 }
 
-/** Returns undefined unless `json` is an object in which that member is a text. */
+/** Returns undefined unless `json` is an object in which that member is a string. */
 export function memberOf(json: string, name: string): string | undefined {
   const member = memberAt(tryParseJson(json), [name])
   return typeof member === 'string' ? member : undefined
 }
 
 function whyNoFile({ folder, faults }: VaultFiles, path: string): string {
-  for (const [faulty, { reason }] of faults ?? [])
-    if (pathBelow(faulty, path) !== undefined) return `${resolve(folder, faulty)} ${reason}`
+  for (const [failedPath, { reason }] of faults ?? [])
+    if (pathBelow(failedPath, path) !== undefined) return `${resolve(folder, failedPath)} ${reason}`
   return `${resolve(folder, path)} is missing or empty`
 }
 
-function lacking(cause: string): FileValue {
+function missingValue(cause: string): FileValue {
   return { value: undefined, cause }
 }
 

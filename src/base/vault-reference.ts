@@ -1,5 +1,5 @@
-// Finds vault references inside a longer text. migrations/gateway/0034_transformer_references.ts has the same
-// pattern.
+// Finds vault references inside a longer string. migrations/gateway/0034_transformer_references.ts has the
+// same pattern.
 
 const reference = /(\{vault:\/\/[^\s{}]+\})/
 

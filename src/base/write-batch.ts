@@ -1,10 +1,11 @@
-// Delays writes until all input of this turn of the event loop was read. Alternating reads and writes cost a
-// fifth more, because each system call displaces the program from the CPU caches. With little input, nothing
-// is delayed.
+// Delays writes until all input of this event loop iteration has been read. Alternating reads and writes cost
+// a fifth more, because each system call displaces the program from the CPU caches. With little input,
+// nothing is delayed.
 //
-// Connections that wait to be accepted are input too. Node accepts one for each turn, so a busy worker would
-// serve all its open connections between any two new ones. While they queue, the batch therefore holds its
-// writes: peers that get nothing send nothing more, and the turns become short.
+// Connections that wait to be accepted are input too. Node accepts one per iteration, so a busy worker would
+// serve all its open connections between any two new ones. While new connections are queued, the batch
+// therefore holds back its writes: peers that receive nothing send nothing more, so the iterations become
+// short.
 import type { Clock } from './clock.ts'
 
 export interface Flushable {
@@ -13,8 +14,8 @@ export interface Flushable {
 }
 
 /**
- * Writes are held at most this long, plus twice the turn before. So a flood of connections leaves time for
- * the open ones, and a slow machine still accepts many at once.
+ * Writes are held at most this long, plus twice the duration of the previous event loop iteration. So a flood
+ * of connections leaves time for the open ones, and a slow machine still accepts many at once.
  */
 export const holdMs = 25
 
@@ -24,7 +25,7 @@ export class WriteBatch {
   #pending: Flushable[] = []
   #isScheduled = false
   #hasAccepted = false
-  /** Exists while each turn accepts a connection. Its times are on the monotonic clock. */
+  /** Exists while each event loop iteration accepts a connection. Its times are on the monotonic clock. */
   #burst: { readonly flushedAt: number; heldUntil?: number } | undefined
 
   constructor(clock: Clock) {
@@ -36,20 +37,23 @@ export class WriteBatch {
     return this.#burst?.heldUntil !== undefined
   }
 
-  /** Calls `flush` at the end of this turn, or once the waiting connections are accepted. */
-  add(one: Flushable): void {
-    this.#pending.push(one)
+  /** Calls `flush` at the end of this event loop iteration, or once the waiting connections are accepted. */
+  add(writer: Flushable): void {
+    this.#pending.push(writer)
     this.#schedule()
   }
 
-  /** Makes the flush of `one`, which was added before, come at the end of this turn even during a hold. */
-  exempt(one: Flushable): void {
-    if (this.#burst) setImmediate(() => one.flush())
+  /**
+   * Makes the flush of `writer`, which was added before, come at the end of this event loop iteration even
+   * while writes are held.
+   */
+  exempt(writer: Flushable): void {
+    if (this.#burst) setImmediate(() => writer.flush())
   }
 
   /**
-   * A listener has accepted a connection within the limit. A full worker must hold nothing: it would
-   * spend its time on connections that it has to shed.
+   * Call this when a listener has accepted a connection within the connection limit. A worker at its limit
+   * must not hold writes: it would spend its time on connections that it has to shed.
    */
   onAccept(): void {
     this.#hasAccepted = true
@@ -57,24 +61,27 @@ export class WriteBatch {
   }
 
   #schedule(): void {
-    if (!this.#isScheduled) setImmediate(this.#endTurn)
+    if (!this.#isScheduled) setImmediate(this.#endIteration)
     this.#isScheduled = true
   }
 
-  readonly #endTurn = (): void => {
+  readonly #endIteration = (): void => {
     this.#isScheduled = false
     if (this.#hasAccepted) {
       this.#hasAccepted = false
-      // Only the next turn shows whether another connection waits.
+      // Only the next iteration shows whether another connection waits.
       this.#schedule()
       if (this.#holdsBurst()) return
     } else this.#burst = undefined
     const pending = this.#pending
     this.#pending = []
-    for (const one of pending) one.flush()
+    for (const writer of pending) writer.flush()
   }
 
-  /** A single connection holds nothing: only the second one in a row shows a queue. */
+  /**
+   * Returns true if writes should be held. One connection is not enough: only a second accept in a row shows
+   * that there is a queue.
+   */
   #holdsBurst(): boolean {
     const now = this.#clock.monotonic()
     const burst = this.#burst

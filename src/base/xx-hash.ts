@@ -9,7 +9,7 @@ const prime5 = 0x165667b1
 
 /** Hashes the text in UTF-8. Returns an unsigned 32-bit number. */
 export function xxHash(text: string): number {
-  // A character for each byte. Reading a buffer would take ten times as long as reading a text.
+  // A character for each byte. Reading a buffer would take ten times as long as reading a string.
   const bytes = /^\p{ASCII}*$/u.test(text) ? text : Buffer.from(text).toString('latin1')
   const { length } = bytes
   let at = 0

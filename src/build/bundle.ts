@@ -65,8 +65,8 @@ const commonOptions = {
   target: 'node24',
   // A linked node_modules must not bring its real path into the maps.
   preserveSymlinks: true,
-  // The files do not refer to their maps, so Node never loads them. src/base/source-places.ts reads them on
-  // demand.
+  // The files do not refer to their maps, so Node never loads them. src/base/source-locations.ts reads them
+  // on demand.
   sourcemap: 'external',
   sourcesContent: false,
   legalComments: 'none',

@@ -13,7 +13,7 @@ export interface CheckedReadsDeps {
   readonly history: AppliedHistory
   readonly follower: LogFollower
   readonly clock: Clock
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   readonly relationsOf: (lookup: Lookup) => readonly Relation[]
   /** Must reset the history. */
   readonly onOtherHistory: () => void
@@ -30,7 +30,7 @@ export class CheckedReads {
 
   /** Only the first round of a lookup tries the replica. The result can be ahead of the applied position. */
   async find(query: Query, round: number): Promise<FoundRows> {
-    if (this.#deps.isAway()) throw new DatastoreMarkedDown()
+    if (this.#deps.isUnreachable()) throw new DatastoreMarkedDown()
     const replicated = round === 0 ? await this.findInReplica(query, 'replica') : undefined
     return replicated ?? this.#checkHistory(() => this.#findIn('primary', query))
   }
@@ -49,8 +49,8 @@ export class CheckedReads {
 
   /** Reads from the primary, and returns the result once its position is applied. */
   async applied<T>(read: (store: StampedReader) => Promise<Stamped<T>>): Promise<Stamped<T>> {
-    const { store, history, isAway } = this.#deps
-    if (isAway()) throw new DatastoreMarkedDown()
+    const { store, history, isUnreachable } = this.#deps
+    if (isUnreachable()) throw new DatastoreMarkedDown()
     const { resets } = history
     const result = await this.#checkHistory(() => read(store))
     const { position } = result.stamp

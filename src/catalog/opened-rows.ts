@@ -3,14 +3,14 @@
 import { RowUnopened } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Keyring } from '../base/keyring.ts'
-import { findSealed, whyUnopened } from '../base/sealed-row.ts'
+import { findSealed, whyUndecryptable } from '../base/sealed-row.ts'
 
 /** @throws {RowUnopened} */
 export function requireOpened(keyring: Keyring, table: string, rows: readonly (Row | null)[]): void {
   if (keyring.isEmpty) return
   for (const row of rows) {
     const sealed = row && findSealed(row)
-    if (sealed) throw new RowUnopened(table, String(row.id), sealed.column, whyUnopened(keyring, sealed))
+    if (sealed) throw new RowUnopened(table, String(row.id), sealed.column, whyUndecryptable(keyring, sealed))
   }
 }
 

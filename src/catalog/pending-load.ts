@@ -1,7 +1,7 @@
 // The rows of a worker's next snapshot, or of a large change. They are taken in beside the current ones,
 // between requests.
 import type { Clock } from '../base/clock.ts'
-import { nextTurn } from '../base/event-loop.ts'
+import { yieldToEventLoop } from '../base/event-loop.ts'
 import type { ProjectionBuilder } from './catalog.ts'
 import type { PackedRows } from './packed-rows.ts'
 import { ProjectedTables } from './projected-tables.ts'
@@ -38,9 +38,9 @@ export class PendingLoad {
     this.#chunks.push(this.#stepsOf(rows))
     this.#built = this.#built.then(async () => {
       await this.#clock.sleep(0)
-      // Slices are separated by `nextTurn`: a timer would take a millisecond each, and writes wait for the
-      // load.
-      while (!this.#buildNext(this.#clock.monotonic() + sliceMs)) await nextTurn()
+      // Slices are separated by `yieldToEventLoop`: a timer would take a millisecond each, and writes wait
+      // for the load.
+      while (!this.#buildNext(this.#clock.monotonic() + sliceMs)) await yieldToEventLoop()
     })
   }
 

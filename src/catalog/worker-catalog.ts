@@ -2,9 +2,9 @@
 // worker applies all of them before it returns anything.
 
 import type { Clock } from '../base/clock.ts'
-import { detachText } from '../base/detach-text.ts'
 import { TroopError } from '../base/errors.ts'
-import { nextTurn } from '../base/event-loop.ts'
+import { yieldToEventLoop } from '../base/event-loop.ts'
+import { flatStringCopy } from '../base/flat-string-copy.ts'
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
@@ -103,7 +103,7 @@ export class WorkerCatalog implements Catalog {
       recent: () => this.#recent,
       askAgent: (attempt) => this.#askAgent(attempt),
       requestReader: () => this.#link.send({ kind: 'connect' }),
-      defer: options.defer ?? ((call) => void nextTurn().then(call)),
+      defer: options.defer ?? ((call) => void yieldToEventLoop().then(call)),
       clock,
     })
     this.#flights = this.#cache.createSingleFlight({
@@ -189,7 +189,7 @@ export class WorkerCatalog implements Catalog {
     const entry = this.#cache.get(key)
     if (entry) return entry
     // The key can be made of a slice of a request's head, which the cache would keep in memory with it.
-    if (!this.#isAbsent(query)) return this.#flights.load(detachText(key), query)
+    if (!this.#isAbsent(query)) return this.#flights.load(flatStringCopy(key), query)
     this.#cache.countAbsence()
     return { value: null, position: this.#state.position }
   }

@@ -58,7 +58,7 @@ export interface ClusterQueryDeps {
   readonly roster: Roster
   readonly limits: () => AnswerLimits
   readonly head: () => Promise<Stamp>
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   /** Returns the position in the last ack of a member. */
   readonly lastPosition: (name: string) => Position | undefined
   readonly report: () => NodeReport
@@ -172,7 +172,7 @@ export class ClusterQuery {
    */
   async positions(options: Pick<AskOptions, 'isReport'> = {}): Promise<ClusterPositions> {
     const noHead = { position: 0, digest: '' }
-    const skipsDatastore = options.isReport && this.#deps.isAway()
+    const skipsDatastore = options.isReport && this.#deps.isUnreachable()
     const [head, rows, reportByName] = await Promise.all([
       skipsDatastore ? noHead : this.#deps.head().catch(() => noHead),
       skipsDatastore ? [] : this.#deps.roster.read().catch(() => []),

@@ -40,7 +40,7 @@ export interface RegistrationOptions {
   readonly log: EventLog
   readonly applier: Pick<Applier, 'applied'>
   /** Returns true if the last attempt to reach the datastore failed. */
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   /** Returns the identity to register, given the bound port. */
   readonly identify: (port: number) => Promise<NodeIdentity>
   /** Stores and returns a new node name, after another node has taken the old one. */

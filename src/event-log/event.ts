@@ -2,7 +2,7 @@
 
 import type { Row } from '../base/json.ts'
 import type { Keyring } from '../base/keyring.ts'
-import { openRow } from '../base/sealed-row.ts'
+import { decryptRow } from '../base/sealed-row.ts'
 import type { Position } from '../base/stamp.ts'
 
 export interface LogEvent {
@@ -46,7 +46,7 @@ export interface RowChange {
 export function parseChange({ body }: LogEvent, keyring: Keyring): RowChange {
   const change = JSON.parse(body) as RowChange
   if (keyring.isEmpty) return change
-  const open = (image: Row | null) => image && openRow(keyring, change.entity, image)
+  const open = (image: Row | null) => image && decryptRow(keyring, change.entity, image)
   return { ...change, old: open(change.old), new: open(change.new) }
 }
 

@@ -60,7 +60,7 @@ export class HeadPoller {
   }
 
   /** Returns true if the last read failed because the datastore was unreachable. */
-  isAway(): boolean {
+  isUnreachable(): boolean {
     return codeOf(this.#failure) === 'datastore-away'
   }
 

@@ -68,7 +68,7 @@ export interface CarrierCallsDeps extends OfferedTablesDeps {
   /** Undefined without a local copy. */
   readonly sponsor: Sponsoring | undefined
   /** Returns true if the last attempt to reach the datastore failed. */
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   /** Returns why a datastore that answers cannot be used. */
   readonly fault: () => DatastoreAway | undefined
   readonly poolSize: number
@@ -127,7 +127,7 @@ export class CarrierCalls {
     const run = () => this.#answers[method](...(parsed as [] as never))
     if (unguarded.has(method)) return run()
     // Otherwise the polls of all data planes would wait for Postgres, and keep the pool busy.
-    if (this.#deps.isAway()) throw this.#deps.fault() ?? new DatastoreAway(undefined)
+    if (this.#deps.isUnreachable()) throw this.#deps.fault() ?? new DatastoreAway(undefined)
     if (!this.#isCurrent(guard)) throw changedDatastore()
     const result = await run()
     // The carrier's gate may have let the statement pass on a datastore that the data plane would refuse.

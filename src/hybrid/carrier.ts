@@ -45,7 +45,7 @@ export interface CarrierDeps {
   /** See `welcome`. */
   readonly run?: string
   readonly applied: () => Position
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -151,7 +151,7 @@ export class Carrier {
     if (method === linkMethods.hello) return this.#welcome(session, hello.parse(params).version)
     if (!session.isWelcome) throw new RpcProtocol(`expected a hello first, got "${method}"`)
     if (method === linkMethods.part) return this.#parcels.next(session, z.int().parse(params))
-    return { ...(await this.#answer(session, method, params)), hasDatastore: !this.#deps.isAway() }
+    return { ...(await this.#answer(session, method, params)), hasDatastore: !this.#deps.isUnreachable() }
   }
 
   async #answer(session: Session, method: string, params: unknown): Promise<object> {
@@ -174,13 +174,13 @@ export class Carrier {
   }
 
   #welcome(session: Session, version: number): z.infer<typeof welcome> {
-    const { streams, self, isAway, run, applied } = this.#deps
+    const { streams, self, isUnreachable, run, applied } = this.#deps
     if (version !== linkVersion)
       throw new RpcProtocol(`expected protocol version ${linkVersion}, got ${version}`)
     if (this.#sessions.size > linksMax) throw new RpcBusy(`this node already serves ${linksMax} data planes`)
     streams.markAuthenticated(session.from)
     session.isWelcome = true
-    return { name: self(), hasDatastore: !isAway(), run, position: applied() }
+    return { name: self(), hasDatastore: !isUnreachable(), run, position: applied() }
   }
 
   /** An invalid message throws, which closes the link. Notices of newer versions are ignored. */

@@ -2,7 +2,7 @@
 import { describeError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Keyring } from '../base/keyring.ts'
-import { noteIfSealed } from '../base/sealed-row.ts'
+import { recordIfSealed } from '../base/sealed-row.ts'
 import type { Position, Stamped } from '../base/stamp.ts'
 import type { OwnRegistry } from '../cluster/membership/registry.ts'
 import { DatastoreAway } from '../datastore/postgres/errors.ts'
@@ -55,7 +55,7 @@ export function remoteEventPages(calls: Calls): Pick<EventPages, 'read'> {
  */
 export function remoteStore(calls: Calls, keyring: Keyring): Store {
   const noted = (table: string, rows: readonly Row[]) => {
-    for (const row of rows) noteIfSealed(keyring, table, row)
+    for (const row of rows) recordIfSealed(keyring, table, row)
     return rows
   }
   const refuse = () => Promise.reject(new TypeError('a data plane has no store for the Admin API'))

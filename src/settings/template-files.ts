@@ -1,7 +1,7 @@
 // Reads the files that the settings `error_template_*` name.
 import { readFile, stat } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
-import { findTemplateFault } from '../base/http/error-templates.ts'
+import { findTemplateError } from '../base/http/error-templates.ts'
 import { decodeText } from '../base/text.ts'
 import type { Values } from './settings.ts'
 
@@ -44,6 +44,6 @@ async function readTemplate(path: string, type: string): Promise<string | { reas
   if (stats.size > templateKibMax * 1024) return { reason: `the file is larger than ${templateKibMax} KiB` }
   const text = decodeText(await readFile(path))
   if (text === undefined) return { reason: 'the file is not UTF-8' }
-  const reason = findTemplateFault(text, type)
+  const reason = findTemplateError(text, type)
   return reason === undefined ? text : { reason }
 }

@@ -2,7 +2,7 @@
 import { inspect } from 'node:util'
 import type { LogLevel } from '../base/logs/log-threshold.ts'
 import type { LogFields, Logger } from '../base/logs/logger.ts'
-import { sourcePlaces } from '../base/source-places.ts'
+import { sourceLocations } from '../base/source-locations.ts'
 
 export interface Line {
   readonly level: LogLevel
@@ -31,5 +31,5 @@ export function shownLine({ sentence, fields }: Line): string {
   const { error, ...others } = fields
   const told = Object.entries(others).filter(([, value]) => value !== undefined && value !== 0)
   const words = told.map(([name, value]) => `${name} ${typeof value === 'string' ? value : inspect(value)}`)
-  return `${[sentence, ...words].join(', ')}\n${error === undefined ? '' : `${sourcePlaces.inStack(inspect(error))}\n`}`
+  return `${[sentence, ...words].join(', ')}\n${error === undefined ? '' : `${sourceLocations.inStack(inspect(error))}\n`}`
 }

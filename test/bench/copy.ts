@@ -99,7 +99,7 @@ async function bytesIn(folder: string): Promise<number> {
 
 /** Each key is used once, so no answer comes from the cache. */
 async function timeLookups(node: CopyNode, count: number): Promise<readonly number[]> {
-  node.isAway = true
+  node.isUnreachable = true
   const times: number[] = []
   for (let n = 1; n <= Math.min(lookups, count); n++) {
     const key = hash('md5', String(n))

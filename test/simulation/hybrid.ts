@@ -74,7 +74,7 @@ export function carrierOf(
 ): Carrier {
   const { clock, logger } = machine
   const entities = () => options.entities
-  const isAway = () => agent.isAway()
+  const isUnreachable = () => agent.isUnreachable()
   const calls = new CarrierCalls({
     ...simulatedForms(session, unwatched),
     gate: session.gate,
@@ -97,7 +97,7 @@ export function carrierOf(
         ackTimeoutMs: () => options.ackTimeoutMs,
         logger,
       }),
-    isAway,
+    isUnreachable,
     fault: () => agent.datastoreFault,
     poolSize: 10,
     clock,
@@ -116,7 +116,7 @@ export function carrierOf(
     links: options.links,
     self: () => agent.cluster.name,
     applied: () => agent.events.applied().position,
-    isAway,
+    isUnreachable,
     clock,
     logger,
   })

@@ -79,6 +79,8 @@ export class LagOracle {
     const { carriers, network } = this.#world
     if (!carriers.includes(host) || !network.isClear(host, dataPlane.host)) return false
     if (!dataPlane.hasKey(directory.disk?.peek<CopyFile>('copy')?.state.keyId)) return false
-    return agent.isAway() && agent.copy?.completeId !== undefined && !agent.cluster.registration.excluded
+    return (
+      agent.isUnreachable() && agent.copy?.completeId !== undefined && !agent.cluster.registration.excluded
+    )
   }
 }

@@ -113,7 +113,7 @@ function cutLink({ network }: World, one: string, other: string, ends: Ends): vo
 
 /** By a control plane that has the datastore. */
 export function write({ nodes, workload }: World, draw: number): void {
-  const writers = nodes.filter((one) => one.serves() && !one.dataPlane && !one.agent.isAway())
+  const writers = nodes.filter((one) => one.serves() && !one.dataPlane && !one.agent.isUnreachable())
   const writer = writers[Math.floor((draw % 1) * writers.length)]
   if (writer && !workload.isResting) void workload.changeBy(writer)
 }

@@ -123,15 +123,15 @@ export class SimulatedCopyStorage implements CopyStorage {
     })
   }
 
-  promote(keepsFormer: boolean, which = 'successor'): Promise<string | undefined> {
+  promote(keepsPrevious: boolean, which = 'successor'): Promise<string | undefined> {
     return this.#inOrder(async () => {
       const former = this.#disk.peek<CopyFile>('copy')
       const successor = existing(which === 'incoming' ? this.#incoming : this.#successor?.file)
-      if (former && !keepsFormer) this.#watcher.onDelete(former, successor)
+      if (former && !keepsPrevious) this.#watcher.onDelete(former, successor)
       await this.#disk.write(this.#process, 'copy', successor)
       this.#successor = undefined
       this.#inode = this.#disk.copyInode
-      const place = former && keepsFormer ? `aside-${this.#disk.aside.push(former)}` : undefined
+      const place = former && keepsPrevious ? `aside-${this.#disk.aside.push(former)}` : undefined
       await this.#disk.flush(this.#process, 'copy')
       return place
     })

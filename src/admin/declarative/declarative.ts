@@ -1,6 +1,6 @@
 // Reads and validates configuration files in the dialects of Kong and decK, without access to a datastore.
 
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 import { isObject, type Json } from '../../base/json.ts'
 import type { GatewayModel } from '../../model/model.ts'
 import { configuredKinds } from '../../model/stored.ts'
@@ -80,7 +80,7 @@ export async function readGateway(
   const { entries: collected, omissions } = collector
   const completion = new Completion(model, report, collected)
   for (const [number, entry] of collected.entries()) {
-    if (number % entriesAtOnce === entriesAtOnce - 1) await nextTurn()
+    if (number % entriesAtOnce === entriesAtOnce - 1) await yieldToEventLoop()
     await completion.complete(entry)
   }
   const entries = withoutRepeatedLinks(collected)

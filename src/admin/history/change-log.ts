@@ -2,7 +2,7 @@
 // event.
 
 import { type RawBuilder, sql } from 'kysely'
-import { findSealed, whyUnopened } from '../../base/sealed-row.ts'
+import { findSealed, whyUndecryptable } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreError, queryCanceled } from '../../datastore/postgres/errors.ts'
@@ -132,7 +132,7 @@ export class ChangeLog {
     const sealed = findSealed(old ?? {}) ?? findSealed(row ?? {})
     // Without a keyring, a text may look sealed by chance.
     if (keyring.isEmpty && sealed?.keyId === undefined) return undefined
-    return sealed && `${sealed.column} of event ${position} ${whyUnopened(keyring, sealed)}`
+    return sealed && `${sealed.column} of event ${position} ${whyUndecryptable(keyring, sealed)}`
   }
 
   async select<Row>(query: RawBuilder<unknown>): Promise<Row[]> {

@@ -1,6 +1,6 @@
 // Reports the changes of rows as a plan does, field by field, but without any secret.
 
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 import type { Row } from '../../base/json.ts'
 import { users } from '../../model/entities/users.ts'
 import type { Entity } from '../../model/schema.ts'
@@ -36,7 +36,7 @@ export async function reportSteps(
     const referred = await readReferred(sources, some)
     const labels = new RowLabels(entities, (kind) => referred.get(kind) ?? [])
     reports.push(...some.map((step) => reportStep(step, labels, sources.showsCustomTexts === true)))
-    await nextTurn()
+    await yieldToEventLoop()
   }
   return reports
 }

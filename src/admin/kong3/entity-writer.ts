@@ -1,7 +1,7 @@
 // Writes rows of Kong 3's entities in a transaction: POST, PUT, PATCH and DELETE.
 
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
-import { refuseSealed } from '../../base/sealed-row.ts'
+import { rejectIfSealed } from '../../base/sealed-row.ts'
 import type { Filter, StoreTransaction } from '../../datastore/rows/store.ts'
 import type { Warning } from '../../model/checks/warnings.ts'
 import { invalidOption, schemaViolation } from '../../model/errors.ts'
@@ -109,7 +109,7 @@ export class EntityWriter extends EntityReader {
     const revise = async (current: Row) => {
       const old = await this.load(entity, current)
       this.#precondition(this.show(entity, old))
-      if (isPatch) refuseSealed(entity.name, current, given.input)
+      if (isPatch) rejectIfSealed(entity.name, current, given.input)
       const id = old.id as string
       const prepared = isPatch
         ? await this.#prepare(await this.#scopeOfPatch(place, given), given, { old: takeTtl(entity, old)[0] })

@@ -50,12 +50,12 @@ export function withCopyReads<Options extends CopyReadOptions & { readonly store
 export function orFromCopy(copy: CopyView | undefined, fromDatastore: Handle, fromCopy: Handle): Handle {
   if (!copy) return fromDatastore
   return async (ctx) => {
-    const isAway = copy.isDatastoreAway()
-    if (isAway && (await tryCopy(ctx, copy, fromCopy))) return
+    const isUnreachable = copy.isDatastoreAway()
+    if (isUnreachable && (await tryCopy(ctx, copy, fromCopy))) return
     try {
       await fromDatastore(ctx)
     } catch (error) {
-      if (isAway || !isDatastoreFailure(error) || !(await tryCopy(ctx, copy, fromCopy))) throw error
+      if (isUnreachable || !isDatastoreFailure(error) || !(await tryCopy(ctx, copy, fromCopy))) throw error
     }
   }
 }

@@ -1,4 +1,4 @@
-// The charset that responses of routes get if they name none.
+// The charset that responses of routes get if they specify none.
 
 /** nginx's `charset_types`, without parameters. */
 const bareTextType = /^(?:text\/(?:html|xml|plain|vnd\.wap\.wml)|application\/(?:javascript|rss\+xml))$/i

@@ -4,8 +4,8 @@ export function cookieOf(headers: readonly string[], name: string): string | und
 }
 
 /**
- * As `cookieOf`, but finds the cookie as nginx does if none has the exact name: in any letter case, and with
- * blanks around `=`. A prefix such as `__Host-` protects only the exact name.
+ * Like `cookieOf`, but finds the cookie as nginx does if none has the exact name: in any letter case, and
+ * with spaces around `=`. A prefix such as `__Host-` protects only the exact name.
  */
 export function cookieInAnyCase(headers: readonly string[], name: string): string | undefined {
   const exact = cookieOf(headers, name)

@@ -1,4 +1,5 @@
-// Finds the request in the arguments of curl. The page uses this file too, so it imports nothing of Node.
+// Extracts the request from the arguments of a curl command. The Admin UI uses this file too, so it imports
+// nothing from Node.
 
 export interface CurlRequest {
   readonly method: string

@@ -17,7 +17,7 @@ export interface ErrorDetails {
   /** The client's `Accept` header. */
   readonly accept: string | undefined
   /** The `Content-Type` that the response has without templates. Default: JSON. */
-  readonly usualType?: string | undefined
+  readonly originalType?: string | undefined
 }
 
 export interface ErrorPage {
@@ -39,15 +39,15 @@ export class ErrorTemplates {
     this.#options = options
   }
 
-  /** Returns undefined if the response keeps its usual body. */
-  render({ message, id = '', accept, usualType = json }: ErrorDetails): ErrorPage | undefined {
+  /** Returns undefined if the response keeps its default body. */
+  render({ message, id = '', accept, originalType = json }: ErrorDetails): ErrorPage | undefined {
     const { texts, defaultType } = this.#options
-    const usual = preferredType(usualType)
-    const takesDefault = accept === undefined && usual !== json
+    const original = preferredType(originalType)
+    const takesDefault = accept === undefined && original !== json
     const wanted = takesDefault ? defaultType : preferredType(accept ?? json)
     if (wanted === 'application/grpc') return undefined
     if (takesDefault && wanted !== plain && !(wanted in texts)) return formatError(wanted, message, id)
-    const type = wanted in texts ? wanted : usual
+    const type = wanted in texts ? wanted : original
     const text = texts[type]
     if (text === undefined) return undefined
     return { body: fill(text, type, [message, id]), type: `${type}; charset=utf-8` }
@@ -55,7 +55,7 @@ export class ErrorTemplates {
 }
 
 /** Returns the reason why a text cannot be the template for a media type, or undefined if it can. */
-export function findTemplateFault(text: string, type: string): string | undefined {
+export function findTemplateError(text: string, type: string): string | undefined {
   const count = text.match(placeholder)?.filter((found) => found !== '%%').length ?? 0
   if (count > 2)
     return `the file contains %s ${count} times, but the only available values are the message and the request id`
@@ -65,8 +65,7 @@ export function findTemplateFault(text: string, type: string): string | undefine
 }
 
 /**
- * Notes the message on an error response that has another body than `{ message }`, so that templates apply to
- * it.
+ * Attaches the message to an error response whose body is not `{ message }`, so that templates apply to it.
  */
 export function withErrorText<Response extends object>(response: Response, errorText: string): Response {
   return Object.assign(response, { errorText })

@@ -8,7 +8,7 @@ export const grpcCodes: Readonly<Record<number, number>> = {
   400: 3, // INVALID_ARGUMENT
   401: 16, // UNAUTHENTICATED
   403: 7, // PERMISSION_DENIED
-  404: 12, // UNIMPLEMENTED: NOT_FOUND would say that the service has looked for something
+  404: 12, // UNIMPLEMENTED: NOT_FOUND would imply that the service has looked for something
   408: 4, // DEADLINE_EXCEEDED
   409: 6, // ALREADY_EXISTS
   413: 8, // RESOURCE_EXHAUSTED
@@ -45,7 +45,7 @@ export function grpcFields(code: number, message?: string): Record<string, strin
   }
 }
 
-/** A plugin that answers 404 on a route speaks for the service, so the status is `NOT_FOUND`. */
+/** A plugin that returns 404 on a route responds on behalf of the service, so the status is `NOT_FOUND`. */
 const routeCodes: typeof grpcCodes = { ...grpcCodes, 404: 5 }
 
 const grpcNames: Readonly<Record<number, string>> = {
@@ -67,7 +67,7 @@ export const unknownCode = 2
 
 /**
  * Follows google/rpc/code.proto, except that UNIMPLEMENTED gives 500, as in Kong
- * (kong/plugins/grpc-gateway/handler.lua). The codes that give 500 or more are the faults of a server in
+ * (kong/plugins/grpc-gateway/handler.lua). The codes that give 500 or more count as server errors in
  * OpenTelemetry's conventions for gRPC.
  */
 export function httpStatusOfGrpc(code: number): number {
@@ -90,7 +90,7 @@ const httpStatuses: ReadonlyMap<number, number> = new Map([
   [16, 401], // UNAUTHENTICATED
 ])
 
-/** @param trailers  names and values in turn */
+/** @param trailers  alternating names and values */
 export function grpcCodeIn(trailers: readonly string[]): number | undefined {
   for (let i = 0; i < trailers.length; i += 2)
     if (trailers[i]?.toLowerCase() === 'grpc-status') return parseGrpcCode(trailers[i + 1])

@@ -8,9 +8,9 @@ export function parseQuery(query: string | undefined): { [name: string]: Json } 
   if (query === undefined) return {}
   for (const part of query.split('&')) {
     if (part === '') continue
-    const mark = part.indexOf('=')
-    const name = decodeParameter(mark < 0 ? part : part.slice(0, mark))
-    const value = mark < 0 ? true : decodeParameter(part.slice(mark + 1))
+    const equalsAt = part.indexOf('=')
+    const name = decodeParameter(equalsAt < 0 ? part : part.slice(0, equalsAt))
+    const value = equalsAt < 0 ? true : decodeParameter(part.slice(equalsAt + 1))
     const before = values[name]
     if (Array.isArray(before)) before.push(value)
     else values[name] = before === undefined ? value : [before, value]
@@ -18,7 +18,7 @@ export function parseQuery(query: string | undefined): { [name: string]: Json } 
   return values
 }
 
-/** Decodes a name or a value. Text that is no valid percent-encoding stays as it is. */
+/** Decodes a name or a value. Text that is not valid percent-encoding stays as it is. */
 export function decodeParameter(text: string): string {
   if (!text.includes('%') && !text.includes('+')) return text
   try {

@@ -1,12 +1,16 @@
-// The form of a request's path that routes are compared with, and the way back to a request line.
+// Normalizes a request path to the form that routes are matched against, and encodes it again for a request
+// line.
 
 /**
- * Escapes, other bytes than ASCII, empty segments and those that start with a dot: all that could need a
- * change.
+ * Matches everything that may need normalizing: percent-escapes, non-ASCII bytes, empty segments, and
+ * segments that start with a dot.
  */
-const special = /[%\u0080-\uffff]|\/[/.]/
+const needsNormalizing = /[%\u0080-\uffff]|\/[/.]/
 
-/** Stand for themselves only while they are escaped (RFC 3986, 2.2; `%` too). */
+/**
+ * Characters that are literal only while they are percent-encoded (RFC 3986, 2.2, plus `%`), so they are
+ * never decoded.
+ */
 const reserved = "!*'();:@&=+$,/?%#[]"
 
 /**
@@ -14,10 +18,11 @@ const reserved = "!*'();:@&=+$,/?%#[]"
  * characters stay, in upper case, and so do those of bytes that are not UTF-8.
  *
  * @param path  as sent, each byte one character, without query; starts with `/`
- * @returns     undefined for a path to refuse: a bad escape, an escaped NUL, or `..` above the root
+ * @returns     undefined for a path that must be rejected: a bad escape, an escaped NUL, or `..` above the
+ *   root
  */
 export function normalizePath(path: string): string | undefined {
-  if (!special.test(path)) return path
+  if (!needsNormalizing.test(path)) return path
   const text = decode(path)
   return text === undefined ? undefined : withoutDots(text)
 }
@@ -39,7 +44,7 @@ function decode(path: string): string | undefined {
     })
 }
 
-/** One character of UTF-8 (RFC 3629), or a sequence of its form that decoding refuses. */
+/** One character of UTF-8 (RFC 3629), or a sequence of the same shape that fails to decode. */
 const multibyte = /%[CD].(?:%[89AB].)|%E.(?:%[89AB].){2}|%F.(?:%[89AB].){3}/g
 
 function withoutDots(path: string): string | undefined {
@@ -51,11 +56,11 @@ function withoutDots(path: string): string | undefined {
     if (segment !== '..') kept.push(segment)
     else if (kept.pop() === undefined) return undefined
   }
-  const isFolder = last === '' || last === '.' || last === '..'
-  return `/${kept.join('/')}${isFolder && kept.length > 0 ? '/' : ''}`
+  const hasTrailingSlash = last === '' || last === '.' || last === '..'
+  return `/${kept.join('/')}${hasTrailingSlash && kept.length > 0 ? '/' : ''}`
 }
 
-/** Escapes what can't stand in a request line; escapes that are there stay. */
+/** Percent-encodes the characters that are not allowed in a request line. Existing escapes are kept. */
 export function encodePath(path: string): string {
   return plain.test(path) ? path : path.replace(unsafe, encodeURIComponent)
 }

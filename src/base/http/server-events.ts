@@ -1,4 +1,4 @@
-// Reads the server-sent events of the Admin API, which have a name and one line of JSON. The commands and the
+// Reads the server-sent events of the Admin API, which have a name and one line of JSON. The CLI and the
 // Admin UI use `fetch` for that, since `EventSource` cannot send a token.
 
 /** A node sends a heartbeat on each stream this often, and `troop tail` expects it. */

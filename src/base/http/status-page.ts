@@ -1,4 +1,4 @@
-// The page that nginx, and so Kong, sends for a status without a text.
+// The page that nginx, and so Kong, sends for a status that has no custom body.
 import { http } from './http.ts'
 
 export function statusPage(status: number) {

@@ -1,10 +1,10 @@
-// Gathers the lines of one thread. Each line is encoded at once into a buffer that is used again, so its text
-// dies young.
+// Batches the log lines of one thread. Each line is encoded immediately into a reused buffer, so its string
+// is garbage collected in the young generation.
 import type { Clock } from '../clock.ts'
 import { Throttle } from '../throttle.ts'
 import { newline } from './line-sink.ts'
 
-/** Where the lines of requests go. */
+/** The destination of request log lines. */
 export interface LogTarget {
   /** A file, or a standard stream such as `/dev/stdout`. */
   readonly path: string
@@ -12,7 +12,10 @@ export interface LogTarget {
   readonly reopen?: boolean | undefined
 }
 
-/** Takes whole lines, which are spare (base/spare-bytes.ts). It never throws and never waits. */
+/**
+ * Receives complete lines, and takes ownership of the bytes, which it may free (base/spare-bytes.ts). It
+ * never throws and never blocks.
+ */
 export type WriteLines = (target: LogTarget, bytes: Uint8Array) => void
 
 /**
@@ -26,7 +29,7 @@ const gatherMs = 20
  */
 const bufferBytes = { initial: 16 * 1024, max: 512 * 1024 }
 
-/** UTF-8 takes at most so many bytes for a unit of UTF-16. */
+/** UTF-8 takes at most this many bytes per UTF-16 code unit. */
 const bytesPerUnitMax = 3
 
 export class LineBuffer {
@@ -45,7 +48,7 @@ export class LineBuffer {
   /** @param line  without a line break */
   append(line: string): void {
     const bytesMax = line.length * bytesPerUnitMax + 1
-    if (this.#length + bytesMax > this.#buffer.length) this.#makeRoom()
+    if (this.#length + bytesMax > this.#buffer.length) this.#flushAndGrow()
     if (bytesMax > this.#buffer.length) {
       this.#write(this.#target, Buffer.from(`${line}\n`))
       return
@@ -62,7 +65,7 @@ export class LineBuffer {
     this.#write(this.#target, bytes)
   }
 
-  #makeRoom(): void {
+  #flushAndGrow(): void {
     this.flush()
     if (this.#buffer.length < bufferBytes.max) this.#buffer = Buffer.allocUnsafeSlow(2 * this.#buffer.length)
   }

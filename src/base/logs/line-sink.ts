@@ -1,5 +1,5 @@
 // The queue of lines for one destination. A process has one sink for each pipe, socket or terminal, so lines
-// are never torn into each other. Writing never throws, and never waits for a reader.
+// are never interleaved. Writing never throws, and never waits for a reader.
 
 import type { Clock, Timer } from '../clock.ts'
 import { codeOf } from '../errors.ts'
@@ -8,11 +8,11 @@ import { freeBytes } from '../spare-bytes.ts'
 /** A file or a stream. */
 export interface LogDestination {
   /**
-   * True for a regular file. The lines of several writers stay whole in it, but a write waits for the disk.
+   * True for a regular file. The lines of several writers stay intact in it, but a write waits for the disk.
    */
   readonly isFile?: boolean
   /**
-   * Writes the beginning of the chunks, and returns the number of its bytes.
+   * Writes as much of the chunks as possible, and returns the number of bytes written.
    * @throws the system's error; `EAGAIN` if the reader lags
    */
   write(chunks: readonly Buffer[]): number | Promise<number>
@@ -26,10 +26,13 @@ export interface LogDestination {
  * lines.
  */
 export interface LineSource {
-  /** Bytes that may wait. Further lines are dropped. */
+  /** The most bytes that may be queued. Further lines are dropped. */
   readonly waitingBytesMax: number
-  /** True if lines wait while writes fail, as on a full disk. Otherwise they wait only for a slow reader. */
-  readonly outlastsErrors: boolean
+  /**
+   * True if lines stay queued while writes fail, as on a full disk. Otherwise they are queued only for a slow
+   * reader.
+   */
+  readonly keepsLinesOnError: boolean
   /** @param error  undefined if too many lines were waiting */
   onDropped(lines: number, error?: unknown): void
 }
@@ -37,7 +40,8 @@ export interface LineSource {
 interface Chunk {
   /** The part that is not written yet. */
   bytes: Buffer
-  readonly whole?: Buffer
+  /** The original buffer, which is freed once it is fully written. */
+  readonly original?: Buffer
   readonly source: LineSource
 }
 
@@ -48,12 +52,15 @@ const pause = { initialMs: 1, maxMs: 250 }
 const flushEveryMs = 10
 
 /** A longer list would cost more to copy for each write than it saves in system calls. */
-const chunksAtOnce = 64
+const maxChunksPerWrite = 64
 
 export const newline = 0x0a
 
-/** The source of the rest of a half-written line. Without that rest, the next line would be spoilt, too. */
-const begunLine: LineSource = { waitingBytesMax: 0, outlastsErrors: true, onDropped() {} }
+/**
+ * The source that owns the remainder of a half-written line. Dropping that remainder would corrupt the next
+ * line too.
+ */
+const partialLineSource: LineSource = { waitingBytesMax: 0, keepsLinesOnError: true, onDropped() {} }
 
 export class LineSink {
   readonly destination: LogDestination
@@ -79,14 +86,16 @@ export class LineSink {
     return this.#waitingBytes.get(source) ?? 0
   }
 
-  /** @param bytes  whole lines, which are spare (base/spare-bytes.ts) */
+  /**
+   * @param bytes  complete lines; the sink takes ownership and frees them after writing (base/spare-bytes.ts)
+   */
   write(bytes: Buffer, source: LineSource): void {
     if (this.waitingBytesOf(source) + bytes.length > source.waitingBytesMax) {
       source.onDropped(countLines(bytes))
       return
     }
     this.#count(source, bytes.length)
-    this.#chunks.push({ bytes, whole: bytes, source })
+    this.#chunks.push({ bytes, original: bytes, source })
     if (!this.#retry) void this.#drain()
   }
 
@@ -105,11 +114,11 @@ export class LineSink {
     }
   }
 
-  /** Drops the waiting lines, except for sources that outlast errors. */
+  /** Drops the waiting lines, except for sources that keep their lines on errors. */
   discard(error: unknown): void {
     const [first] = this.#chunks
-    const dropped = this.#chunks.filter(({ source }) => !source.outlastsErrors)
-    this.#chunks = this.#chunks.filter(({ source }) => source.outlastsErrors)
+    const dropped = this.#chunks.filter(({ source }) => !source.keepsLinesOnError)
+    this.#chunks = this.#chunks.filter(({ source }) => source.keepsLinesOnError)
     if (first && first === dropped[0] && this.#isWithinLine) this.#keepRestOfLine(first)
     const bySource = Map.groupBy(dropped, ({ source }) => source)
     for (const [source, chunks] of bySource) {
@@ -121,7 +130,7 @@ export class LineSink {
 
   /** Drops lines of `source` until at most `bytesMax` wait. It keeps the chunks whose write has begun. */
   dropOldest(source: LineSource, bytesMax: number, reason: unknown): void {
-    const begun = this.#isWriting ? chunksAtOnce : 1
+    const begun = this.#isWriting ? maxChunksPerWrite : 1
     this.#chunks = this.#chunks.filter((chunk, i) => {
       if (i < begun || chunk.source !== source || this.waitingBytesOf(source) <= bytesMax) return true
       this.#count(source, -chunk.bytes.length)
@@ -132,8 +141,8 @@ export class LineSink {
 
   #keepRestOfLine(chunk: Chunk): void {
     const end = chunk.bytes.indexOf(newline) + 1
-    this.#chunks.unshift({ bytes: chunk.bytes.subarray(0, end), source: begunLine })
-    this.#count(begunLine, end)
+    this.#chunks.unshift({ bytes: chunk.bytes.subarray(0, end), source: partialLineSource })
+    this.#count(partialLineSource, end)
     chunk.bytes = chunk.bytes.subarray(end)
   }
 
@@ -148,7 +157,7 @@ export class LineSink {
     this.#retry = undefined
     try {
       while (!this.isEmpty) {
-        const chunks = this.#chunks.slice(0, chunksAtOnce).map(({ bytes }) => bytes)
+        const chunks = this.#chunks.slice(0, maxChunksPerWrite).map(({ bytes }) => bytes)
         const written = this.destination.write(chunks)
         this.#advance(typeof written === 'number' ? written : await written)
       }
@@ -172,7 +181,7 @@ export class LineSink {
       first.bytes = first.bytes.subarray(taken)
       if (first.bytes.length > 0) return
       this.#chunks.shift()
-      if (first.whole) freeBytes(first.whole)
+      if (first.original) freeBytes(first.original)
     }
   }
 

@@ -1,4 +1,5 @@
-// The lowest level that a node logs. It lies in shared memory, so a change holds for all threads at once.
+// The lowest level that a node logs. It is stored in shared memory, so a change applies to all threads at
+// once.
 
 const severities = { debug: 0, info: 1, warn: 2, error: 3 }
 
@@ -8,7 +9,7 @@ export class LogThreshold {
   readonly memory: SharedArrayBuffer
   readonly #severity: Uint8Array
 
-  /** @param source  the first level, or the `memory` of another thread's threshold */
+  /** @param source  the initial level, or the `memory` of another thread's threshold */
   constructor(source: LogLevel | SharedArrayBuffer) {
     this.memory = typeof source === 'string' ? new SharedArrayBuffer(1) : source
     this.#severity = new Uint8Array(this.memory)

@@ -13,11 +13,11 @@ export class LogThrottle {
   }
 
   /**
-   * Calls `write` unless `subject` was logged in the last `everyMs`. `keptBack` is the number of lines
-   * suppressed since.
-   * Subjects consist of plugin names, API ids and error codes, so their number is bounded by the rows.
+   * Calls `write` unless `subject` was logged in the last `everyMs`. `write` gets the number of lines
+   * suppressed since then. Subjects consist of plugin names, API ids and error codes, so their number is
+   * bounded by the number of rows.
    */
-  log(subject: string, write: (keptBack: number) => void): void {
+  log(subject: string, write: (suppressed: number) => void): void {
     const now = this.#clock.monotonic()
     const before = this.#lines.get(subject)
     if (before && now - before.at < this.#everyMs) {

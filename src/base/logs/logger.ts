@@ -1,9 +1,10 @@
-// Log output: one JSON object per line, with a constant sentence and fields. error: needs action. warn:
-// recovered by itself. info: start, stop, membership. debug: each event.
+// Log output: one JSON object per line, with a constant message and fields. Levels: `error` needs action,
+// `warn` is for problems that resolved themselves, `info` covers startup, shutdown and membership, and
+// `debug` covers each event.
 import type { pino } from 'pino'
 import { systemClock } from '../clock.ts'
 import { loadPino } from '../packages.ts'
-import { sourcePlaces } from '../source-places.ts'
+import { sourceLocations } from '../source-locations.ts'
 import { BlockingFile } from './blocking-file.ts'
 import { LineSink, type LineSource } from './line-sink.ts'
 import type { LogLevel } from './log-threshold.ts'
@@ -13,12 +14,12 @@ import { resolveOutputName, StandardStream } from './standard-stream.ts'
 export type LogFields = Readonly<Record<string, unknown>>
 
 export interface Logger {
-  /** A logger for one folder. */
+  /** Returns a child logger for one module. */
   scope(scope: string): Logger
-  debug(sentence: string, fields?: LogFields): void
-  info(sentence: string, fields?: LogFields): void
-  warn(sentence: string, fields?: LogFields): void
-  error(sentence: string, fields?: LogFields): void
+  debug(message: string, fields?: LogFields): void
+  info(message: string, fields?: LogFields): void
+  warn(message: string, fields?: LogFields): void
+  error(message: string, fields?: LogFields): void
 }
 
 export interface LogFile {
@@ -53,7 +54,7 @@ export function openLog(path: string, threshold = new LogThreshold('info')): Log
   let dropped = 0
   const source: LineSource = {
     waitingBytesMax,
-    outlastsErrors: true,
+    keepsLinesOnError: true,
     onDropped(lines) {
       dropped += lines
     },
@@ -97,20 +98,20 @@ export function openLog(path: string, threshold = new LogThreshold('info')): Log
   }
 }
 
-/** Lets the stack of a serialized error name the source files instead of the bundle. */
+/** Rewrites the stack of a serialized error to refer to the source files instead of the bundle. */
 function withSources(error: unknown): unknown {
   const { stack, aggregateErrors } = (error ?? {}) as { stack?: unknown; aggregateErrors?: unknown }
   if (typeof stack !== 'string') return error
   return {
     ...(error as object),
-    stack: sourcePlaces.inStack(stack),
+    stack: sourceLocations.inStack(stack),
     ...(Array.isArray(aggregateErrors) && { aggregateErrors: aggregateErrors.map(withSources) }),
   }
 }
 
 function fromPino(line: pino.Logger, threshold: LogThreshold): Logger {
-  const at = (level: LogLevel) => (sentence: string, fields?: LogFields) => {
-    if (threshold.admits(level)) line[level](readable(fields), sentence)
+  const at = (level: LogLevel) => (message: string, fields?: LogFields) => {
+    if (threshold.admits(level)) line[level](readable(fields), message)
   }
   return {
     scope: (scope) => fromPino(line.child({ scope }), threshold),

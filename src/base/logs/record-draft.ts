@@ -1,5 +1,5 @@
-// A log record whose costly parts are not made yet. Most plugins only read a few members or send the JSON,
-// and neither needs objects of all headers, or copies of rows.
+// A log record whose costly parts have not been built yet. Most plugins only read a few members or send the
+// JSON, and neither needs objects of all headers, or copies of rows.
 import type { Json, JsonObject } from '../json.ts'
 
 /** Has the members of the record. Some of these are a `LazyPart`, and must not be changed. */
@@ -8,12 +8,15 @@ export class RecordDraft {
 }
 
 export abstract class LazyPart {
-  /** Returns a new object, which plugins may change. With `wanted`, it may lack all other members. */
+  /**
+   * Returns a new object, which plugins may change. If `wanted` is given, the object may contain only that
+   * member.
+   */
   abstract toObject(wanted?: string): JsonObject
   /** Returns the JSON of that object. */
   abstract toText(writer: JsonWriter): string
 
-  /** Returns the form of this part for a draft, or for a whole record. */
+  /** Returns the form of this part for a draft, or for a fully built record. */
   formFor(isDraft: boolean): Json {
     return isDraft ? (this as unknown as Json) : this.toObject()
   }
@@ -41,11 +44,11 @@ export class SharedPart extends LazyPart {
 }
 
 /**
- * Writes the same text as `JSON.stringify`. Most members are the same in the next record, so each place has a
- * writer of its own, which remembers its last text.
+ * Writes the same text as `JSON.stringify`. Most members are the same in the next record, so each member
+ * position has its own writer, which caches its last output.
  */
 export class JsonWriter {
-  readonly #places: JsonWriter[] = []
+  readonly #memberWriters: JsonWriter[] = []
   #name: string | undefined
   /** The name as JSON, between its comma and its colon. */
   #start = ''
@@ -54,30 +57,32 @@ export class JsonWriter {
 
   write(record: JsonObject): string {
     if (!(record instanceof RecordDraft)) return JSON.stringify(record)
-    // `join` copies the pieces into one text. In a queue, they would keep the request's head in memory.
+    // `join` builds a flat string. A concatenated one would keep the request's head in memory while it is
+    // queued.
     return ['{', this.#members(record), '}'].join('')
   }
 
   /** Returns a member of an object, after a comma unless it is the first. */
   member(index: number, name: string, value: unknown, encode = jsonOf): string {
-    this.#places[index] ??= new JsonWriter()
-    const place = this.#places[index]
-    if (place.#name !== name) {
-      place.#name = name
-      place.#start = `${index > 0 ? ',' : ''}${jsonOf(name)}:`
-      place.#value = undefined
+    this.#memberWriters[index] ??= new JsonWriter()
+    const writer = this.#memberWriters[index]
+    if (writer.#name !== name) {
+      writer.#name = name
+      writer.#start = `${index > 0 ? ',' : ''}${jsonOf(name)}:`
+      writer.#value = undefined
     }
-    if (typeof value === 'object' && value !== null) return place.#start + place.#object(value)
-    const isSame = place.#value === value
-    place.#value = value
-    // A text in one piece is slow to make and quick to copy, so only a value that came twice gets one.
-    place.#text = isSame ? place.#text || [place.#start, encode(value)].join('') : ''
-    return place.#text || place.#start + encode(value)
+    if (typeof value === 'object' && value !== null) return writer.#start + writer.#object(value)
+    const isSame = writer.#value === value
+    writer.#value = value
+    // A flat string is slow to build but quick to copy, so it is only cached for a value that repeats.
+    writer.#text = isSame ? writer.#text || [writer.#start, encode(value)].join('') : ''
+    return writer.#text || writer.#start + encode(value)
   }
 
   #object(value: object): string {
     if (value instanceof LazyPart) return value.toText(this)
-    // A query has no prototype, and so takes no places. Clients choose how many members it has.
+    // A parsed query string has no prototype, and so gets no cached writers, since clients choose how many
+    // members it has.
     return value.constructor === Object ? `{${this.#members(value as JsonObject)}}` : JSON.stringify(value)
   }
 

@@ -18,8 +18,8 @@ const descriptors: ReadonlyMap<string, 1 | 2> = new Map([
 ])
 
 /**
- * PIPE_BUF of Linux. A pipe takes so many bytes whole or not at all, so lines of other writers never land
- * within ours.
+ * Linux's PIPE_BUF. A pipe write of up to this many bytes is atomic, so lines from other writers never land
+ * inside ours.
  */
 const atomicBytesMax = 4096
 
@@ -43,10 +43,10 @@ export class StandardStream implements LogDestination {
   }
 
   /**
-   * Returns the stream as a destination that never holds up this thread: a file is written in the thread
+   * Returns the stream as a destination that never blocks this thread: a file is written in the thread
    * pool.
    */
-  withoutWaits(): LogDestination {
+  asNonBlocking(): LogDestination {
     if (!this.isFile) return this
     return { write: async (chunks) => (await promisify(writev)(this.#fd, chunks)).bytesWritten }
   }
@@ -75,8 +75,8 @@ export function outputName(path: string): string {
 }
 
 /**
- * Like `outputName`, and also recognizes links to a standard stream, as images have them. It waits for the
- * disk.
+ * Like `outputName`, but also recognizes symlinks to a standard stream, which container images often have. It
+ * blocks on disk I/O.
  */
 export function resolveOutputName(path: string): string {
   try {

@@ -1,6 +1,7 @@
-// Decides which addresses a range has, for plugins, routes, expressions and settings. An address is a text:
-// its family, then one character for each bit. A range is the beginning that its addresses share, so a range
-// of one family has no address of the other, as in Kong (its answers are in address-list.test.ts).
+// Matches IP addresses against CIDR ranges, for plugins, routes, expressions and settings. An address is
+// represented as a string: its family (`4` or `6`), then one character per bit. A range is the prefix that
+// its addresses share, so a range of one family never contains an address of the other, as in Kong (see
+// address-list.test.ts for Kong's results).
 import { isIP } from 'node:net'
 
 /** An IPv6 socket shows IPv4 clients within `::ffff:0:0/96` (RFC 4291, 2.5.5.2). */
@@ -8,7 +9,7 @@ const mapped = `6${'0'.repeat(80)}${'1'.repeat(16)}`
 
 /**
  * Returns the bits of an address, or of the range with its first `length` bits; undefined if either is
- * invalid. `::ffff:10.1.2.3` equals `10.1.2.3`, and a zone does not count.
+ * invalid. `::ffff:10.1.2.3` equals `10.1.2.3`, and an IPv6 zone id is ignored.
  */
 export function addressBits(address: string, length?: number): string | undefined {
   const all = writtenBits(address)

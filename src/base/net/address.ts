@@ -43,21 +43,21 @@ export function unbracketed(host: string): string {
 
 /**
  * Gives an IPv6 address its shortest spelling, and unwraps a mapped IPv4 address, so that equal addresses
- * have equal texts.
+ * give equal strings.
  */
 export function canonicalHost(host: string): string {
   if (!isIPv6(host)) return host
   return new SocketAddress({ address: host, family: 'ipv6' }).address.replace(/^::ffff:(?=\d+\.)/, '')
 }
 
-/** True if a listener on `host` has all addresses of this machine. */
-export function isEverywhere(host: string): boolean {
+/** True if a listener on `host` is bound to all addresses of this machine. */
+export function isWildcardHost(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
 
 /**
  * Returns the address at which other machines reach a listener.
- * @param own  the address of this machine in the cluster, which a listener on `0.0.0.0` has only if it is
+ * @param own  the address of this machine in the cluster, which a listener on `0.0.0.0` accepts only if it is
  *   IPv4
  */
 export function reachableAddress({ host, port }: Address, own: string): Address {

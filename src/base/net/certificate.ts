@@ -1,10 +1,10 @@
-// Certificates in PEM: whether the TLS library accepts them, what they are called, and when they end.
+// Helpers for PEM certificates: whether the TLS library accepts them, their names, and when they expire.
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import { describeError } from '../errors.ts'
 
-/** Returns why TLS refuses a certificate or its chain, for example because a key is too short. */
-export function whyTlsRefuses(certificate: string): string | undefined {
+/** Returns why TLS rejects a certificate or its chain, for example because a key is too short. */
+export function tlsRejectionReason(certificate: string): string | undefined {
   try {
     createSecureContext({ cert: certificate })
     return undefined
@@ -14,8 +14,8 @@ export function whyTlsRefuses(certificate: string): string | undefined {
 }
 
 /**
- * node:crypto searches any bytes for PEM first. In DER, it would find another certificate that an extension
- * quotes.
+ * Parses a DER certificate by wrapping it as PEM. node:crypto first searches any input for PEM, so with raw
+ * DER it could find another certificate embedded in an extension.
  */
 export function certificateOfDer(der: Buffer): X509Certificate {
   return new X509Certificate(
@@ -41,9 +41,9 @@ export interface Validity {
 }
 
 /** Leaves time to order another certificate by hand. */
-const usualWarningMs = 14 * 24 * 60 * 60 * 1000
+const defaultWarningMs = 14 * 24 * 60 * 60 * 1000
 /**
- * Short-lived certificates are renewed when a third of their life is left, so at a sixth the renewal has
+ * Short-lived certificates are renewed when a third of their lifetime is left, so at a sixth the renewal has
  * failed.
  */
 const warningShare = 1 / 6
@@ -54,11 +54,11 @@ export function validityOf(pem: string): Validity | undefined {
   return read && { fromMs: read.validFromDate.getTime(), toMs: read.validToDate.getTime() }
 }
 
-/** Returns the warning about a certificate that has ended, or ends soon. */
-export function describeEnd(
+/** Returns the warning about a certificate that has expired or expires soon. */
+export function describeExpiry(
   { fromMs, toMs }: Validity,
   nowMs: number,
-  warningMs = usualWarningMs,
+  warningMs = defaultWarningMs,
 ): string | undefined {
   if (toMs - nowMs > Math.min(warningMs, (toMs - fromMs) * warningShare)) return undefined
   const time = new Date(toMs).toISOString().replace('.000Z', 'Z')

@@ -45,7 +45,7 @@ export function integer(value: number | Buffer): Buffer {
   return element(tags.integer, Buffer.from(bytes))
 }
 
-/** @param bytes  of a number without a sign, the highest first; they may begin with zeros */
+/** @param bytes  an unsigned big-endian number, which may have leading zeros */
 export function unsignedInteger(bytes: Buffer): Buffer {
   let from = 0
   while (from < bytes.length - 1 && bytes[from] === 0) from++
@@ -163,7 +163,7 @@ export function limitOf(limit: Element | undefined): number {
  */
 export function timeOf({ content }: Element): number {
   const text = content.toString('latin1')
-  const whole = text.length === 13 ? `${text < '50' ? 20 : 19}${text}` : text
-  const [, ...parts] = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(?:\.\d+)?Z$/.exec(whole) ?? []
+  const withCentury = text.length === 13 ? `${text < '50' ? 20 : 19}${text}` : text
+  const [, ...parts] = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(?:\.\d+)?Z$/.exec(withCentury) ?? []
   return Date.parse(`${parts.slice(0, 3).join('-')}T${parts.slice(3).join(':')}Z`)
 }

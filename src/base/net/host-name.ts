@@ -1,9 +1,9 @@
 /**
- * Returns the form in which names of hosts are compared: in lower case (RFC 4343), and without the dot of the
- * root. Servers behind the gateway take `Shop.example.` for `shop.example`, so the spelling must not choose
- * the route. Some of them drop any number of final dots.
+ * Normalizes a host name for comparison: lower case (RFC 4343), and without the trailing root dot. Upstream
+ * servers treat `Shop.example.` as `shop.example`, so the spelling must not affect routing. Some of them drop
+ * any number of trailing dots.
  */
-export function comparedName(name: string): string {
+export function normalizeHostName(name: string): string {
   const lower = name.toLowerCase()
   let end = lower.length
   while (lower[end - 1] === '.') end--

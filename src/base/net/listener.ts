@@ -1,6 +1,6 @@
 // Listeners in Kong's syntax: an address with flags, such as `0.0.0.0:8443 http2 ssl`.
 import { isIPv4, isIPv6 } from 'node:net'
-import { type Address, formatAddress, isEverywhere } from './address.ts'
+import { type Address, formatAddress, isWildcardHost } from './address.ts'
 
 export interface Listener extends Address {
   readonly ssl?: boolean
@@ -41,7 +41,7 @@ export function overlap(a: Listener, b: Listener): boolean {
 
 /** True if the first listener is on all interfaces, among them that of `other`. */
 export function covers({ host, ipv6Only }: Listener, other: Listener): boolean {
-  if (!isEverywhere(host)) return false
+  if (!isWildcardHost(host)) return false
   return host === '::' ? !(ipv6Only && isIPv4(other.host)) : !isIPv6(other.host)
 }
 

@@ -10,7 +10,7 @@ const choices = {
   target_session_attrs: ['any', 'read-write', 'read-only', 'primary', 'standby', 'prefer-standby'],
 } as const
 
-const texts = [
+const stringParameters = [
   'user',
   'password',
   'dbname',
@@ -22,9 +22,15 @@ const texts = [
   'options',
 ] as const
 
-const known: readonly string[] = [...texts, ...Object.keys(choices), 'host', 'port', 'connect_timeout']
+const known: readonly string[] = [
+  ...stringParameters,
+  ...Object.keys(choices),
+  'host',
+  'port',
+  'connect_timeout',
+]
 
-/** Other parameters of libpq, with the values that ask for nothing but Troop's own behaviour. */
+/** Other libpq parameters, which are accepted only with the values that match what Troop does anyway. */
 const harmless: ReadonlyMap<string, RegExp> = new Map([
   ['client_encoding', /^(utf-?8|auto)$/i],
   ['gssencmode', /^(disable|prefer)$/],
@@ -34,7 +40,7 @@ const harmless: ReadonlyMap<string, RegExp> = new Map([
 ])
 
 /** The parameters under libpq's names. Missing and empty ones are left out. */
-export type PostgresUrl = { readonly [Name in (typeof texts)[number]]?: string } & {
+export type PostgresUrl = { readonly [Name in (typeof stringParameters)[number]]?: string } & {
   readonly [Name in keyof typeof choices]?: (typeof choices)[Name][number]
 } & {
   /** At least one. A host that begins with `/` is the directory of a Unix socket. */
@@ -56,7 +62,7 @@ export function parsePostgresUrl(text: string): PostgresUrl {
 
 /**
  * Also takes the URLs of the `pg` package, as `postgres.read_url` always has: it ignores unknown parameters
- * and values, keeps a stray `%`, and knows `ssl=true` and `no-verify`.
+ * and values, keeps a stray `%`, and supports `ssl=true` and `no-verify`.
  * @param dialect  decides the parameters that libpq and `pg` understand differently
  * @throws {SyntaxError}
  */
@@ -168,7 +174,7 @@ function decode(part: string): string {
   return unescapeLeniently(part)
 }
 
-/** A value is in single quotes or ends at a blank. A backslash escapes the next character. */
+/** A value is in single quotes or ends at whitespace. A backslash escapes the next character. */
 const keywordPair = /\s*(\w+)\s*=\s*(?:'((?:\\.|[^'\\])*)'|(?!')((?:\\.|[^\s\\])*))\s*/gsy
 
 function keywordParameters(text: string): Parameters {
@@ -185,9 +191,9 @@ function keywordParameters(text: string): Parameters {
 
 function unsupported(name: string): SyntaxError {
   const parameter = /^[a-z_]+$/i.test(name) ? `the parameter ${name}` : 'a parameter'
-  const fault = harmless.has(name) ? 'with a value that' : 'that'
+  const qualifier = harmless.has(name) ? 'with a value that' : 'that'
   return new SyntaxError(
-    `has ${parameter} ${fault} Troop does not support; the supported parameters are ${known.join(', ')}`,
+    `has ${parameter} ${qualifier} Troop does not support; the supported parameters are ${known.join(', ')}`,
   )
 }
 
@@ -197,7 +203,7 @@ function fromParameters(parameters: Parameters): PostgresUrl {
     if (value !== undefined && !values.includes(value))
       throw new SyntaxError(`has a ${name} that is not one of ${values.join(', ')}`)
   }
-  const given = [...texts, ...Object.keys(choices)].map((name) => [name, parameters.get(name)])
+  const given = [...stringParameters, ...Object.keys(choices)].map((name) => [name, parameters.get(name)])
   return {
     ...Object.fromEntries(given.filter(([, value]) => value)),
     servers: parseServers(parameters.get('host') ?? '', parameters.get('port') ?? ''),
@@ -205,7 +211,7 @@ function fromParameters(parameters: Parameters): PostgresUrl {
   }
 }
 
-/** One port holds for all hosts. */
+/** A single port applies to all hosts. */
 function parseServers(hostList: string, portList: string): PostgresUrl['servers'] {
   const [hosts, ports] = [hostList.split(','), portList.split(',').map(parsePort)]
   if (ports.length !== 1 && ports.length !== hosts.length)
@@ -219,7 +225,7 @@ function parsePort(text: string): number | undefined {
   throw new SyntaxError('has a port that is not a number up to 65535')
 }
 
-/** For libpq, 0 and less mean no limit. A node always needs one, so its setting holds then. */
+/** For libpq, 0 and less mean no limit. A node always needs one, so its own setting applies then. */
 function parseTimeout(text: string): number | undefined {
   if (!/^-?\d+$/.test(text)) throw new SyntaxError('has a connect_timeout that is not a number of seconds')
   return Number(text) > 0 ? Math.min(Number(text) * 1000, timerMsMax) : undefined

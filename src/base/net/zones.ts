@@ -4,7 +4,7 @@ import { AddressList } from './address-list.ts'
 /** The setting `zones`: addresses and CIDR ranges, by the name of their zone. */
 export type ZoneRanges = Readonly<Record<string, readonly string[]>>
 
-/** The values of a label in Kubernetes have this form. Names are compared and shown in lower case. */
+/** The same format as a Kubernetes label value. Names are compared and shown in lower case. */
 export const zoneName = /^[a-z\d][\w.-]{0,62}$/i
 
 export interface Zones {

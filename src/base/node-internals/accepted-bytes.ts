@@ -1,11 +1,11 @@
-// Tells how far a write to a client has come. A socket reports only whole writes, and a slow client needs
-// minutes for a large one.
+// Measures the progress of a write to a client. A socket reports only completed writes, and a slow client
+// needs minutes for a large one.
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { unsentBytes } from './socket-buffers.ts'
 import { parentOf } from './tls-socket.ts'
 
-/** Undocumented members of a socket. node:net's own timeouts go by them. */
+/** Undocumented members of a socket. node:net's own timeouts rely on them. */
 interface SocketInternals {
   readonly _handle: { readonly bytesWritten?: number; readonly writeQueueSize?: number } | null
 }

@@ -7,10 +7,10 @@ type WriteCallback = (error?: Error | null) => void
 /** Makes `socket` continue to read after a failed write. Nothing can be written afterwards. */
 export function readAfterFailedWrite(socket: Socket, onError: (error: Error) => void): void {
   const { _write, _writev } = socket
-  const guarded =
+  const interceptError =
     (done: WriteCallback): WriteCallback =>
     (error) =>
       error ? onError(error) : done()
-  socket._write = (chunk, encoding, done) => _write.call(socket, chunk, encoding, guarded(done))
-  socket._writev = (chunks, done) => _writev?.call(socket, chunks, guarded(done))
+  socket._write = (chunk, encoding, done) => _write.call(socket, chunk, encoding, interceptError(done))
+  socket._writev = (chunks, done) => _writev?.call(socket, chunks, interceptError(done))
 }

@@ -1,5 +1,5 @@
-// The servers of node:http and node:tls do their work in listeners for their own events. Whoever takes such a
-// listener away decides when a connection is served.
+// The servers of node:http and node:tls do their work in listeners for their own events. Removing such a
+// listener lets the caller decide when a connection is served.
 import type { Server, Socket } from 'node:net'
 
 /** Hands a connection to the listeners that were taken from a server. */
@@ -12,7 +12,7 @@ export function takeNodeListener(server: Server, event: 'connection' | 'secureCo
   return listener.bind(server)
 }
 
-/** Takes away all present listeners for `connection`, including Node's. */
+/** Takes away all current listeners for `connection`, including Node's. */
 export function takeConnectionListeners(server: Server): Accept {
   const listeners = server.listeners('connection')
   server.removeAllListeners('connection')
@@ -21,7 +21,7 @@ export function takeConnectionListeners(server: Server): Accept {
   }
 }
 
-/** Keeps a new server of node:https from answering a failed handshake as a bad request. */
+/** Keeps a new server of node:https from responding to a failed handshake with 400 Bad Request. */
 export function removeHandshakeErrorListener(server: Server): void {
   server.removeAllListeners('tlsClientError')
 }

@@ -1,7 +1,7 @@
 // A client's connection that is read into a buffer shared by all such connections. node:net supports this
 // (`onread`) only for sockets that a program creates, not for those of a server, so a new socket takes over
-// the handle. Otherwise each read allocates 64 KiB, returns most of it and passes a stream: a third of the
-// cost of a small request.
+// the handle. Otherwise each read allocates 64 KiB, returns most of it and passes through a stream, which is
+// a third of the cost of a small request.
 import { Socket, type SocketConstructorOpts } from 'node:net'
 
 /** Undocumented members of a socket, unchanged for as long as node has had servers. */
@@ -38,12 +38,13 @@ export class SharedBufferSocket extends Socket {
   }
 
   /**
-   * Drops all that the client still sends. Copies of it would cause a full garbage collection for every few
-   * megabytes.
+   * Discards everything that the client still sends. Copying it would cause a full garbage collection every
+   * few megabytes.
    */
   dropInput(): void {
     this.onRead = () => {}
-    // node:http reads the connection past this socket until there is such a listener.
+    // node:http reads from the handle directly, bypassing this socket, until the socket has a `data`
+    // listener.
     this.on('data', () => {})
   }
 }

@@ -8,12 +8,12 @@ interface SocketInternals {
   readonly _handle: { readonly fd?: number } | null
 }
 
-/** Each option is its level and its name. */
+/** Socket options as [level, name]: SO_RCVBUF, SO_BUF_LOCK and TCP_NOTSENT_LOWAT. */
 const receiveBuffer = [1, 8] as const
 const bufferLocks = [1, 72] as const
 const unsentBytesMax = [6, 25] as const
 
-/** The requests SIOCINQ and SIOCOUTQ. */
+/** The ioctl requests SIOCINQ and SIOCOUTQ. */
 const inputQueue = 0x541b
 const outputQueue = 0x5411
 
@@ -27,14 +27,16 @@ export function unsentBytes(socket: Socket): number {
   return queueLength(socket, outputQueue)
 }
 
-/** The kernel doubles this size for its own bookkeeping. */
-export function narrowBuffers(socket: Socket, bytes: number): void {
+/**
+ * Limits the receive buffer and the unsent bytes. The kernel doubles the buffer size for its own bookkeeping.
+ */
+export function limitBuffers(socket: Socket, bytes: number): void {
   setOption(socket, receiveBuffer, bytes)
   setOption(socket, unsentBytesMax, bytes)
 }
 
-/** Lets the kernel size the buffers again. Before Linux 5.14, the receive buffer stays narrow. */
-export function widenBuffers(socket: Socket): void {
+/** Lets the kernel size the buffers again. Before Linux 5.14, the receive buffer stays limited. */
+export function unlimitBuffers(socket: Socket): void {
   setOption(socket, bufferLocks, 0)
   setOption(socket, unsentBytesMax, 0)
 }

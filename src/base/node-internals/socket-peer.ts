@@ -1,5 +1,5 @@
-// Makes a connection report another peer than the system does. The peer is stored in the TCP handle, because
-// a TLS socket and a SharedBufferSocket take that handle over from the first socket.
+// Makes a connection report a different peer address than the kernel does. The peer is stored in the TCP
+// handle, because a TLS socket and a SharedBufferSocket take that handle over from the first socket.
 import { isIPv6, type Socket } from 'node:net'
 import type { Address } from '../net/address.ts'
 

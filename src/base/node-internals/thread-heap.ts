@@ -1,4 +1,5 @@
-// The heaps of V8. Node has no public call that makes V8 return free pages to the system, or collect earlier.
+// Measures V8 heaps and triggers garbage collection. Node has no public API that makes V8 return free pages
+// to the system, or collect earlier.
 
 import { flushCompileCache } from 'node:module'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
@@ -20,13 +21,13 @@ export function ownHeap(clock: Clock): ThreadHeap {
     usedBytes: oldBytes,
     collect: async () => void (await withoutWarning(measureMemory)),
     async shrink() {
-      // Node keeps a copy of each module's compiled code until then.
+      // Node keeps a copy of each module's compiled code until this is called.
       flushCompileCache()
       // A session within the thread opens no port.
       const session = new (process.getBuiltinModule('node:inspector/promises').Session)()
       session.connect()
       await session.post('HeapProfiler.collectGarbage')
-      // The session must outlive the call in which V8 delivers the answer.
+      // The session must outlive the call in which V8 delivers the result.
       clock.after(0, () => session.disconnect())
     },
   }
@@ -64,8 +65,8 @@ export function shrinkNow(): void {
 }
 
 /**
- * Makes all threads collect earlier, which saves a fifth of their heaps and costs CPU time. The user's flags
- * win.
+ * Makes all threads collect earlier, which saves a fifth of their heaps and costs CPU time. Does nothing if
+ * the user has set these V8 flags.
  */
 export function saveMemory(isOn: boolean): void {
   if (/heap.growing.percent|memory.saver.mode/.test(process.execArgv.join())) return
@@ -73,7 +74,7 @@ export function saveMemory(isOn: boolean): void {
   setFlagsFromString(`--heap-growing-percent=${isOn ? 10 : 0}`)
 }
 
-/** Node would write into the node's log that the function is experimental. */
+/** Suppresses the warning that Node would log because the function is experimental. */
 function withoutWarning<T>(call: () => T): T {
   const { emitWarning } = process
   process.emitWarning = () => {}

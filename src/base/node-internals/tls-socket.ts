@@ -1,4 +1,4 @@
-// What node:tls knows of a server's socket, and offers no documented way to read or to correct.
+// Reads and corrects internals of a server's TLS socket, for which node:tls has no documented API.
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 

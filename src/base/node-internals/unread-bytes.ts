@@ -1,4 +1,4 @@
-// Returns bytes to a socket, and leaves it as if nobody had read from it.
+// Pushes bytes back into a socket, and leaves it as if nobody had read from it.
 import type { Socket } from 'node:net'
 
 /** A flowing stream would drop the bytes, and a paused one would not start for its next reader. */

@@ -1,6 +1,6 @@
 // The allocator of glibc, which holds the buffers of sockets and TLS, bodies, and the memory of V8's
-// compiler. It keeps freed blocks for as long as one block behind them is in use, and Node has no call that
-// changes this.
+// compiler. It keeps freed blocks for as long as a block at a higher address is in use, and Node has no API
+// to change this.
 
 import { loadLibc } from '../libc.ts'
 
@@ -13,7 +13,7 @@ export function loadTrim(): (() => void) | undefined {
   return libc && (() => void libc.trim(0))
 }
 
-/** Gives the whole pages within `bytes` back to the system, if it can. They then read as zeros. */
+/** Gives the complete pages within `bytes` back to the system, if it can. They then read as zeros. */
 export function discardPages(bytes: Uint8Array): void {
   const libc = loadLibc()
   if (!libc) return

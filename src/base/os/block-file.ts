@@ -1,12 +1,15 @@
-// A temporary file that is divided into blocks, so that any number of users take one file descriptor. It has
-// no name, so the system frees it however the thread ends. It exists only while a block is in use.
+// A temporary file that is divided into blocks, so that any number of users share one file descriptor. It is
+// unlinked, so the system frees it no matter how the thread exits. It exists only while a block is in use.
 import { constants, type FileHandle, open, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
 /** One read from a socket fills a block. */
 export const blockBytes = 64 * 1024
 
-/** O_TMPFILE of Linux, for which Node has no constant. Other systems refuse to write to the directory. */
+/**
+ * O_TMPFILE of Linux, for which Node has no constant. Other systems fail with these flags, since they cannot
+ * open a directory for writing.
+ */
 const unnamedFlags = 0o20000000 | constants.O_DIRECTORY | constants.O_RDWR
 
 export class BlockFile {
@@ -43,7 +46,7 @@ export class BlockFile {
     this.#shrink(this.#isUsed.length * blockBytes)
   }
 
-  /** True if `block` was filled before, so that a write to it takes no further space. */
+  /** True if `block` was filled before, so that a write to it needs no additional disk space. */
   hasSpace(block: number): boolean {
     return this.#hasSpace[block] === true
   }
@@ -53,7 +56,7 @@ export class BlockFile {
     const handle = await this.#open()
     const bytes = parts.reduce((sum, part) => sum + part.length, 0)
     const position = block * blockBytes + offset
-    // A disk that becomes full takes a part, and reports its error at the next write.
+    // A disk that fills up accepts a partial write, and reports the error only at the next write.
     for (let at = (await handle.writev(parts, position)).bytesWritten; at < bytes; )
       at += (await handle.write(Buffer.concat(parts), at, bytes - at, position + at)).bytesWritten
     for (let full = block; (full + 1) * blockBytes <= position + bytes; full++) this.#hasSpace[full] = true

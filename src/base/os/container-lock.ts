@@ -4,8 +4,8 @@
 // outlives its starter.
 //
 // Node has no call for flock(2). The program flock(1) locks a descriptor that it inherits, and the lock stays
-// when the program exits. The file says where its holder runs, so that other processes know whether its ids
-// and ports are theirs.
+// when the program exits. The file records where its holder runs, so that other processes can tell whether
+// they share its pid and network namespaces.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { BigIntStats } from 'node:fs'
@@ -24,14 +24,14 @@ export interface LockHolder {
   readonly sharesNetwork: boolean
 }
 
-/** `unsupported` says why the system or the file system has no such locks. */
+/** `unsupported` is the reason why the system or the file system has no such locks. */
 type Outcome = 'locked' | 'taken' | { readonly unsupported: string }
 
 /**
- * An attempt fails if another process tests or releases the lock just then. After that many, the lock counts
- * as taken.
+ * An attempt fails if another process tests or releases the lock just then. After this many attempts, the
+ * lock counts as taken.
  */
-const attemptsMax = 50
+const maxAttempts = 50
 
 export class ContainerLock {
   readonly #path: string
@@ -51,7 +51,7 @@ export class ContainerLock {
    * succeeds, so callers keep their pid files as well.
    */
   static async acquire(path: string): Promise<ContainerLock | undefined> {
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const lock = await ContainerLock.#tryAcquire(path)
       if (lock) return lock
       if (await lockHolder(path)) return undefined
@@ -69,7 +69,7 @@ export class ContainerLock {
       if (outcome === 'taken' || !(await isAt(path, file))) return undefined
       if (isWritable) {
         await handle.truncate()
-        await handle.writeFile(`${(await ownPlace()).join('\n')}\n`)
+        await handle.writeFile(`${(await ownIdentity()).join('\n')}\n`)
         lock = new ContainerLock(path, handle, file, outcome === 'locked' ? undefined : outcome.unsupported)
       } else await rm(path)
       return lock
@@ -83,7 +83,7 @@ export class ContainerLock {
     return this.#handle.fd
   }
 
-  /** Other systems than Linux run containers in a virtual machine, so no lock could reach them. */
+  /** Systems other than Linux run containers in a virtual machine, so no lock could reach them. */
   warnIfUnsupported(logger: Logger): void {
     if (this.#unsupported === undefined || process.platform !== 'linux') return
     logger.warn('other containers are not locked out', { path: this.#path, reason: this.#unsupported })
@@ -113,9 +113,9 @@ export async function lockHolder(path: string): Promise<LockHolder | undefined> 
   try {
     // A shared lock conflicts with the holder, but not with other processes that only test.
     if ((await flock(handle, 'shared')) !== 'taken') return undefined
-    const own = await ownPlace()
+    const own = await ownIdentity()
     const text = await handle.readFile('utf8')
-    // A new holder has not written its place yet.
+    // A new holder has not written its identity yet.
     const [hostName = '', boot, pids, network] = text === '' ? own : text.split('\n')
     // A service can see no boot id or another one, as with systemd's ProcSubset and ProtectProc.
     const isHere = hostName === own[0] || boot === own[1]
@@ -137,10 +137,12 @@ export async function isAbandoned(path: string): Promise<boolean> {
 }
 
 /**
- * The lines of the file. Namespaces have unique numbers while they are in use, but only within one running
- * kernel.
+ * Returns this process's identity, as the lines of the lock file. Namespaces have unique numbers while they
+ * are in use, but only within one running kernel.
  */
-async function ownPlace(): Promise<readonly [hostName: string, boot: string, pids: string, network: string]> {
+async function ownIdentity(): Promise<
+  readonly [hostName: string, boot: string, pids: string, network: string]
+> {
   const orUnknown = (read: Promise<string>) => read.catch(() => 'unknown')
   const boot = (await orUnknown(readFile('/proc/sys/kernel/random/boot_id', 'utf8'))).trim()
   const namespace = (kind: string) => orUnknown(readlink(`/proc/self/ns/${kind}`))
@@ -169,18 +171,18 @@ async function flock(handle: FileHandle, mode: 'shared' | 'exclusive'): Promise<
     // Ctrl-C must not reach the program.
     detached: true,
   })
-  let complaint = ''
+  let stderr = ''
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    complaint += text
+    stderr += text
   })
   try {
     const [code, signal] = await once(child, 'close')
     if (code === 0) return 'locked'
-    if (complaint !== '') return { unsupported: complaint.trim() }
+    if (stderr !== '') return { unsupported: stderr.trim() }
     if (code === 1) return 'taken'
     throw new Error(`it exited with ${signal ?? code}`)
   } catch (cause) {
-    // EACCES also results from a missing program, if PATH names a folder that this user may not enter.
+    // EACCES also results from a missing program, if PATH includes a directory that this user may not enter.
     if (['ENOENT', 'EACCES'].includes(codeOf(cause) ?? '')) return { unsupported: 'flock is not installed' }
     throw new TroopError('lock-failed', 'could not run flock to lock a directory', { cause })
   }

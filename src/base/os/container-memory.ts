@@ -61,7 +61,10 @@ export function freeMemory({ limitBytes, usedBytes }: MemoryReading): number {
   return Math.min(usableMemory(limitBytes) - usedBytes, freemem())
 }
 
-/** Node knows `ulimit`, but only the innermost control group. It reports 0 or a huge number for no limit. */
+/**
+ * Node takes `ulimit` into account, but only the innermost control group. It reports 0 or a huge number for
+ * no limit.
+ */
 function processLimit(): number {
   return process.constrainedMemory() || Number.POSITIVE_INFINITY
 }
@@ -109,19 +112,20 @@ export class ContainerMemory {
   }
 
   /**
-   * Picks the limit with the least room. That can be a parent's higher limit, since it covers more groups.
+   * Picks the limit with the least free memory. That can be a parent's higher limit, since it covers more
+   * groups.
    */
   #readLimit(ownBytes: number): void {
     if (this.#clock.monotonic() < this.#limitReadAt + limitReadEveryMs) return
     const processBytes = limitOrInfinity(this.#system.processLimit())
     let fullest: MemoryGroup | undefined
-    let leastRoom = processBytes - ownBytes
+    let leastFreeBytes = processBytes - ownBytes
     // LXCFS reports the limit of a container as the machine's memory. See https://github.com/lxc/lxcfs
     for (const group of this.#system.memoryGroups().filter(({ limitBytes }) => limitBytes <= totalmem())) {
-      const room = group.limitBytes - Math.max(ownBytes, this.#system.groupUse(group)?.bytes ?? 0)
-      if (room > leastRoom) continue
+      const freeBytes = group.limitBytes - Math.max(ownBytes, this.#system.groupUse(group)?.bytes ?? 0)
+      if (freeBytes > leastFreeBytes) continue
       fullest = group
-      leastRoom = room
+      leastFreeBytes = freeBytes
     }
     this.#group = fullest
     this.#limitBytes = fullest?.limitBytes ?? processBytes

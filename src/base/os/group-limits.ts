@@ -30,7 +30,7 @@ export interface GroupUse {
 
 /**
  * Returns the limit in cores, e.g. 0.5, or undefined if there is no limit or it is unknown.
- * @param root  the folder of control groups; in a container it is the container's own group
+ * @param root  the cgroup directory; in a container it is the container's own group
  */
 export function cpuLimit(root = groups): number | undefined {
   const read = (name: string) => readOrEmpty(join(root, name))
@@ -113,7 +113,7 @@ function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8').trim()
   } catch (error) {
-    // A lack of descriptors must not pass for a missing limit.
+    // A lack of descriptors must not be mistaken for a missing limit.
     if (codeOf(error) === 'EMFILE' || codeOf(error) === 'ENFILE') throw error
     return ''
   }

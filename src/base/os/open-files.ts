@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { codeOf } from '../errors.ts'
 
-/** Undefined if unknown or unlimited. Node raises the soft limit to the hard one at its start. */
+/** Undefined if unknown or unlimited. Node raises the soft limit to the hard one at startup. */
 export function openFilesMax(): number | undefined {
   try {
     const [, soft] = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []

@@ -8,8 +8,8 @@ import type { Random } from '../random.ts'
 import { ifExists } from './if-exists.ts'
 import { hasOpenForWriting, isAt, isOfOtherUser, isRunning } from './process.ts'
 
-/** After that many changes of the owner during an attempt, the lock counts as taken. */
-const attemptsMax = 10
+/** After this many owner changes during an attempt, the lock counts as taken. */
+const maxAttempts = 10
 
 export class PidLockFile {
   readonly #path: string
@@ -34,7 +34,7 @@ export class PidLockFile {
     const handle = await open(temporary, 'wx', 0o644)
     try {
       await handle.writeFile(`${process.pid}\n`)
-      if (await putAsOnly(temporary, path, random))
+      if (await installExclusively(temporary, path, random))
         return new PidLockFile(path, handle, await handle.stat({ bigint: true }))
     } catch (error) {
       await handle.close()
@@ -61,10 +61,10 @@ export class PidLockFile {
 
 /**
  * The pid of the lock's owner; undefined if it is free.
- * @param isHeld  the result of another lock; it decides about a process whose descriptors are hidden
+ * @param isHeld  the result of another lock; used as the answer if the process's descriptors are not visible
  */
 export async function lockHolderPid(path: string, isHeld?: boolean): Promise<number | undefined> {
-  return (await look(path, isHeld))?.claimant
+  return (await inspectLockFile(path, isHeld))?.ownerPid
 }
 
 /** Locked while the file of a dead process is replaced. */
@@ -72,8 +72,8 @@ export function takeoverLockPath(path: string): string {
   return `${path}.takeover`
 }
 
-async function putAsOnly(temporary: string, path: string, random: Random): Promise<boolean> {
-  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+async function installExclusively(temporary: string, path: string, random: Random): Promise<boolean> {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
     if (await linkNew(temporary, path)) return true
     if ((await lockHolderPid(path)) !== undefined) return false
     const replaced = await replaceDead(temporary, path, random)
@@ -91,8 +91,8 @@ async function replaceDead(temporary: string, path: string, random: Random): Pro
   const takeover = await PidLockFile.acquire(takeoverLockPath(path), random)
   if (!takeover) return false
   try {
-    const found = await look(path)
-    if (!found || found.claimant !== undefined) return undefined
+    const found = await inspectLockFile(path)
+    if (!found || found.ownerPid !== undefined) return undefined
     await rename(temporary, path)
     return true
   } finally {
@@ -104,18 +104,18 @@ async function replaceDead(temporary: string, path: string, random: Random): Pro
  * Returns undefined if there is no file. A file without an owner stays until it is replaced: a release
  * removes the file first.
  */
-async function look(
+async function inspectLockFile(
   path: string,
   isHeld?: boolean,
-): Promise<{ readonly claimant: number | undefined } | undefined> {
+): Promise<{ readonly ownerPid: number | undefined } | undefined> {
   const handle = await ifExists(open(path, 'r'))
   if (!handle) return undefined
   try {
     const file = await handle.stat({ bigint: true })
-    const claimant = await claimantIn(await handle.readFile('utf8'), file, isHeld)
-    if (claimant !== undefined) return { claimant }
+    const ownerPid = await ownerPidIn(await handle.readFile('utf8'), file, isHeld)
+    if (ownerPid !== undefined) return { ownerPid }
     // The open handle prevents reuse of the inode.
-    return (await isAt(path, file)) ? { claimant } : undefined
+    return (await isAt(path, file)) ? { ownerPid } : undefined
   } finally {
     await handle.close()
   }
@@ -123,9 +123,9 @@ async function look(
 
 /**
  * A process with this pid that does not hold the file open is a different one: pids are reused, and repeat in
- * containers. If that is unknown, a running process of the user who made the file counts as the owner.
+ * containers. If that is unknown, a running process of the user who created the file counts as the owner.
  */
-async function claimantIn(text: string, file: BigIntStats, isHeld?: boolean): Promise<number | undefined> {
+async function ownerPidIn(text: string, file: BigIntStats, isHeld?: boolean): Promise<number | undefined> {
   const pid = /^\d+$/.test(text.trim()) ? Number(text) : 0
   if (pid === 0 || !(await isRunning(pid))) return undefined
   const holds =

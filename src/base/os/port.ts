@@ -24,7 +24,7 @@ export function bindOptions({ host, port, ipv6Only, backlog }: Listener): Listen
 
 /**
  * Binds a port and frees it again. Returns its number.
- * @throws as `listen`
+ * @throws the same errors as `listen`
  */
 export async function tryPort(options: ListenOptions): Promise<number> {
   const server = createServer()

@@ -30,7 +30,7 @@ export async function isOfOtherUser(pid: number, uid: number): Promise<boolean> 
   const status = await ifVisible(() => readFile(`/proc/${pid}/status`, 'utf8'))
   const uids = /^Uid:\s+(.+)$/m.exec(status ?? '')?.[1]?.split(/\s+/)
   if (uids) return !uids.includes(String(uid))
-  // Without /proc, a signal still tells the processes of this user from those of others.
+  // Without /proc, a signal still distinguishes this user's processes from those of others.
   return uid === process.geteuid?.() && signalError(pid) === 'EPERM'
 }
 
@@ -115,7 +115,7 @@ export function currentThread(): string | undefined {
   }
 }
 
-/** Synchronous, for some microseconds: asynchronous reads would wait for busy pool threads. */
+/** Synchronous, which takes a few microseconds. Asynchronous reads would wait for busy pool threads. */
 export function threadTimes(thread: string): ThreadTimes | undefined {
   try {
     const [ran, queued] = readFileSync(`/proc/${thread}/schedstat`, 'utf8').split(' ')
@@ -191,9 +191,9 @@ async function statusOf(pid: number): Promise<{ program: string; state: string }
   return program !== undefined && state !== undefined ? { program, state } : undefined
 }
 
-async function ifVisible<T>(look: () => Promise<T>): Promise<T | undefined> {
+async function ifVisible<T>(read: () => Promise<T>): Promise<T | undefined> {
   try {
-    return await look()
+    return await read()
   } catch (error) {
     if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(codeOf(error) ?? '')) return undefined
     throw error

@@ -1,6 +1,6 @@
-// Holds texts that may not fit into memory. All but the first go to a temporary file, which has no name and
-// so disappears with the process. The texts can have secrets, so the file is encrypted with a key that exists
-// only in memory.
+// Holds strings that may not fit into memory. Beyond the first few megabytes, they go to an unlinked
+// temporary file, which disappears with the process. The strings can contain secrets, so the file is
+// encrypted with a key that exists only in memory.
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import { type FileHandle, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -13,13 +13,13 @@ interface Extent {
   readonly length: number
 }
 
-/** A usual configuration fits into this size, and needs no disk. */
-const heldBytesMax = 2 * 2 ** 20
+/** A typical configuration fits into this size, and needs no disk. */
+const maxInMemoryBytes = 2 * 2 ** 20
 
-/** Without a usable disk, texts may take this share of the memory. An export has several spools. */
+/** Without a usable disk, strings may take this share of the memory. An export has several spools. */
 const fallbackShare = 1 / 8
 
-/** They also leave this much of the memory free. */
+/** Without a usable disk, at least this much memory must also stay free. */
 const freeBytesMin = 24 * 2 ** 20
 
 const tagBytes = 16
@@ -28,7 +28,7 @@ export class Spool {
   readonly #dir: string
   readonly #memory: Pick<ContainerMemory, 'read'>
   readonly #key = Buffer.from(systemRandom.hex(32), 'hex')
-  readonly #texts: (string | Extent)[] = []
+  readonly #entries: (string | Extent)[] = []
   #file: FileHandle | undefined
   #fileBytes = 0
   #bytes = 0
@@ -41,10 +41,10 @@ export class Spool {
   }
 
   get count(): number {
-    return this.#texts.length
+    return this.#entries.length
   }
 
-  /** The size of all texts in UTF-8. */
+  /** The size of all strings in UTF-8. */
   get bytes(): number {
     return this.#bytes
   }
@@ -55,17 +55,17 @@ export class Spool {
    */
   async add(text: string): Promise<void> {
     this.#bytes += Buffer.byteLength(text)
-    const extent = this.#bytes > heldBytesMax && (await this.#tryWrite(text))
-    this.#texts.push(extent || text)
+    const extent = this.#bytes > maxInMemoryBytes && (await this.#tryWrite(text))
+    this.#entries.push(extent || text)
     if (this.#failure && !this.#fitsInMemory()) {
       const message = `cannot write a temporary file in ${this.#dir}: ${describeError(this.#failure).split(',')[0]}`
       throw new TroopError('spool-failed', message, { hint: 'free up space on that disk and try again' })
     }
   }
 
-  /** Yields the texts from index `start` up to, but not including, `end`. */
+  /** Yields the strings from index `start` up to, but not including, `end`. */
   async *read(start = 0, end = this.count): AsyncGenerator<string, undefined> {
-    for (const text of this.#texts.slice(start, end))
+    for (const text of this.#entries.slice(start, end))
       yield typeof text === 'string' ? text : await this.#read(text)
   }
 
@@ -113,7 +113,7 @@ export class Spool {
   }
 }
 
-/** A nonce must not repeat under one key, and each text has a position of its own. */
+/** A nonce must not repeat under one key, and each string has a position of its own. */
 function nonceOf(position: number): Buffer {
   const nonce = Buffer.alloc(12)
   nonce.writeBigUInt64BE(BigInt(position))

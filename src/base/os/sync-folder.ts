@@ -7,7 +7,7 @@ export async function syncFolder(path: string): Promise<void> {
   await folder.sync().finally(() => folder.close())
 }
 
-/** Flushes a folder or a file, and blocks meanwhile. */
+/** Flushes a directory or a file to disk, synchronously. */
 export function flushSync(path: string): void {
   const descriptor = openSync(path, 'r')
   try {

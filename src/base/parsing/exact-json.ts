@@ -9,7 +9,7 @@ type RawJson = JSON & {
 
 /** The numbers whose text may have to be kept. */
 export interface KeptNumbers {
-  /** Matches if a text may have such a number. */
+  /** Matches if a JSON text may contain such a number. */
   readonly hint: RegExp
   /** Matches the start of a string, or a valid number of this kind from its first character to its last. */
   readonly token: RegExp
@@ -29,7 +29,7 @@ export function keptNumbers(start: string): KeptNumbers {
 
 const longNumbers = keptNumbers(longNumberStart)
 
-/** A multiple of this stands in for a long number. Any number that is not long is far smaller. */
+/** A multiple of this is the placeholder for a long number. Any number that is not long is far smaller. */
 const placeholderUnit = 1e200
 
 /**
@@ -68,7 +68,7 @@ function* keptNumbersIn(text: string, kept: KeptNumbers): Generator<RegExpExecAr
   for (let found = token.exec(text); found; found = token.exec(text)) {
     const [source] = found
     if (source === '"') token.lastIndex = endOfString(text, found.index) + 1
-    else if (isChanged(source) || Number(source) > placeholderUnit / 2) yield found
+    else if (isAlteredByDouble(source) || Number(source) > placeholderUnit / 2) yield found
   }
 }
 
@@ -81,11 +81,11 @@ function restoreNumbers(root: Json, sources: readonly string[]): void {
       if (typeof value === 'object' && value !== null) pending.push(value)
       if (typeof value !== 'number' || value <= placeholderUnit / 2) continue
       const source = sources[Math.round(value / placeholderUnit) - 1] as string
-      container[key] = isChanged(source) ? (JSON as RawJson).rawJSON(source) : Number(source)
+      container[key] = isAlteredByDouble(source) ? (JSON as RawJson).rawJSON(source) : Number(source)
     }
   }
 }
 
-function isChanged(source: string): boolean {
+function isAlteredByDouble(source: string): boolean {
   return String(Number(source)) !== source
 }

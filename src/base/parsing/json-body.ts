@@ -5,7 +5,7 @@ import { jsonCost } from './json-cost.ts'
 import { type ParseMemory, reserveToParse } from './parse-memory.ts'
 
 /**
- * Returns undefined only for a text that is not JSON.
+ * Returns undefined only for a string that is not JSON.
  * @throws {ParseRejected}
  */
 export function parseJsonBody(text: string, memory: ParseMemory): Json | undefined {

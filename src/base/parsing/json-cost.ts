@@ -126,13 +126,13 @@ function isDouble(text: string, start: number, end: number): boolean {
 const hashedMembersMin = 128
 /** V8 links at most 1,536 classes to one parent, and gives each further object a class of its own. */
 const sharedShapesMax = 1000
-/** Deeper objects are priced as if their shape were always new. */
+/** Deeper objects are estimated as if their shape were always new. */
 const followedDepthMax = 1024
 
 /**
  * Follows the shapes of objects. Objects share a hidden class if they have the same names in the same order,
- * with doubles in the same places. So a list of records costs little, while one of distinct shapes costs up
- * to a hundred times its size.
+ * with doubles in the same positions. So a list of records costs little, while one of distinct shapes costs
+ * up to a hundred times its size.
  * @see https://v8.dev/docs/hidden-classes
  */
 class Shapes {

@@ -1,4 +1,4 @@
-// Validates JSON and finds its outermost members without building any value. It accepts the same texts as
+// Validates JSON and finds its outermost members without building any value. It accepts the same input as
 // `JSON.parse` (https://www.rfc-editor.org/rfc/rfc8259#section-2), at any depth.
 
 /**
@@ -73,7 +73,7 @@ class Reader {
     return this.#text[this.skipSpace()] === '"' ? this.takeString() : this.#match(scalar)
   }
 
-  /** One expression for the whole string would need a stack entry for each escape. */
+  /** Matches piece by piece, because a single regular expression would need a stack entry for each escape. */
   takeString(): boolean {
     if (!this.take('"')) return false
     do this.#match(unescapedRun)

@@ -6,7 +6,7 @@ import { bytesPerMatch, countOf, stringBytesOf } from './text-cost.ts'
  * @param bytesPerPart  the default suits plugins/kit/editing/multipart.ts
  */
 export function multipartCost(body: Buffer, contentType: string, bytesPerPart = 700): number {
-  // Parsers disagree on odd headers, so this counts every line that could be a boundary of any of them.
+  // Parsers disagree on odd headers, so this counts every line that could be a boundary for any parser.
   const boundaries = [...contentType.matchAll(/boundary=(?:"([\w-]*)|([\w-]*))/gi)]
   const start = boundaries.length === 1 ? (boundaries[0]?.[1] ?? boundaries[0]?.[2]) : ''
   const delimiter = Buffer.from(`--${start}`)

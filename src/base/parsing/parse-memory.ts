@@ -8,18 +8,22 @@ export type ParseMemory = Pick<Memory, 'reserve' | 'reservableBytes'> | undefine
 /** No input up to this length costs more than a few megabytes, so it is not scanned. */
 const unscannedLengthMax = 16 * 1024
 
-/** The margin above the budget covers a step of this size, which saves a measurement. */
+/**
+ * Allocations up to this size need no reservation. The margin above the memory budget covers them, which
+ * saves a measurement.
+ */
 const unreservedBytesMax = 2 * 2 ** 20
 
-/** Estimates are tight for the worst bodies. */
+/** Adds a margin, because the estimates are only just sufficient for worst-case bodies. */
 const safetyFactor = 1.1
 
 /** The message of the 413 for a request that could never be parsed. */
-export const tooComplexText = 'The request body needs more memory to parse than the gateway has'
+export const tooComplexMessage = 'The request body needs more memory to parse than the gateway has'
 
 /**
- * The body may well be valid, so never catch this error to skip a check or an edit. It is not a `Refusal`,
- * which plugins take for a body that is too large to search.
+ * There is not enough memory to parse a body. The body may well be valid, so never catch this error to skip a
+ * check or an edit. It is not a `Refusal`, because plugins interpret a `Refusal` as a body that is too large
+ * to search.
  */
 export class ParseRejected extends TroopError {
   /** False if the body would not fit even without other traffic. */
@@ -34,7 +38,7 @@ export class ParseRejected extends TroopError {
 }
 
 /**
- * Reserves the memory to parse `input`. Declare the result with `using`, in a scope that does not wait.
+ * Reserves the memory to parse `input`. Declare the result with `using`, in a scope that does not await.
  *
  * @param costOf  scans the input and returns the bytes to reserve. It is not called for a small input, or
  *   without a memory limit.
@@ -66,7 +70,8 @@ export function reserveBytes(memory: ParseMemory, cost: number): Disposable | un
 }
 
 /**
- * For a step that follows at once, but in other code.
+ * Checks that memory is available without keeping it reserved, for an allocation that other code makes right
+ * away.
  * @throws {ParseRejected} unless `bytes` are free
  */
 export function checkMemory(memory: ParseMemory, bytes: number): void {

@@ -8,7 +8,7 @@ export class RpcClosed extends TroopError {
   }
 }
 
-/** A later result is dropped. */
+/** The call timed out. A result that arrives later is dropped. */
 export class RpcTimeout extends TroopError {
   constructor(method: string, timeoutMs: number) {
     super('rpc-timeout', `no response to ${method} within ${timeoutMs} ms`)

@@ -8,14 +8,14 @@ import { SendQueue } from './send-queue.ts'
 import { encodeFrame, FrameDecoder } from './wire.ts'
 
 /**
- * Handles a request and returns the result. Of an error, only code, message and hint are sent.
+ * Handles a request and returns the result. If it throws, only the error's code, message and hint are sent.
  * @param params  JSON that is not validated yet
  */
 export type RpcHandler = (method: string, params: unknown) => unknown
 
 /**
- * Handles a notice, which has no result. An error closes the connection, since there is no other way to
- * report it.
+ * Handles a notice, which is a one-way message without a result. An error closes the connection, since there
+ * is no other way to report it.
  */
 export type NoticeHandler = (method: string, params: unknown) => void
 
@@ -25,14 +25,17 @@ export interface RpcOptions {
   /** By default, a notice closes the connection. */
   readonly receive?: NoticeHandler
   /**
-   * Methods whose small requests and notices overtake all others. The others stay in order. Small results
-   * overtake too.
+   * Methods with small requests and notices that are sent ahead of all queued messages. Other messages stay
+   * in order. Small results are also sent ahead.
    */
   readonly urgent?: ReadonlySet<string>
-  /** Limit in both directions. The default leaves room for any listing of a node's state. */
+  /** Maximum frame size in both directions. The default is large enough for any listing of a node's state. */
   readonly frameBytesMax?: number
-  /** Limit of this side's results, if the other side accepts longer ones. Default `frameBytesMax`. */
-  readonly answerBytesMax?: number
+  /**
+   * Maximum size of the replies that this side sends, if the other side accepts larger ones. Default
+   * `frameBytesMax`.
+   */
+  readonly replyBytesMax?: number
   /** Limit of concurrent calls in each direction. */
   readonly inFlightMax?: number
   /** Limit of queued bytes; urgent messages are counted separately. */
@@ -50,7 +53,7 @@ const defaults = {
 }
 
 /** One TLS record. Results up to this size overtake other messages. */
-const urgentAnswerBytesMax = 16 << 10
+const urgentReplyBytesMax = 16 << 10
 
 /**
  * Wire format: fields may be added, but must keep their meaning. A message with a method and without an id is
@@ -95,7 +98,7 @@ export class RpcConnection {
   constructor(stream: Duplex, options: RpcOptions) {
     this.#stream = stream
     const { frameBytesMax = defaults.frameBytesMax } = options
-    this.#options = { answerBytesMax: frameBytesMax, ...defaults, ...options }
+    this.#options = { replyBytesMax: frameBytesMax, ...defaults, ...options }
     this.#sendQueue = new SendQueue(stream, this.#options.unsentBytesMax)
     const decoder = new FrameDecoder(this.#options.frameBytesMax)
     stream.on('data', (chunk: Buffer) => this.#receive(decoder, chunk))
@@ -183,7 +186,7 @@ export class RpcConnection {
     const parsed = schemaOf(received).safeParse(received)
     if (!parsed.success) throw new RpcProtocol('expected a request or a response', parsed.error)
     const { data } = parsed
-    if (!('method' in data)) this.#handleAnswer(data)
+    if (!('method' in data)) this.#handleReply(data)
     else if (data.id === undefined) this.#options.receive(data.method, data.params)
     else void this.#handle(data.id, data.method, data.params)
   }
@@ -203,34 +206,34 @@ export class RpcConnection {
     }
   }
 
-  #handleAnswer(answer: {
+  #handleReply(reply: {
     id: number
     result?: unknown
     error?: ConstructorParameters<typeof RemoteError>[0]
   }): void {
-    const waiting = this.#pending.get(answer.id)
+    const waiting = this.#pending.get(reply.id)
     // The call has timed out.
     if (!waiting) return
-    this.#pending.delete(answer.id)
+    this.#pending.delete(reply.id)
     waiting.timer.cancel()
-    if (answer.error) waiting.reject(new RemoteError(answer.error))
-    else waiting.resolve(answer.result)
+    if (reply.error) waiting.reject(new RemoteError(reply.error))
+    else waiting.resolve(reply.result)
   }
 
   /** Closes the connection if the other side does not read its results, since they would fill the memory. */
-  #send(answer: object): void {
+  #send(reply: object): void {
     if (this.#stream.destroyed || !this.#stream.writable) return
-    const frame = this.#frame(answer as { id: number }, this.#options.answerBytesMax)
-    if (this.#sendQueue.send(frame, frame.length <= urgentAnswerBytesMax)) return
+    const frame = this.#frame(reply as { id: number }, this.#options.replyBytesMax)
+    if (this.#sendQueue.send(frame, frame.length <= urgentReplyBytesMax)) return
     this.#reason ??= new RpcBusy('the peer is not reading')
     this.#stream.destroy()
   }
 
-  #frame(answer: { id: number }, frameBytesMax: number): Buffer {
+  #frame(reply: { id: number }, frameBytesMax: number): Buffer {
     try {
-      return encodeFrame(answer, frameBytesMax)
+      return encodeFrame(reply, frameBytesMax)
     } catch (error) {
-      return encodeFrame({ id: answer.id, error: errorShape(error) }, frameBytesMax)
+      return encodeFrame({ id: reply.id, error: errorShape(error) }, frameBytesMax)
     }
   }
 

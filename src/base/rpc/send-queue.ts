@@ -2,7 +2,7 @@
 import type { Writable } from 'node:stream'
 
 /** A FIFO queue of two stacks, so that removing a frame takes constant time. */
-interface Lane {
+interface FrameQueue {
   arriving: Buffer[]
   /** Newest first. */
   leaving: Buffer[]
@@ -12,25 +12,25 @@ interface Lane {
 /** Writes only while the stream accepts data, since frames in its own buffer cannot be overtaken any more. */
 export class SendQueue {
   readonly #stream: Writable
-  readonly #laneBytesMax: number
-  readonly #urgent: Lane = { arriving: [], leaving: [], bytes: 0 }
-  readonly #ordered: Lane = { arriving: [], leaving: [], bytes: 0 }
+  readonly #queueBytesMax: number
+  readonly #urgent: FrameQueue = { arriving: [], leaving: [], bytes: 0 }
+  readonly #ordered: FrameQueue = { arriving: [], leaving: [], bytes: 0 }
   #pumping = false
 
-  /** @param laneBytesMax  limit of each queue, without the stream's buffer */
-  constructor(stream: Writable, laneBytesMax: number) {
+  /** @param queueBytesMax  limit of each queue, without the stream's buffer */
+  constructor(stream: Writable, queueBytesMax: number) {
     this.#stream = stream
-    this.#laneBytesMax = laneBytesMax
+    this.#queueBytesMax = queueBytesMax
     stream.on('drain', () => this.#pump())
     stream.once('close', () => this.#clear())
   }
 
   /** Returns false if the queue is full; then nothing is sent. */
   send(frame: Buffer, urgent: boolean): boolean {
-    const lane = urgent ? this.#urgent : this.#ordered
-    if (lane.bytes + frame.length > this.#laneBytesMax) return false
-    lane.arriving.push(frame)
-    lane.bytes += frame.length
+    const queue = urgent ? this.#urgent : this.#ordered
+    if (queue.bytes + frame.length > this.#queueBytesMax) return false
+    queue.arriving.push(frame)
+    queue.bytes += frame.length
     this.#pump()
     return true
   }
@@ -58,17 +58,17 @@ export class SendQueue {
   }
 
   #clear(): void {
-    for (const lane of [this.#urgent, this.#ordered])
-      Object.assign(lane, { arriving: [], leaving: [], bytes: 0 })
+    for (const queue of [this.#urgent, this.#ordered])
+      Object.assign(queue, { arriving: [], leaving: [], bytes: 0 })
   }
 }
 
-function takeFrame(lane: Lane): Buffer | undefined {
-  if (lane.leaving.length === 0) {
-    lane.leaving = lane.arriving.reverse()
-    lane.arriving = []
+function takeFrame(queue: FrameQueue): Buffer | undefined {
+  if (queue.leaving.length === 0) {
+    queue.leaving = queue.arriving.reverse()
+    queue.arriving = []
   }
-  const frame = lane.leaving.pop()
-  if (frame) lane.bytes -= frame.length
+  const frame = queue.leaving.pop()
+  if (frame) queue.bytes -= frame.length
   return frame
 }

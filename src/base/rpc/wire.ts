@@ -3,7 +3,7 @@ import { RpcProtocol } from './errors.ts'
 
 const headerBytes = 4
 
-/** @throws {RpcProtocol} if the message is no JSON value or exceeds `frameBytesMax` */
+/** @throws {RpcProtocol} if the message is not a JSON value or exceeds `frameBytesMax` */
 export function encodeFrame(message: unknown, frameBytesMax: number): Buffer {
   const json = JSON.stringify(message)
   if (json === undefined) throw new RpcProtocol('a message must be a JSON value')

@@ -1,9 +1,12 @@
-// Limits the rate of new TLS handshakes and upstream connections to what the memory budget has room for. A
+// Limits the rate of new TLS handshakes and upstream connections to what the memory budget allows. A
 // connection's memory use shows only later, when its first body arrives.
 import type { Clock } from '../clock.ts'
 import { type Memory, sweepMs } from './memory-budget.ts'
 
-/** So many connections may open in each interval even without room, so that none waits for good. */
+/**
+ * This many connections may open in each interval even without free memory, so that no connection waits
+ * forever.
+ */
 const connectionsMin = 8
 
 export interface ConnectionPacerOptions {
@@ -11,8 +14,8 @@ export interface ConnectionPacerOptions {
   readonly clock: Clock
   /** A connection counts as new for this many intervals of `sweepMs`. */
   readonly intervals: number
-  /** Called at the end of an interval. */
-  readonly onRoom: () => void
+  /** Called at the end of each interval, when more connections may be allowed. */
+  readonly onCapacity: () => void
 }
 
 export class ConnectionPacer {
@@ -27,7 +30,7 @@ export class ConnectionPacer {
     this.#options = options
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#addedInInterval < connectionsMin || this.#new.size < this.#options.memory.newConnectionsMax
   }
 
@@ -38,7 +41,7 @@ export class ConnectionPacer {
     this.#schedule()
   }
 
-  /** For a connection that has closed, or has shown that it takes little. */
+  /** Stops counting a connection that has closed, or has turned out to use little memory. */
   remove(connection: object): void {
     if (this.#new.get(connection) === this.#interval) this.#addedInInterval--
     this.#new.delete(connection)
@@ -51,14 +54,14 @@ export class ConnectionPacer {
   }
 
   #endInterval(): void {
-    const { intervals, memory, onRoom } = this.#options
+    const { intervals, memory, onCapacity } = this.#options
     this.#isScheduled = false
     this.#addedInInterval = 0
     this.#interval++
     for (const [connection, opened] of this.#new)
       if (opened + intervals <= this.#interval) this.#new.delete(connection)
     memory.check()
-    onRoom()
+    onCapacity()
     this.#schedule()
   }
 }

@@ -6,13 +6,13 @@ export function deadlineBuffer(): SharedArrayBuffer {
 }
 
 export class Deadline {
-  /** The monotonic time, the wall time, and 1 while it is barred. */
-  readonly #moment: Float64Array
+  /** The monotonic time, the wall time, and 1 while the deadline is barred (forced to count as passed). */
+  readonly #state: Float64Array
   readonly #clock: Clock
 
   /** In the past until it is set. */
   constructor(buffer: SharedArrayBuffer, clock: Clock) {
-    this.#moment = new Float64Array(buffer)
+    this.#state = new Float64Array(buffer)
     this.#clock = clock
   }
 
@@ -21,34 +21,34 @@ export class Deadline {
    * sees an earlier one as soon as one clock says so.
    */
   set({ monotonic, wall }: ClockReading): void {
-    this.#moment[0] = monotonic
-    this.#moment[1] = wall
+    this.#state[0] = monotonic
+    this.#state[1] = wall
   }
 
-  /** Expires it until it is set again. */
+  /** Expires the deadline until it is set again. */
   clear(): void {
-    this.#moment.fill(0, 0, 2)
+    this.#state.fill(0, 0, 2)
   }
 
-  /** Moves it to the end of time. Checks then read no clock. */
+  /** Sets the deadline to infinity. Checks then read no clock. */
   lift(): void {
-    this.#moment.fill(Number.POSITIVE_INFINITY, 0, 2)
+    this.#state.fill(Number.POSITIVE_INFINITY, 0, 2)
   }
 
   /** A barred deadline counts as passed, whatever its time is. */
   setBarred(isBarred: boolean): void {
-    this.#moment[2] = Number(isBarred)
+    this.#state[2] = Number(isBarred)
   }
 
   get isBarred(): boolean {
-    return this.#moment[2] !== 0
+    return this.#state[2] !== 0
   }
 
   /**
    * Checks both clocks: one may have paused while the machine slept, and the other may have been set back.
    */
   hasPassed(): boolean {
-    const moment = this.#moment
+    const moment = this.#state
     if (moment[2] !== 0) return true
     if (moment[0] === Number.POSITIVE_INFINITY) return false
     return this.#clock.monotonic() > (moment[0] as number) || this.#clock.now() > (moment[1] as number)

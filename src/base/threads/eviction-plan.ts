@@ -1,9 +1,9 @@
-// Decides which groups of a full store give up entries.
+// Decides which groups of a full store must evict entries.
 
 /**
  * Returns the bytes that each group must free so that the total is `neededBytes`. The groups that are
- * furthest above their size lose first, until they are level with the next.
- * @param excessBytes  by group, its usage minus its size
+ * furthest above their allotted size are evicted from first, until they are level with the next.
+ * @param excessBytes  by group, its usage minus its allotted size
  */
 export function planEviction<Group>(
   excessBytes: ReadonlyMap<Group, number>,

@@ -8,8 +8,11 @@ import { Pressure } from './memory-pressure.ts'
 /** Less growth than this since the last garbage collection or trim does not justify another. */
 const growthBytesMin = 6 * 2 ** 20
 
-/** A job that runs short has only a few megabytes to spare. */
-const growthBesideJobMin = 2 * 2 ** 20
+/**
+ * A lower threshold while a job (a child process for a large configuration) is low on memory, since it has
+ * only a few megabytes to spare.
+ */
+const growthBytesMinDuringJob = 2 * 2 ** 20
 
 /** This many closed sockets leave about `growthBytesMin` of garbage, although the heap has not grown. */
 const endedTransfersMin = 64
@@ -26,66 +29,67 @@ export interface GarbageReliefOptions {
   readonly heap?: { heldBytes(): number; collectNow(): void; shrinkNow(): void; trim(): void }
 }
 
-const ownHeap = { heldBytes, collectNow, shrinkNow, trim: () => loadTrim()?.() }
+const defaultHeap = { heldBytes, collectNow, shrinkNow, trim: () => loadTrim()?.() }
 
 export class GarbageRelief {
   readonly #options: GarbageReliefOptions & Required<Pick<GarbageReliefOptions, 'heap'>>
   /** The smallest size of the process since the last trim. */
-  #ownBytesLeast = 0
-  /** The extremes since the last collection. */
-  #heldBytesLeast = 0
-  #transfersMost = 0
+  #lowestProcessBytes = 0
+  /** The lowest heap use and the highest socket count since the last collection. */
+  #lowestHeldBytes = 0
+  #peakTransfers = 0
   #pausedUntil = Number.NEGATIVE_INFINITY
-  /** Defined once this thread has made room for the running job. */
-  #shrunk: { ownBytesLeast: number; readonly pausedUntil: number } | undefined
+  /** Defined once this thread has freed memory for the running job. */
+  #shrunk: { lowestProcessBytes: number; readonly pausedUntil: number } | undefined
 
   constructor(options: GarbageReliefOptions) {
-    this.#options = { heap: ownHeap, ...options }
+    this.#options = { heap: defaultHeap, ...options }
   }
 
   /** Makes the next collection due, after data has been dropped. */
   noteGarbage(): void {
-    this.#heldBytesLeast = 0
+    this.#lowestHeldBytes = 0
   }
 
   /**
    * Returns true if it may have freed memory.
-   * @param ownBytes  the size of this process
+   * @param processBytes  the size of this process
    */
-  relieve(pressure: Pressure, ownBytes: number): boolean {
+  relieve(pressure: Pressure, processBytes: number): boolean {
     const { clock, transfers } = this.#options
     const startedAt = clock.monotonic()
-    this.#transfersMost = Math.max(this.#transfersMost, transfers())
-    this.#ownBytesLeast = Math.min(this.#ownBytesLeast, ownBytes)
+    this.#peakTransfers = Math.max(this.#peakTransfers, transfers())
+    this.#lowestProcessBytes = Math.min(this.#lowestProcessBytes, processBytes)
     if (pressure === Pressure.none || (pressure < Pressure.high && startedAt < this.#pausedUntil))
       return false
     if (this.#hasGarbage()) this.collect()
-    else if (ownBytes - this.#ownBytesLeast >= growthBytesMin) this.#trim()
+    else if (processBytes - this.#lowestProcessBytes >= growthBytesMin) this.#trim()
     else return false
     this.#pausedUntil = startedAt + (clock.monotonic() - startedAt) * pauseFactor
     return true
   }
 
   /**
-   * Drops caches and returns all spare pages for a job that runs short of memory, and then returns true. It
+   * Drops caches and returns all spare pages for a job that is low on memory, and then returns true. It
    * does so again when the process has grown, since passing on the job's output leaves garbage.
-   * @param isShort  true if the container's use exceeds the budget
-   * @param ownBytes  the size of this process
+   * @param isMemoryLow  true if the container's use exceeds the budget
+   * @param processBytes  the size of this process
    */
-  makeRoomForJob(isJobRunning: boolean, isShort: boolean, ownBytes: number): boolean {
+  freeMemoryForJob(isJobRunning: boolean, isMemoryLow: boolean, processBytes: number): boolean {
     const { clock, dropCaches } = this.#options
     if (!isJobRunning) this.#shrunk = undefined
-    if (!isJobRunning || !isShort) return false
+    if (!isJobRunning || !isMemoryLow) return false
     const startedAt = clock.monotonic()
     const last = this.#shrunk
     if (last) {
-      last.ownBytesLeast = Math.min(last.ownBytesLeast, ownBytes)
-      if (ownBytes - last.ownBytesLeast < growthBesideJobMin || startedAt < last.pausedUntil) return false
+      last.lowestProcessBytes = Math.min(last.lowestProcessBytes, processBytes)
+      if (processBytes - last.lowestProcessBytes < growthBytesMinDuringJob || startedAt < last.pausedUntil)
+        return false
     }
     dropCaches?.()
     this.shrink()
     const pausedUntil = startedAt + (clock.monotonic() - startedAt) * pauseFactor
-    this.#shrunk = { ownBytesLeast: ownBytes, pausedUntil }
+    this.#shrunk = { lowestProcessBytes: processBytes, pausedUntil }
     this.#pausedUntil = pausedUntil
     return true
   }
@@ -99,21 +103,21 @@ export class GarbageRelief {
   collect(): void {
     const { transfers, heap } = this.#options
     heap.collectNow()
-    this.#heldBytesLeast = heap.heldBytes()
-    this.#transfersMost = transfers()
+    this.#lowestHeldBytes = heap.heldBytes()
+    this.#peakTransfers = transfers()
     this.#trim()
   }
 
   #hasGarbage(): boolean {
     const { transfers, heap } = this.#options
     const bytes = heap.heldBytes()
-    this.#heldBytesLeast = Math.min(this.#heldBytesLeast, bytes)
-    const growthBytes = bytes - this.#heldBytesLeast
-    return growthBytes >= growthBytesMin || this.#transfersMost - transfers() >= endedTransfersMin
+    this.#lowestHeldBytes = Math.min(this.#lowestHeldBytes, bytes)
+    const growthBytes = bytes - this.#lowestHeldBytes
+    return growthBytes >= growthBytesMin || this.#peakTransfers - transfers() >= endedTransfersMin
   }
 
   #trim(): void {
     this.#options.heap.trim()
-    this.#ownBytesLeast = Number.POSITIVE_INFINITY
+    this.#lowestProcessBytes = Number.POSITIVE_INFINITY
   }
 }

@@ -1,14 +1,16 @@
-// Decides how jobs share a container with traffic. One writer's job has a reserve. Beyond that, jobs end
-// before requests are rejected, and readers' jobs end first. Troop has to end them before the kernel does,
-// because Kubernetes and systemd stop the whole node after an out-of-memory kill.
-// See https://github.com/kubernetes/kubernetes/pull/117793
+// Decides how jobs share a container's memory with traffic. A job is a child process that plans, applies or
+// exports a large configuration. A read-only token starts a reader job; other jobs are writer jobs.
+//
+// One writer job has reserved memory. Beyond that reserve, jobs are killed before requests are rejected,
+// reader jobs first. Troop has to kill them before the kernel does, because Kubernetes and systemd stop the
+// whole node after an out-of-memory kill. See https://github.com/kubernetes/kubernetes/pull/117793
 import type { JobKind } from './memory-ledger.ts'
 import type { PressureThresholds } from './memory-pressure.ts'
 
 /** Enough for a job's process to plan and apply a file with a few hundred routes. */
 export const writerReserveBytes = 56 * 2 ** 20
 
-/** A node grows by this much while it rejects a crowd of TLS clients, and a collection does not undo that. */
+/** A node grows by this much while it rejects many TLS clients, and a collection does not undo that. */
 const rejectionBytes = 4 * 2 ** 20
 
 export interface JobUse {
@@ -29,7 +31,7 @@ export function takenByWriter(
 
 /**
  * Returns the part of the budget that long-lived connections must leave free. Unlike requests, they would not
- * make way once a writer's job has started.
+ * free their memory once a writer's job has started.
  */
 export function keptForWriter({ high, writerCeiling }: PressureThresholds): number {
   return Math.max(0, writerReserveBytes + rejectionBytes - (writerCeiling - high))
@@ -39,7 +41,7 @@ export function keptForWriter({ high, writerCeiling }: PressureThresholds): numb
  * @param totalBytes  the container's use, including jobs and reservations
  * @param isRejecting  true if traffic has filled the budget
  */
-export function jobsToEnd(
+export function jobsToKill(
   { jobBytes, writerBytes = 0 }: JobUse,
   { ceiling, writerCeiling }: PressureThresholds,
   totalBytes: number,
@@ -47,7 +49,7 @@ export function jobsToEnd(
 ): JobKind[] {
   const kinds: JobKind[] = isRejecting || totalBytes > ceiling ? ['reader'] : []
   const withoutReader = totalBytes - (jobBytes - writerBytes)
-  const mustWriterEnd =
+  const mustKillWriter =
     writerBytes > writerReserveBytes ? isRejecting || withoutReader > ceiling : withoutReader > writerCeiling
-  return mustWriterEnd ? [...kinds, 'writer'] : kinds
+  return mustKillWriter ? [...kinds, 'writer'] : kinds
 }

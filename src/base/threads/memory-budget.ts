@@ -1,10 +1,13 @@
-// One budget for all that traffic makes a node hold. Its use is measured rather than added up, so it includes
-// TLS buffers, garbage, and the data of plugins. Each thread measures the whole container, and reacts to
-// the resulting pressure. See docs/reference/overload.md "Memory".
+// One budget for all the memory that traffic makes a node hold. Usage is measured rather than added up, so it
+// includes TLS buffers, garbage, and plugin data. Each thread measures the whole container, and reacts to the
+// resulting pressure. See docs/reference/overload.md "Memory".
+//
+// A transfer is an open request or client connection. A job is a child process that plans, applies or exports
+// a large configuration (see job-limits.ts).
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../clock.ts'
 import type { MemoryReading } from '../os/container-memory.ts'
-import { type JobUse, jobsToEnd, keptForWriter, takenByWriter, writerReserveBytes } from './job-limits.ts'
+import { type JobUse, jobsToKill, keptForWriter, takenByWriter, writerReserveBytes } from './job-limits.ts'
 import { MemoryLedger } from './memory-ledger.ts'
 import { Pressure, type PressureThresholds, pressureAt } from './memory-pressure.ts'
 
@@ -13,9 +16,9 @@ export interface Reservation {
   release(): void
 }
 
-/** Records that wait for a receiver, and that the node can do without. */
+/** A queue of records that are waiting to be sent, and that may be dropped. */
 export interface Backlog {
-  /** Returns the bytes that wait. */
+  /** Returns the number of queued bytes. */
   size(): number
   /** Drops the oldest records, and counts them. */
   shrinkTo(bytes: number): void
@@ -31,24 +34,24 @@ export interface Memory {
   /** See connection-pacer.ts. */
   readonly newConnectionsMax: number
   /**
-   * Measures again if the last measurement may be outdated. Call it wherever input takes memory, since no
+   * Measures again if the last measurement may be stale. Call it wherever input takes memory, since no
    * timer fires while the event loop reads a thousand sockets in a row.
    */
   readonly check: () => void
   /**
    * True if a destination may open another request or connection.
-   * @param taken  the number that all destinations have open
-   * @param held   this destination's part of `taken`
+   * @param totalOpen  the number that all destinations have open
+   * @param destinationOpen   this destination's part of `totalOpen`
    * @param isLongLived  true for a WebSocket. It keeps its memory, so it is rejected a little earlier.
    */
-  admits(taken: number, held: number, isLongLived?: boolean): boolean
-  /** True if the budget is full, and so many requests or connections can be the cause. */
-  isFilledBy(taken: number): boolean
+  admits(totalOpen: number, destinationOpen: number, isLongLived?: boolean): boolean
+  /** True if the budget is full, and `totalOpen` open requests or connections are enough to be the cause. */
+  isFilledBy(totalOpen: number): boolean
   /**
    * True if one synchronous step may allocate `bytes`. Nothing can react before that step ends.
-   * @param taken  the number of open requests
+   * @param totalOpen  the number of open requests
    */
-  admitsSpike(taken: number, bytes: number): boolean
+  admitsSpike(totalOpen: number, bytes: number): boolean
   /**
    * Reserves memory for one synchronous step, such as parsing a body. All threads count the bytes as used
    * until they are released. Returns undefined if they do not fit, even after a garbage collection.
@@ -97,7 +100,7 @@ export interface MemoryBudgetOptions {
   readonly collect?: () => void
   /** Returns the spare pages of this thread's heap. */
   readonly shrink?: () => void
-  /** Called for each measurement. Returns true if it has freed memory, which outdates the result. */
+  /** Called for each measurement. Returns true if it has freed memory, which makes the measurement stale. */
   readonly relieve?: () => boolean
   /** Called when backlogs have dropped records. */
   readonly onDropped?: () => void
@@ -107,10 +110,10 @@ export interface MemoryBudgetOptions {
 
 export const sweepMs = 250
 
-/** A node with much room is measured at least this often, since its limit can be lowered. */
+/** A node with plenty of free memory is measured at least this often, since its limit can be lowered. */
 const sweepMsMax = 2000
 
-/** Traffic fills memory no faster than this, so the room that is left tells when to measure again. */
+/** Traffic fills memory no faster than this, so the free memory determines when to measure again. */
 const growthBytesPerMs = 2 * 2 ** 20
 
 /** A transfer holds a chunk for its receiver, one for the disk and one from the disk. The rest is garbage. */
@@ -119,16 +122,16 @@ const chunksPerTransfer = 4
 /** A connection with the first reads of a body, in the kernel and in node:tls. */
 const bytesPerNewConnection = 448 * 1024
 
-/** The backlogs of a thread share this part of the budget, which they keep however full it is. */
-const backlogPart = 1 / 48
+/** The fraction of the budget that a thread's backlogs share. They keep it however full the budget is. */
+const backlogFraction = 1 / 48
 
 /** A burst may use the reserve for this long before anything is rejected. */
 export const graceMs = 1000
 
 /** Fewer requests or connections cannot fill a node, so rejecting them would not help. */
-const takenMin = 64
+const totalOpenMin = 64
 /** Even under critical pressure, a node serves a destination with fewer open requests. */
-const heldMin = 4
+const destinationOpenMin = 4
 
 /** An idle node with one worker uses this much. */
 const nodeBytesMin = 80 * 2 ** 20
@@ -147,7 +150,7 @@ export class MemoryBudget implements Memory {
   thresholds: PressureThresholds
   /**
    * The use that traffic has to share the budget with. It includes reservations, but not jobs, because a job
-   * is ended before it causes a request to be rejected.
+   * is killed before it causes a request to be rejected.
    */
   usedBytes = 0
   readonly sockets = new Set<Socket>()
@@ -157,11 +160,11 @@ export class MemoryBudget implements Memory {
   readonly #backlogs = new Set<Backlog>()
   readonly #untrack: (this: Socket) => void
   /** The use when the node last had hardly any traffic. */
-  #restingBytes = 0
+  #idleBytes = 0
   #validUntil = 0
-  #hadRoomAt = Number.NEGATIVE_INFINITY
-  /** The room after the last garbage collection that did not free enough. */
-  #collectedRoom = { bytes: 0, at: Number.NEGATIVE_INFINITY }
+  #hadCapacityAt = Number.NEGATIVE_INFINITY
+  /** The free memory after the last garbage collection that did not free enough. */
+  #freeAfterCollection = { bytes: 0, at: Number.NEGATIVE_INFINITY }
   #timer: Timer | undefined
 
   constructor(options: MemoryBudgetOptions) {
@@ -175,15 +178,15 @@ export class MemoryBudget implements Memory {
     }
   }
 
-  /** Keeps no process alive. */
+  /** Starts measuring periodically. The timer does not keep the process alive. */
   start(): void {
     this.#sweep()
   }
 
   /** Transfers hold a few chunks each, so chunks shrink until those of all transfers fit. */
   get chunkBytes(): number {
-    const roomBytes = Math.max(0, this.thresholds.critical - this.usedBytes)
-    const share = roomBytes / chunksPerTransfer / Math.max(this.use.transfers, this.sockets.size / 2, 1)
+    const freeBytes = Math.max(0, this.thresholds.critical - this.usedBytes)
+    const share = freeBytes / chunksPerTransfer / Math.max(this.use.transfers, this.sockets.size / 2, 1)
     return share >= chunkBytesMax ? chunkBytesMax : Math.max(chunkBytesMin, 2 ** Math.floor(Math.log2(share)))
   }
 
@@ -213,31 +216,34 @@ export class MemoryBudget implements Memory {
     return this.use
   }
 
-  /** As in base/admission.ts, the number that counts as few falls with the square of the free reserve. */
-  admits(taken: number, held: number, isLongLived = false): boolean {
+  /**
+   * As in base/admission.ts, a destination's allowance falls with the square of the free fraction of the
+   * reserve.
+   */
+  admits(totalOpen: number, destinationOpen: number, isLongLived = false): boolean {
     // The use already includes the reserve of a writer that is running.
     const keepsReserve = isLongLived && this.use.writerBytes === undefined
     const usedBytes = this.usedBytes + (keepsReserve ? keptForWriter(this.thresholds) : 0)
-    if (!this.#isExceededBy(taken, usedBytes) || (this.#isInGrace && !isLongLived)) return true
+    if (!this.#isExceededBy(totalOpen, usedBytes) || (this.#isInGrace && !isLongLived)) return true
     const { high, severe } = this.thresholds
-    const freePart = Math.max(0, severe - usedBytes) / (severe - high)
-    return held < Math.max(heldMin, (taken / 8) * freePart ** 2)
+    const freeFraction = Math.max(0, severe - usedBytes) / (severe - high)
+    return destinationOpen < Math.max(destinationOpenMin, (totalOpen / 8) * freeFraction ** 2)
   }
 
-  isFilledBy(taken: number): boolean {
-    return this.#isExceededBy(taken) && !this.#isInGrace
+  isFilledBy(totalOpen: number): boolean {
+    return this.#isExceededBy(totalOpen) && !this.#isInGrace
   }
 
-  /** A spike is garbage at once, so it may briefly exceed the critical level. */
-  admitsSpike(taken: number, bytes: number): boolean {
+  /** A spike becomes garbage immediately, so it may briefly exceed the critical level. */
+  admitsSpike(totalOpen: number, bytes: number): boolean {
     if (this.pressure === Pressure.none) return true
     const { severe, critical, extreme } = this.thresholds
     const reserveBytes = critical - severe
-    const isTrafficToBlame = taken >= takenMin && this.usedBytes > this.#restingBytes + 2 * reserveBytes
+    const isTrafficToBlame = totalOpen >= totalOpenMin && this.usedBytes > this.#idleBytes + 2 * reserveBytes
     const fitsBesideTraffic = this.pressure < Pressure.severe && this.usedBytes + bytes <= extreme
-    if (isTrafficToBlame) return fitsBesideTraffic && this.#makeRoom(bytes)
-    if (!this.#makeRoom(bytes)) this.#freeUp(bytes)
-    return this.#makeRoom(bytes)
+    if (isTrafficToBlame) return fitsBesideTraffic && this.#ensureCapacity(bytes)
+    if (!this.#ensureCapacity(bytes)) this.#freeUp(bytes)
+    return this.#ensureCapacity(bytes)
   }
 
   reserve(bytes: number): Reservation | undefined {
@@ -246,13 +252,13 @@ export class MemoryBudget implements Memory {
     const { ledger } = this
     const inflowBytes = Math.min(inflowBytesMax, this.use.transfers * inflowBytesPerTransfer)
     this.#freeUp(bytes + inflowBytes)
-    // Adding before checking keeps two threads from taking the same room.
+    // Adding before checking keeps two threads from reserving the same memory.
     ledger.addReserved(bytes)
     const release = () => {
       ledger.addReserved(-bytes)
       this.#validUntil = 0
     }
-    if (this.#makeRoom(inflowBytes)) return { release }
+    if (this.#ensureCapacity(inflowBytes)) return { release }
     release()
     return undefined
   }
@@ -276,21 +282,24 @@ export class MemoryBudget implements Memory {
   /** Drops a part at a time, since only the next collection shows whether that was enough. */
   #shrinkBacklogs(): void {
     const waiting = [...this.#backlogs].filter((backlog) => backlog.size() > 0)
-    const shareBytes = (this.thresholds.high * backlogPart) / waiting.length
+    const shareBytes = (this.thresholds.high * backlogFraction) / waiting.length
     for (const backlog of waiting.filter((backlog) => backlog.size() > shareBytes)) {
       backlog.shrinkTo(this.pressure >= Pressure.high ? shareBytes : Math.max(shareBytes, backlog.size() / 2))
       this.#options.onDropped?.()
     }
   }
 
-  #isExceededBy(taken: number, usedBytes = this.usedBytes): boolean {
-    return usedBytes > this.#filledBytes && taken >= takenMin
+  #isExceededBy(totalOpen: number, usedBytes = this.usedBytes): boolean {
+    return usedBytes > this.#filledBytes && totalOpen >= totalOpenMin
   }
 
-  /** The use from which traffic is the cause. Beside a large configuration, it may also use the reserves. */
+  /**
+   * The usage above which traffic counts as the cause. With a large configuration in memory, traffic may also
+   * use the reserves.
+   */
   get #filledBytes(): number {
     const { high, critical } = this.thresholds
-    return Math.min(critical, Math.max(high, this.#restingBytes + critical - high))
+    return Math.min(critical, Math.max(high, this.#idleBytes + critical - high))
   }
 
   get #isLimited(): boolean {
@@ -298,12 +307,12 @@ export class MemoryBudget implements Memory {
   }
 
   get #isInGrace(): boolean {
-    return this.pressure < Pressure.severe && this.#options.clock.monotonic() - this.#hadRoomAt < graceMs
+    return this.pressure < Pressure.severe && this.#options.clock.monotonic() - this.#hadCapacityAt < graceMs
   }
 
   get #validMs(): number {
-    const roomBytes = this.thresholds.moderate - Math.max(this.usedBytes, this.use.usedBytes)
-    return Math.max(1, Math.min(sweepMsMax, roomBytes / growthBytesPerMs))
+    const freeBytes = this.thresholds.moderate - Math.max(this.usedBytes, this.use.usedBytes)
+    return Math.max(1, Math.min(sweepMsMax, freeBytes / growthBytesPerMs))
   }
 
   #read(): void {
@@ -317,48 +326,51 @@ export class MemoryBudget implements Memory {
     this.use = use
     this.thresholds = thresholds
     this.usedBytes = settledBytes + takenByWriter(use, thresholds) + this.ledger.reservedBytes
-    if (use.transfers < takenMin || settledBytes < this.#restingBytes) this.#restingBytes = settledBytes
+    if (use.transfers < totalOpenMin || settledBytes < this.#idleBytes) this.#idleBytes = settledBytes
     this.pressure = pressureAt(this.usedBytes, thresholds)
-    // A job can make the node drop optional data.
+    // A job's memory counts only towards moderate pressure, which makes the node drop optional data.
     if (this.pressure === Pressure.none && use.usedBytes > thresholds.moderate)
       this.pressure = Pressure.moderate
-    if (this.pressure < Pressure.high) this.#hadRoomAt = clock.monotonic()
-    this.#endJobs()
+    if (this.pressure < Pressure.high) this.#hadCapacityAt = clock.monotonic()
+    this.#killJobsIfNeeded()
   }
 
   /** Measures, and frees this thread's garbage and spare pages as far as `bytes` need it. */
   #freeUp(bytes: number): void {
     const { collect, shrink, clock } = this.#options
-    const measureLack = () =>
+    const measureShortfall = () =>
       this.measure().usedBytes + this.ledger.reservedBytes + bytes - this.thresholds.ceiling
-    if (measureLack() <= 0) return
-    // Waiting bodies ask again and again, and clients retry. They must not stop the thread each time.
-    if (bytes > this.#collectedRoom.bytes && clock.monotonic() < this.#collectedRoom.at + graceMs) return
+    if (measureShortfall() <= 0) return
+    // Waiting bodies request memory repeatedly, and clients retry. They must not cause a collection pause
+    // each time.
+    if (bytes > this.#freeAfterCollection.bytes && clock.monotonic() < this.#freeAfterCollection.at + graceMs)
+      return
     collect?.()
-    let lackingBytes = measureLack()
-    if (lackingBytes > 0 && lackingBytes < spareBytesMax) {
+    let shortfallBytes = measureShortfall()
+    if (shortfallBytes > 0 && shortfallBytes < spareBytesMax) {
       shrink?.()
-      lackingBytes = measureLack()
+      shortfallBytes = measureShortfall()
     }
-    if (lackingBytes > 0) this.#collectedRoom = { bytes: bytes - lackingBytes, at: clock.monotonic() }
+    if (shortfallBytes > 0)
+      this.#freeAfterCollection = { bytes: bytes - shortfallBytes, at: clock.monotonic() }
   }
 
-  /** Returns true if `bytes` fit beside the reservations, and then ends the jobs that are in their way. */
-  #makeRoom(bytes: number): boolean {
+  /** Returns true if `bytes` fit beside the reservations, and then kills any jobs whose memory is needed. */
+  #ensureCapacity(bytes: number): boolean {
     const { usedBytes, jobBytes, writerBytes } = this.use
     const keptBytes = writerBytes === undefined ? 0 : writerReserveBytes
     const fits =
       usedBytes - jobBytes + keptBytes + this.ledger.reservedBytes + bytes <= this.thresholds.ceiling
-    if (fits) this.#endJobs(bytes)
+    if (fits) this.#killJobsIfNeeded(bytes)
     return fits
   }
 
-  #endJobs(neededBytes = 0): void {
+  #killJobsIfNeeded(neededBytes = 0): void {
     const { use, thresholds, ledger } = this
     if (use.jobBytes === 0) return
     const totalBytes = use.usedBytes + neededBytes + ledger.reservedBytes
-    for (const kind of jobsToEnd(use, thresholds, totalBytes, this.#isExceededBy(use.transfers)))
-      ledger.endJob(kind)
+    for (const kind of jobsToKill(use, thresholds, totalBytes, this.#isExceededBy(use.transfers)))
+      ledger.killJob(kind)
   }
 
   #sweep(): void {

@@ -1,5 +1,5 @@
 // The part of the memory budget that all threads share: their reservations, and the running jobs. A job is a
-// child process that plans, applies or exports a large configuration. Any thread can end a job, because the
+// child process that plans, applies or exports a large configuration. Any thread can kill a job, because the
 // thread that takes the memory is the first to notice that it is running out.
 import { anonymousBytesOf, sendSignal } from '../os/process.ts'
 
@@ -15,7 +15,7 @@ export interface JobsUse {
   readonly isJobEnding: boolean
 }
 
-const ownSystem = { anonymousBytesOf, sendSignal }
+const defaultSystem = { anonymousBytesOf, sendSignal }
 
 export function memoryLedgerBuffer(workers: number): SharedArrayBuffer {
   return new SharedArrayBuffer((jobKinds.length + 1 + workers) * Int32Array.BYTES_PER_ELEMENT)
@@ -28,10 +28,10 @@ export class MemoryLedger {
   /** By thread. */
   readonly #reservedKb: Int32Array
   readonly #thread: number
-  readonly #system: typeof ownSystem
+  readonly #system: typeof defaultSystem
 
   /** @param thread  0 for the main thread, or the number of a worker */
-  constructor(buffer = memoryLedgerBuffer(0), thread = 0, system = ownSystem) {
+  constructor(buffer = memoryLedgerBuffer(0), thread = 0, system = defaultSystem) {
     this.buffer = buffer
     this.#pids = new Int32Array(buffer, 0, jobKinds.length)
     this.#reservedKb = new Int32Array(buffer, this.#pids.byteLength)
@@ -49,7 +49,7 @@ export class MemoryLedger {
     Atomics.add(this.#reservedKb, this.#thread, Math.trunc(bytes / 1024))
   }
 
-  /** For a thread that has died. */
+  /** Releases the reservations of a thread that has died. */
   clearReserved(): void {
     Atomics.store(this.#reservedKb, this.#thread, 0)
   }
@@ -64,7 +64,7 @@ export class MemoryLedger {
   }
 
   /** Kills the job of this kind, and returns false if there is no such job. */
-  endJob(kind: JobKind): boolean {
+  killJob(kind: JobKind): boolean {
     const index = jobKinds.indexOf(kind)
     const pid = Atomics.load(this.#pids, index)
     if (pid <= 0 || Atomics.compareExchange(this.#pids, index, pid, -pid) !== pid) return false

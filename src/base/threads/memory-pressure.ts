@@ -5,13 +5,13 @@ export const Pressure = {
   none: 0,
   /** Optional data is dropped, and garbage is collected. */
   moderate: 1,
-  /** The budget is full. New work is admitted only for destinations that have little. */
+  /** The budget is full. New work is admitted only for destinations with few open requests. */
   high: 2,
-  /** The reserve for such destinations is used up. Stalled transfers are ended. */
+  /** The reserve for such destinations is used up. Stalled transfers are aborted. */
   severe: 3,
   /** Sockets are no longer read at full speed. */
   critical: 4,
-  /** Even transfers that may still be read slowly are ended. */
+  /** Even transfers that may still be read slowly are aborted. */
   extreme: 5,
 } as const
 
@@ -21,7 +21,7 @@ export type Pressure = (typeof Pressure)[keyof typeof Pressure]
 export interface PressureThresholds extends Readonly<Record<Exclude<keyof typeof Pressure, 'none'>, number>> {
   /** Only jobs and reservations may use the memory between `extreme` and this. */
   readonly ceiling: number
-  /** A writer's job may go on up to this, as long as it stays within its reserve. */
+  /** A writer's job may keep running up to this usage, as long as it stays within its reserve. */
   readonly writerCeiling: number
 }
 

@@ -1,20 +1,26 @@
-// Gives back the memory that a start or a burst has taken. V8 keeps the garbage of a thread, and its pages,
-// for as long as little else is allocated. So a thread collects once after a burst, when it has nothing else
-// to do.
+// Returns memory to the operating system after startup or a burst of work. V8 keeps a thread's garbage and
+// heap pages as long as little else is allocated. So a thread runs one garbage collection after a burst, once
+// it is idle.
 import { type Clock, threadCpuMs } from '../clock.ts'
 import { ownHeap, type ThreadHeap } from '../node-internals/thread-heap.ts'
 
 /**
- * A thread is judged by its work in this time, so a process with a shorter life never pays for a collection.
+ * The period over which a thread's CPU use is measured. A process that exits sooner never pays for a
+ * collection.
  */
 export const quietMs = 10_000
 /** An idle thread works 1 to 2 % of the time. A busier one would fill the pages again at once. */
 const quietShareMax = 0.05
-/** The gap to a quiet thread keeps steady traffic from causing one collection after another. */
+/**
+ * The CPU share that counts as a burst. The gap to `quietShareMax` keeps steady traffic from causing repeated
+ * collections.
+ */
 const burstShareMin = 0.1
-/** So many connections leave about 10 MB of garbage, although closing them is little work. */
+/** This many connections leave about 10 MB of garbage, although closing them is little work. */
 const burstConnections = 500
-/** The thread stands still for 2 to 8 ms per MB that it keeps. */
+/**
+ * Only heaps up to this size are shrunk, because that pauses the thread for 2 to 8 ms per MB of live data.
+ */
 const heapBytesMax = 96 * 2 ** 20
 
 export interface MemoryReleaseOptions {
@@ -25,11 +31,13 @@ export interface MemoryReleaseOptions {
   readonly cpuMs?: () => number
 }
 
-/** Watches the calling thread's heap. The thread's start counts as a burst. Keeps no process alive. */
+/**
+ * Watches the calling thread's heap. The thread's start counts as a burst. Does not keep the process alive.
+ */
 export class MemoryRelease {
   readonly #options: Required<MemoryReleaseOptions>
   #hadBurst = true
-  #connectionsMost = 0
+  #peakConnections = 0
 
   constructor({
     clock,
@@ -41,7 +49,7 @@ export class MemoryRelease {
     this.#watch()
   }
 
-  /** For a burst that takes much memory and little time. */
+  /** Reports a burst that uses much memory but too little CPU time to be detected. */
   noteBurst(): void {
     this.#hadBurst = true
   }
@@ -51,18 +59,18 @@ export class MemoryRelease {
     const beforeMs = cpuMs()
     clock.after(quietMs, async () => {
       const share = (cpuMs() - beforeMs) / quietMs
-      if (this.#haveConnectionsLeft() || share >= burstShareMin) this.noteBurst()
-      // A Node without the inspector only keeps the memory.
+      if (this.#haveManyConnectionsClosed() || share >= burstShareMin) this.noteBurst()
+      // If Node was built without the inspector, this fails and the memory is simply kept.
       if (this.#hadBurst && share <= quietShareMax) await this.#release().catch(() => undefined)
       this.#watch()
     })
   }
 
-  #haveConnectionsLeft(): boolean {
+  #haveManyConnectionsClosed(): boolean {
     const open = this.#options.connections()
-    const haveLeft = this.#connectionsMost - open >= Math.max(burstConnections, open)
-    this.#connectionsMost = haveLeft ? open : Math.max(this.#connectionsMost, open)
-    return haveLeft
+    const haveManyClosed = this.#peakConnections - open >= Math.max(burstConnections, open)
+    this.#peakConnections = haveManyClosed ? open : Math.max(this.#peakConnections, open)
+    return haveManyClosed
   }
 
   async #release(): Promise<void> {
@@ -70,7 +78,7 @@ export class MemoryRelease {
     const isSmall = () => heap.usedBytes() <= heapBytesMax
     this.#hadBurst = false
     if (isSmall()) return await heap.shrink()
-    // Only a collection tells how much is garbage. The thread may be busy again when it ends.
+    // Only a collection shows how much is garbage. The thread may be busy again when it ends.
     await heap.collect()
     if (isSmall()) this.noteBurst()
   }

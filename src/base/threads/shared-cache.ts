@@ -1,6 +1,6 @@
-// Values by key, in memory that threads share. There are no locks: the memory is a ring in which each value
-// replaces the oldest ones, and who reads checks afterwards that nothing was written over what it read. A
-// checksum finds what a thread has written over that was overtaken by the whole ring meanwhile.
+// A key-value cache in memory that threads share. There are no locks. The memory is a ring buffer in which
+// each value overwrites the oldest ones, and a reader checks afterwards that its bytes were not overwritten.
+// A checksum detects damage by a writer that was so slow that the ring wrapped around during its write.
 
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
@@ -9,22 +9,23 @@ import { discardPages } from '../os/allocator.ts'
 /** SHA-256 in hex. */
 export type CacheKey = string
 
-/** Each has the place of one value. Keys that share a slot replace each other. */
+/** Each slot holds the offset of one value. Keys that share a slot replace each other. */
 const slotCount = 2 ** 16
 
 /**
- * Names share these words. The upper half of each is a version, and the lower half a Bloom filter of the
- * names that have asked for that version. So a name that no value depends on rarely outdates the others.
+ * The number of version words. A value can depend on names, and each name hashes to one word. The upper half
+ * of a word is a version. The lower half is a Bloom filter of the names for which that version was read. So
+ * invalidating a name that no value depends on rarely invalidates the other names in its word.
  */
 const versionCount = 2 ** 16
 
-/** Words before the slots, of 64 bits like them. */
+/** Indexes into the array of 64-bit words: the header, then the versions, then the slots. */
 const word = {
-  /** Bytes that were ever reserved. */
+  /** The total number of bytes reserved so far. */
   end: 0,
   /** The value of `end` at the last `clear`. */
   cleared: 1,
-  /** Calls of `clear` and `delete`. */
+  /** The number of calls to `clear` and `delete`. */
   purges: 2,
   epoch: 3,
   firstVersion: 4,
@@ -35,8 +36,8 @@ const keyBytes = 32
 /** Key, length and checksum of the value. */
 const headBytes = keyBytes + 8
 
-/** A single value may take this part of the memory. */
-const largestPart = 1 / 16
+/** A single value may take this fraction of the memory. */
+const valueFractionMax = 1 / 16
 
 /** The system provides the memory as it is used. */
 export function sharedCacheBuffer(bytes: number): SharedArrayBuffer {
@@ -54,14 +55,17 @@ export class SharedCache {
   constructor(buffer: SharedArrayBuffer) {
     this.#words = new BigInt64Array(buffer, 0, word.firstSlot + slotCount)
     this.#bytes = new Uint8Array(buffer, this.#words.byteLength)
-    this.bytesMax = Math.floor(this.#bytes.length * largestPart) - headBytes
+    this.bytesMax = Math.floor(this.#bytes.length * valueFractionMax) - headBytes
   }
 
   static keyOf(text: string): CacheKey {
     return createHash('sha256').update(text).digest('hex')
   }
 
-  /** Rises with every purge. Read before the work for a value begins, it keeps a late value out. */
+  /**
+   * Increases with every purge. Read it before computing a value and pass it to `set`, which then drops a
+   * value that predates a purge.
+   */
   get purges(): bigint {
     return Atomics.load(this.#words, word.purges)
   }
@@ -71,7 +75,7 @@ export class SharedCache {
     return crc32(name)
   }
 
-  /** Values that record it are all outdated by `advanceEpoch`. */
+  /** `advanceEpoch` invalidates all values that have recorded the epoch. */
   get epoch(): number {
     return Number(Atomics.load(this.#words, word.epoch))
   }
@@ -105,14 +109,14 @@ export class SharedCache {
   }
 
   get(key: CacheKey): Buffer | undefined {
-    const at = this.#placeOf(key)
+    const at = this.#offsetOf(key)
     if (at === undefined) return undefined
     const start = at % this.#bytes.length
     const head = Buffer.from(this.#bytes.subarray(start, start + headBytes))
-    if (!this.#isKept(at) || head.toString('hex', 0, keyBytes) !== key) return undefined
+    if (!this.#isIntact(at) || head.toString('hex', 0, keyBytes) !== key) return undefined
     const length = head.readUInt32LE(keyBytes)
     const value = Buffer.from(this.#bytes.subarray(start + headBytes, start + headBytes + length))
-    return this.#isKept(at) && crc32(value) === head.readUInt32LE(keyBytes + 4) ? value : undefined
+    return this.#isIntact(at) && crc32(value) === head.readUInt32LE(keyBytes + 4) ? value : undefined
   }
 
   /**
@@ -135,7 +139,7 @@ export class SharedCache {
     }
     const slot = slotOf(key)
     Atomics.store(this.#words, slot, BigInt(at + 1))
-    // Checked last, so that a purge at the same time finds the value, or the value finds the purge.
+    // Checked last, so that a concurrent purge either removes the value or is detected here.
     if (this.purges !== purges) Atomics.compareExchange(this.#words, slot, BigInt(at + 1), 0n)
   }
 
@@ -161,18 +165,21 @@ export class SharedCache {
     discardPages(this.#bytes)
   }
 
-  #placeOf(key: CacheKey): number | undefined {
+  #offsetOf(key: CacheKey): number | undefined {
     const at = Number(Atomics.load(this.#words, slotOf(key))) - 1
-    return at >= 0 && this.#isKept(at) ? at : undefined
+    return at >= 0 && this.#isIntact(at) ? at : undefined
   }
 
-  /** False once it may be overwritten. The exchange keeps earlier reads from being done later. */
-  #isKept(at: number): boolean {
+  /**
+   * False once the value at this offset may have been overwritten. The atomic add keeps earlier reads from
+   * being reordered after the check.
+   */
+  #isIntact(at: number): boolean {
     const end = Number(Atomics.add(this.#words, word.end, 0n))
     return end <= at + this.#bytes.length && at >= Number(Atomics.load(this.#words, word.cleared))
   }
 
-  /** Values do not continue at the start of the ring: what is left at its end stays unused. */
+  /** A value never wraps around, so leftover space at the end of the ring stays unused. */
   #reserve(bytes: number): number {
     for (;;) {
       const at = Number(Atomics.add(this.#words, word.end, BigInt(bytes)))

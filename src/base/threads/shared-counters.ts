@@ -2,32 +2,32 @@
 
 export class SharedCounters<Name extends string> {
   readonly #names: readonly Name[]
-  readonly #places: Readonly<Record<Name, number>>
+  readonly #indexes: Readonly<Record<Name, number>>
   readonly #numbers: Float64Array
 
   /** @param numbers  at least `names.length` long; needs no atomics with a single writer */
   constructor(names: readonly Name[], numbers: Float64Array = new Float64Array(names.length)) {
     this.#names = names
-    this.#places = Object.fromEntries(names.map((name, i) => [name, i])) as Record<Name, number>
+    this.#indexes = Object.fromEntries(names.map((name, i) => [name, i])) as Record<Name, number>
     this.#numbers = numbers
   }
 
   add(name: Name, amount = 1): void {
-    const i = this.#places[name]
+    const i = this.#indexes[name]
     this.#numbers[i] = (this.#numbers[i] as number) + amount
   }
 
-  /** Returns one counter as a list of one number, for code that is too frequent to look up a name. */
+  /** Returns a one-element view of a counter, for hot paths that cannot afford a lookup by name. */
   cell(name: Name): Float64Array {
-    return this.#numbers.subarray(this.#places[name], this.#places[name] + 1)
+    return this.#numbers.subarray(this.#indexes[name], this.#indexes[name] + 1)
   }
 
   get(name: Name): number {
-    return this.#numbers[this.#places[name]] as number
+    return this.#numbers[this.#indexes[name]] as number
   }
 
   clear(name: Name): void {
-    this.#numbers[this.#places[name]] = 0
+    this.#numbers[this.#indexes[name]] = 0
   }
 
   all(): Record<Name, number> {

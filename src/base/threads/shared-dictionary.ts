@@ -1,21 +1,22 @@
-// Values by key with atomic changes, in memory that the threads of a node share. Records are appended, and
-// chained by the hash of their key. When the memory is full, the living records move to its start. If that
-// frees too little, the group that is furthest above its size loses its oldest ones.
+// A key-value store with atomic updates, in memory that the threads of a node share. Records are appended,
+// and chained by the hash of their key. When the memory is full, the live records are moved to its start. If
+// that frees too little, the oldest records are evicted from the group that is furthest above its allotted
+// size.
 import { crc32 } from 'node:zlib'
 import type { Clock } from '../clock.ts'
 import { planEviction } from './eviction-plan.ts'
 
-/** Keys and values have one character per byte. The part of a key before `\0` names its group. */
+/** Keys and values have one character per byte. The part of a key before `\0` is its group name. */
 export interface DictionaryEntry {
   readonly value: string
-  /** On the monotonic clock; `Infinity` for an entry that stays. */
+  /** On the monotonic clock; `Infinity` for an entry that never expires. */
   readonly expiresAt: number
 }
 
 export interface DictionaryOptions {
   /** By group, the bytes that other groups cannot evict. The default for a group is 0. */
   readonly sizes?: ReadonlyMap<string, number>
-  /** Called in the thread whose write has evicted living entries. It must not use the dictionary. */
+  /** Called in the thread whose write has evicted live entries. It must not use the dictionary. */
   readonly onEvicted?: (group: string, entries: number) => void
 }
 
@@ -23,8 +24,11 @@ type Change = (entry?: DictionaryEntry) => DictionaryEntry | undefined
 
 /** There is one bucket for this many bytes of records. */
 const bytesPerBucket = 512
-/** Words of 32 bits. A bucket has the offset of its newest record, or 0. */
-const word = { lock: 0, turns: 1, losses: 2, end: 3, firstBucket: 4 } as const
+/**
+ * Indexes of the 32-bit header words. `progress` increases whenever a lock holder makes progress. Each bucket
+ * holds the offset of its newest record, or 0.
+ */
+const word = { lock: 0, progress: 1, losses: 2, end: 3, firstBucket: 4 } as const
 /** Offsets in a record. The key and the value follow. With the two hashes, a compaction decodes no key. */
 const field = {
   next: 0,
@@ -42,14 +46,17 @@ const field = {
  */
 const abandonedAfterMs = 5000
 
-/** The search for room reads all records, so a safe write that has found none is not repeated sooner. */
-const refusalMs = 1000
+/**
+ * After a safe write (`updateSafely`) finds no space, further safe writes fail immediately for this long,
+ * because searching for space reads all records.
+ */
+const fullRetryDelayMs = 1000
 
 /** All groups share this memory beyond their sizes. It is a little more than Kong's `kong` dictionary. */
 export const spareDictionaryBytes = 8 * 2 ** 20
 
 /**
- * The system provides the memory as it is used.
+ * The operating system only allocates pages as they are used.
  * @param bytes  must exceed the sum of `DictionaryOptions.sizes`
  */
 export function sharedDictionaryBuffer(bytes = spareDictionaryBytes): SharedArrayBuffer {
@@ -65,10 +72,13 @@ export class SharedDictionary {
   readonly #options: DictionaryOptions
   readonly #bucketCount: number
   readonly #recordsAt: number
-  /** The living records take at most this after a compaction, so that the next one is far. */
+  /**
+   * Live records take at most this many bytes after a compaction, so that the next compaction is not needed
+   * soon.
+   */
   readonly #keptBytesMax: number
-  /** By group, the time until which this thread refuses safe writes without a search for room. */
-  readonly #refusedUntilMs = new Map<number, number>()
+  /** By group, the time until which this thread rejects safe writes without searching for space. */
+  readonly #rejectedUntilMs = new Map<number, number>()
   /** A single record may take an eighth of the spare memory. */
   readonly entryBytesMax: number
 
@@ -85,7 +95,7 @@ export class SharedDictionary {
     this.entryBytesMax = Math.floor(spareBytes / 8) - field.key
   }
 
-  /** Changes whenever living entries have had to give way. */
+  /** Increases whenever live entries are evicted or discarded. */
   get losses(): number {
     return Atomics.load(this.#words, word.losses)
   }
@@ -103,8 +113,8 @@ export class SharedDictionary {
   }
 
   /**
-   * Like `update`, but evicts entries only to give a group its own size.
-   * @returns false if there is no room, and the entry is unchanged
+   * Like `update`, but evicts entries only while the key's group is within its allotted size.
+   * @returns false if there is no space, and the entry is unchanged
    */
   updateSafely(key: string, change: Change): boolean {
     return this.#update(key, change, true) !== 'full'
@@ -116,26 +126,27 @@ export class SharedDictionary {
       const before = at !== 0 && this.#isAlive(at, this.#clock.monotonic()) ? this.#entryAt(at) : undefined
       const after = change(before)
       if (after === before) return after
-      if (!after) this.#refusedUntilMs.clear()
-      else if (!this.#makeRoom(key, field.key + key.length + after.value.length, isSafe)) return 'full'
+      if (!after) this.#rejectedUntilMs.clear()
+      else if (!this.#ensureSpace(key, field.key + key.length + after.value.length, isSafe)) return 'full'
       this.#unlink(key)
       if (after) this.#append(key, after)
       return after
     })
   }
 
-  /** The keys of the living entries, the oldest first. */
+  /** The keys of the live entries, the oldest first. */
   keys(): string[] {
-    return this.#locked(() => this.#living().map((at) => this.#keyAt(at)))
+    return this.#locked(() => this.#liveOffsets().map((at) => this.#keyAt(at)))
   }
 
   #locked<T>(act: () => T): T {
     const words = this.#words
     while (Atomics.compareExchange(words, word.lock, 0, 1) !== 0) {
-      const turns = Atomics.load(words, word.turns)
+      const progress = Atomics.load(words, word.progress)
       const isLate = Atomics.wait(words, word.lock, 1, abandonedAfterMs) === 'timed-out'
-      // Only one of the waiting threads takes the lock over. The records can be half written, so they go.
-      if (isLate && Atomics.compareExchange(words, word.turns, turns, turns + 1) === turns) {
+      // Only one of the waiting threads takes the lock over. The records can be half written, so they are
+      // discarded.
+      if (isLate && Atomics.compareExchange(words, word.progress, progress, progress + 1) === progress) {
         words.fill(0, word.end)
         Atomics.add(words, word.losses, 1)
         break
@@ -144,7 +155,7 @@ export class SharedDictionary {
     try {
       return act()
     } finally {
-      Atomics.add(words, word.turns, 1)
+      Atomics.add(words, word.progress, 1)
       Atomics.store(words, word.lock, 0)
       Atomics.notify(words, word.lock, 1)
     }
@@ -189,25 +200,27 @@ export class SharedDictionary {
   }
 
   /** Returns false if a safe write must fail. */
-  #makeRoom(key: string, bytes: number, isSafe: boolean): boolean {
+  #ensureSpace(key: string, bytes: number, isSafe: boolean): boolean {
     if (this.#end + bytes <= this.#bytes.length) return true
     const group = hashOf(groupOf(key))
     const nowMs = this.#clock.monotonic()
-    if (isSafe && nowMs < (this.#refusedUntilMs.get(group) ?? nowMs)) return false
-    const living = this.#living()
-    const neededBytes = living.reduce((sum, at) => sum + this.#sizeAt(at), -this.#keptBytesMax)
-    const excessBytes = neededBytes > 0 ? this.#excessOf(living) : new Map<number, number>()
+    if (isSafe && nowMs < (this.#rejectedUntilMs.get(group) ?? nowMs)) return false
+    const liveOffsets = this.#liveOffsets()
+    const neededBytes = liveOffsets.reduce((sum, at) => sum + this.#sizeAt(at), -this.#keptBytesMax)
+    const excessBytes = neededBytes > 0 ? this.#excessOf(liveOffsets) : new Map<number, number>()
     if (isSafe && neededBytes > 0 && (excessBytes.get(group) ?? 0) + bytes > 0) {
-      this.#refusedUntilMs.set(group, nowMs + refusalMs)
+      this.#rejectedUntilMs.set(group, nowMs + fullRetryDelayMs)
       return false
     }
-    this.#compact(neededBytes > 0 ? this.#evict(living, planEviction(excessBytes, neededBytes)) : living)
+    this.#compact(
+      neededBytes > 0 ? this.#evict(liveOffsets, planEviction(excessBytes, neededBytes)) : liveOffsets,
+    )
     return true
   }
 
-  #excessOf(living: readonly number[]): Map<number, number> {
+  #excessOf(liveOffsets: readonly number[]): Map<number, number> {
     const excessBytes = new Map([...(this.#options.sizes ?? [])].map(([name, size]) => [hashOf(name), -size]))
-    for (const at of living) {
+    for (const at of liveOffsets) {
       const group = this.#read(at, field.groupHash)
       excessBytes.set(group, (excessBytes.get(group) ?? 0) + this.#sizeAt(at))
     }
@@ -215,14 +228,14 @@ export class SharedDictionary {
   }
 
   /** Returns the records that stay. */
-  #evict(living: readonly number[], dueBytes: Map<number, number>): number[] {
+  #evict(liveOffsets: readonly number[], bytesToFree: Map<number, number>): number[] {
     const evicted = new Map<string, number>()
-    const kept = living.filter((at) => {
+    const kept = liveOffsets.filter((at) => {
       const group = this.#read(at, field.groupHash)
-      const due = dueBytes.get(group) ?? 0
+      const due = bytesToFree.get(group) ?? 0
       if (due <= 0) return true
       const name = groupOf(this.#keyAt(at))
-      dueBytes.set(group, due - this.#sizeAt(at))
+      bytesToFree.set(group, due - this.#sizeAt(at))
       evicted.set(name, (evicted.get(name) ?? 0) + 1)
       return false
     })
@@ -232,7 +245,7 @@ export class SharedDictionary {
   }
 
   #compact(kept: readonly number[]): void {
-    Atomics.add(this.#words, word.turns, 1)
+    Atomics.add(this.#words, word.progress, 1)
     this.#words.fill(0, word.end)
     for (const at of kept) {
       const end = this.#end
@@ -241,13 +254,13 @@ export class SharedDictionary {
     }
   }
 
-  #living(): number[] {
-    const living: number[] = []
+  #liveOffsets(): number[] {
+    const liveOffsets: number[] = []
     const [end, nowMs] = [this.#end, this.#clock.monotonic()]
     for (let at = this.#recordsAt; at < end; at += this.#sizeAt(at))
-      if (this.#isAlive(at, nowMs)) living.push(at)
-    Atomics.add(this.#words, word.turns, 1)
-    return living
+      if (this.#isAlive(at, nowMs)) liveOffsets.push(at)
+    Atomics.add(this.#words, word.progress, 1)
+    return liveOffsets
   }
 
   get #end(): number {

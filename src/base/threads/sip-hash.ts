@@ -25,15 +25,16 @@ export function sipHash(key: Int32Array, text: string, hash: Hash, other?: Hash)
   let cc = k1 ^ 0x6c796765
   let d = k2 ^ 0x79746573
   let dd = k3 ^ 0x74656462
-  let turned = 0
+  let temp = 0
   if (other) b ^= 0xee
   const last = text.length >> 2
   // The last word contains the length. Then four rounds follow for each half of the result.
   const first = last + 1
   for (let word = 0; word <= (other ? first + 1 : first); word++) {
-    const low = word > last ? 0 : unit(text, word * 4) | (unit(text, word * 4 + 1) << 16)
+    const low = word > last ? 0 : codeUnitAt(text, word * 4) | (codeUnitAt(text, word * 4 + 1) << 16)
     const end = word === last ? (text.length * 2) << 24 : 0
-    const high = word > last ? 0 : unit(text, word * 4 + 2) | (unit(text, word * 4 + 3) << 16) | end
+    const high =
+      word > last ? 0 : codeUnitAt(text, word * 4 + 2) | (codeUnitAt(text, word * 4 + 3) << 16) | end
     if (word === first) c ^= other ? 0xee : 0xff
     else if (word > first) b ^= 0xdd
     d ^= low
@@ -41,29 +42,29 @@ export function sipHash(key: Int32Array, text: string, hash: Hash, other?: Hash)
     for (let round = word > last ? 4 : 2; round > 0; round--) {
       aa = (aa + bb + carry(a, b)) | 0
       a = (a + b) | 0
-      turned = ((b << 13) | (bb >>> 19)) ^ a
+      temp = ((b << 13) | (bb >>> 19)) ^ a
       bb = ((bb << 13) | (b >>> 19)) ^ aa
-      b = turned
+      b = temp
       cc = (cc + dd + carry(c, d)) | 0
       c = (c + d) | 0
-      turned = ((d << 16) | (dd >>> 16)) ^ c
+      temp = ((d << 16) | (dd >>> 16)) ^ c
       dd = ((dd << 16) | (d >>> 16)) ^ cc
-      d = turned
+      d = temp
       // Swaps the halves of the first and third word.
-      turned = (a + dd + carry(aa, d)) | 0
+      temp = (a + dd + carry(aa, d)) | 0
       a = (aa + d) | 0
-      aa = turned
-      turned = ((d << 21) | (dd >>> 11)) ^ a
+      aa = temp
+      temp = ((d << 21) | (dd >>> 11)) ^ a
       dd = ((dd << 21) | (d >>> 11)) ^ aa
-      d = turned
+      d = temp
       cc = (cc + bb + carry(c, b)) | 0
       c = (c + b) | 0
-      turned = ((b << 17) | (bb >>> 15)) ^ c
+      temp = ((b << 17) | (bb >>> 15)) ^ c
       bb = ((bb << 17) | (b >>> 15)) ^ cc
-      b = turned
-      turned = c
+      b = temp
+      temp = c
       c = cc
-      cc = turned
+      cc = temp
     }
     a ^= low
     aa ^= high
@@ -82,6 +83,6 @@ function carry(x: number, y: number): number {
 }
 
 /** Zero past the end. */
-function unit(text: string, at: number): number {
+function codeUnitAt(text: string, at: number): number {
   return at < text.length ? text.charCodeAt(at) : 0
 }

@@ -1,13 +1,16 @@
-// Calls between two threads, of this process or of a child. Both ends can call methods of the other one.
+// RPC between two threads, or between this process and a child process. Both ends can call methods of the
+// other one.
 import { codeOf, describeError, TroopError } from '../errors.ts'
 
-/** `Worker`, `parentPort` and `MessagePort` fit. */
+/** `Worker`, `parentPort` and `MessagePort` implement this interface. */
 export interface ThreadPort {
   postMessage(message: unknown): void
   on(event: 'message', listener: (message: Message) => void): unknown
 }
 
-/** @param end  a `ChildProcess`, or in the child its `process`. If it is gone, messages are dropped. */
+/**
+ * @param end  a `ChildProcess`, or in the child its `process`. If it has disconnected, messages are dropped.
+ */
 export function portOf(end: Pick<NodeJS.Process, 'send'> & Pick<ThreadPort, 'on'>): ThreadPort {
   return {
     postMessage: (message) => end.send?.(message, () => {}),
@@ -15,7 +18,7 @@ export function portOf(end: Pick<NodeJS.Process, 'send'> & Pick<ThreadPort, 'on'
   }
 }
 
-/** An error of the other thread. */
+/** An error thrown in the other thread. */
 export interface CallFailure {
   readonly method: string
   /** With the messages of its causes. */

@@ -363,7 +363,7 @@ export class CopyContent {
     const errors: unknown[] = []
     for (const table of this.#dueTables()) await this.#fillTable(table).catch((error) => errors.push(error))
     if (this.#phase !== 'open') return
-    const fault = errors.find((error) => !isAway(error))
+    const fault = errors.find((error) => !isUnreachable(error))
     // The attempts of a long outage must not lengthen the first wait after a fault.
     if (fault && !this.#fault) this.#retries = 0
     this.#fault = fault
@@ -482,6 +482,6 @@ export class CopyContent {
   }
 }
 
-function isAway(error: unknown): boolean {
+function isUnreachable(error: unknown): boolean {
   return codeOf(error) === 'datastore-away' || codeOf(error) === 'not-reached'
 }

@@ -23,7 +23,7 @@ export class CopySealing {
 
   /** @throws {CopyUnusable} */
   open(entity: string, stored: string): string {
-    const image = this.#key ? this.#key.open({ table: entity, column: '$image' }, stored) : stored
+    const image = this.#key ? this.#key.decrypt({ table: entity, column: '$image' }, stored) : stored
     if (image === undefined) throw new CopyUnusable('an entity is corrupted')
     return image
   }

@@ -98,7 +98,7 @@ export interface CopyStorage extends CopyRows {
    * either that or the former copy.
    * @returns the place of the former copy, if it was set aside
    */
-  promote(keepsFormer: boolean, which?: 'successor' | 'incoming'): Promise<string | undefined>
+  promote(keepsPrevious: boolean, which?: 'successor' | 'incoming'): Promise<string | undefined>
 }
 
 export interface CopyRows {

@@ -253,10 +253,10 @@ export class LocalCopy implements CatalogCopy {
     const { storage, clock, logger } = this.#options
     this.#closeContent()
     this.#closeFormer()
-    const keepsFormer = !isSameHistory && !this.#isUnusedSnapshot
+    const keepsPrevious = !isSameHistory && !this.#isUnusedSnapshot
     const promoted = this.#released.then(async () => {
       await storage.beginSuccessor()
-      return storage.promote(keepsFormer, 'incoming')
+      return storage.promote(keepsPrevious, 'incoming')
     })
     this.#released = Promise.allSettled([promoted]).then(() => undefined)
     const folder = await withTimeout(clock, promotionLimitMs, promoted, diskStalls).catch((error) => {

@@ -96,7 +96,7 @@ function openSecret(receipt: Receipt, keyring: Keyring): Receipt | undefined {
   const { secret } = receipt.registration.credentials
   const key = keyring.find(keyIdOf(secret))
   if (!key) return receipt
-  const opened = key.open(secretPlace, secret)
+  const opened = key.decrypt(secretPlace, secret)
   return opened === undefined ? undefined : withSecret(receipt, opened)
 }
 

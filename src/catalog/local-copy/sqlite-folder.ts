@@ -78,15 +78,15 @@ export class SqliteFolder {
    * Renames the successor over the copy. Both write-ahead logs must be gone first, or SQLite would apply that
    * of the former copy to the successor.
    */
-  promote(keepsFormer: boolean, nowMs: number, which = 'successor'): string | undefined {
+  promote(keepsPrevious: boolean, nowMs: number, which = 'successor'): string | undefined {
     const { path } = this.#copy
     const successor = which === 'incoming' ? this.#incoming : this.#successor
     const hasFormer = existsSync(path)
     this.#copy.close()
     successor.close()
-    if (successor.hasWal || (hasFormer && !keepsFormer && this.#copy.hasWal))
+    if (successor.hasWal || (hasFormer && !keepsPrevious && this.#copy.hasWal))
       throw new CopyUnusable('the latest commits cannot be checkpointed to the file; the disk may be full')
-    const folder = hasFormer && keepsFormer ? setAside(path, nowMs) : undefined
+    const folder = hasFormer && keepsPrevious ? setAside(path, nowMs) : undefined
     if (this.#copy.hasWal) this.#copy.clear()
     flushSync(dirname(path))
     renameSync(successor.path, path)

@@ -73,8 +73,8 @@ export class SqliteStorage implements CopyStorage {
     return (await this.#rpc()).call('clearIncoming')
   }
 
-  async promote(keepsFormer: boolean, which?: 'successor' | 'incoming'): Promise<string | undefined> {
-    return (await this.#rpc()).call('promote', keepsFormer, this.#clock.now(), which)
+  async promote(keepsPrevious: boolean, which?: 'successor' | 'incoming'): Promise<string | undefined> {
+    return (await this.#rpc()).call('promote', keepsPrevious, this.#clock.now(), which)
   }
 
   commit(...commit: Commit): Promise<void> {

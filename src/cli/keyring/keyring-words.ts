@@ -72,7 +72,7 @@ export function remainderLines(
     cluster_key_replaced,
   }: { readonly position: number; readonly cluster_key_replaced: boolean | null },
 ): string[] {
-  const keepsFormer = former !== null && former !== id
+  const keepsPrevious = former !== null && former !== id
   const clusterKey = cluster_key_replaced === null ? 'may not have been' : 'was not'
   return [
     '',
@@ -81,7 +81,7 @@ export function remainderLines(
     '  - copy-set-aside/ in the working_dir of each node',
     '  - older dumps, backups and WAL archives',
     'To erase them, follow docs/reference/erasure.md. This deletes the history.',
-    ...(keepsFormer
+    ...(keepsPrevious
       ? [`Until then, keep ${former} in keyring_keys, and keep a copy for as long as you keep those dumps.`]
       : []),
     ...(cluster_key_replaced

@@ -12,7 +12,7 @@ export interface PeerLogDeps {
   /** The log in the datastore. */
   readonly log: EventLog
   /** Returns true if the datastore is unreachable. Then other nodes are asked first. */
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   /** Returns connections to members that have applied more. */
   readonly peersAhead: (applied: Stamp) => readonly PushTarget[]
   readonly recent: RecentTransactions
@@ -44,13 +44,13 @@ export class PeerLog implements EventLog {
   }
 
   async read(applied: Stamp, eventsMax?: number): Promise<Page> {
-    const { log, isAway } = this.#deps
-    const early = isAway() ? await this.#fetchFromPeers(applied) : undefined
+    const { log, isUnreachable } = this.#deps
+    const early = isUnreachable() ? await this.#fetchFromPeers(applied) : undefined
     if (early) return early
     try {
       return await log.read(applied, eventsMax)
     } catch (error) {
-      const page = isAway() ? undefined : await this.#fetchFromPeers(applied)
+      const page = isUnreachable() ? undefined : await this.#fetchFromPeers(applied)
       if (page) return page
       throw error
     }
@@ -72,7 +72,7 @@ export class PeerLog implements EventLog {
   /** Like `answer`. A restart empties the memory, so without the datastore a control plane asks its peers. */
   async answerDataPlane(applied: Stamp): Promise<z.infer<typeof fetchResult>> {
     const own = this.answer(applied)
-    if (own.events.length > 0 || own.applied <= applied.position || !this.#deps.isAway()) return own
+    if (own.events.length > 0 || own.applied <= applied.position || !this.#deps.isUnreachable()) return own
     const page = await this.#fetchFromPeers(applied)
     return page?.kind === 'events' ? { ...own, events: [...page.events] } : own
   }

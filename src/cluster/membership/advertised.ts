@@ -1,7 +1,7 @@
 // The address by which other nodes reach this one.
 import { isIPv4, isIPv6 } from 'node:net'
 import type { NetworkInterfaceInfo } from 'node:os'
-import { type Address, isEverywhere } from '../../base/net/address.ts'
+import { type Address, isWildcardHost } from '../../base/net/address.ts'
 
 export interface Advertised {
   readonly address: Address
@@ -27,7 +27,7 @@ export function advertisedAddress(
 ): Advertised {
   if (advertise) return { address: advertise, localOnly: false }
   const { host, port } = listen
-  if (!isEverywhere(host)) return { address: listen, localOnly: false }
+  if (!isWildcardHost(host)) return { address: listen, localOnly: false }
   const outward = Object.entries(interfaces).flatMap(([name, addresses = []]) =>
     addresses.filter(({ internal }) => !internal).map((found) => ({ ...found, name })),
   )

@@ -6,7 +6,7 @@ import type { ActiveRegistration, Announcement, HeartbeatResult, OwnRegistry } f
 export interface AnnouncerDeps {
   readonly registry: Pick<OwnRegistry, 'announce'>
   readonly registration: () => ActiveRegistration | undefined
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -36,7 +36,7 @@ export class Announcer {
   /** Never rejects. A write that fails is repeated after each heartbeat. */
   async announce(announcement: Announcement): Promise<void> {
     this.#wanted = announcement
-    if (!this.#deps.isAway()) await waitAtMost(this.#deps.clock, waitMs, this.#writeInTurn())
+    if (!this.#deps.isUnreachable()) await waitAtMost(this.#deps.clock, waitMs, this.#writeInTurn())
   }
 
   onHeartbeat({ state, instance }: Pick<HeartbeatResult, 'state' | 'instance'>): void {

@@ -16,7 +16,7 @@ export interface DepartureDeps {
   readonly sponsorships: Pick<Sponsorships, 'unregistered'>
   readonly log: { head(): Promise<Stamp> }
   readonly registry: Pick<Registry, 'requireWritable'>
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -50,11 +50,11 @@ export async function wouldPause({
   receipts,
   log,
   registry,
-  isAway,
+  isUnreachable,
   clock,
 }: Omit<DepartureDeps, 'sponsorships'>): Promise<boolean> {
   if (!receipts?.hasLease) return false
-  if (isAway()) return true
+  if (isUnreachable()) return true
   const probe = withTimeout(clock, probeLimitMs, log.head(), () => new Error('no response'))
   return probe
     .then(() => registry.requireWritable())

@@ -2,7 +2,7 @@
 
 import { type RawBuilder, sql } from 'kysely'
 import { onBehalfOfCaller } from '../../base/actor.ts'
-import { isSealed, openLiveRow } from '../../base/sealed-row.ts'
+import { decryptLiveRow, isSealed } from '../../base/sealed-row.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreError } from '../../datastore/postgres/errors.ts'
@@ -198,7 +198,7 @@ export class PostgresRegistry implements Registry {
   /** Returns null for a damaged secret, since a sealed text must not become the key of the cluster. */
   #open(stored: Credentials | null | undefined): Credentials | null {
     if (!stored) return null
-    const { secret } = openLiveRow(this.#database.keyring, 'cluster', { ...stored })
+    const { secret } = decryptLiveRow(this.#database.keyring, 'cluster', { ...stored })
     return isSealed(secret) ? null : { id: stored.id, secret: secret as string }
   }
 }

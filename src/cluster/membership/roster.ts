@@ -10,7 +10,7 @@ import type { RegisteredNode } from './registry.ts'
 
 export interface RosterDeps {
   readonly rows: () => Promise<readonly RegisteredNode[]>
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   readonly self: () => string
   /** Returns all members, including this node. */
   readonly members: () => readonly Member[]
@@ -90,7 +90,7 @@ export class Roster {
 
   /** Reads the registry, unless the datastore is away or slow. Never throws. */
   async refresh(limitMs: number): Promise<void> {
-    if (this.#deps.isAway()) return
+    if (this.#deps.isUnreachable()) return
     const ignore = () => {}
     const reading = this.read().then(ignore, ignore)
     await waitAtMost(this.#deps.clock, Math.min(limitMs, refreshLimitMs), reading)

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
-import { SilentAddresses } from '../../base/net/silent-addresses.ts'
+import { UnresponsiveAddresses } from '../../base/net/unresponsive-addresses.ts'
 import { NothingListens, PeerUnreachable, PeerUntrusted } from '../errors.ts'
 import { HandshakePort } from './handshake-port.ts'
 import { type ClusterKey, type ClusterKeys, parseKeys } from './keys.ts'
@@ -41,7 +41,7 @@ class TlsStreamLayer implements StreamLayer {
   readonly #options: TlsStreamLayerOptions
   readonly #pending: PendingHandshakes
   readonly #port: HandshakePort
-  readonly #silent: SilentAddresses
+  readonly #silent: UnresponsiveAddresses
   readonly #dialContext = createDialContext()
   /** The id of the key with which each stream was opened. */
   readonly #keyIds = new WeakMap<Duplex, string>()
@@ -51,7 +51,7 @@ class TlsStreamLayer implements StreamLayer {
 
   constructor(options: TlsStreamLayerOptions) {
     this.#options = options
-    this.#silent = new SilentAddresses(options.clock)
+    this.#silent = new UnresponsiveAddresses(options.clock)
     this.#pending = new PendingHandshakes(options.clock, (reason, from) =>
       this.#handlers?.onRefused(reason, from),
     )

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Kysely, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
-import { findSealed, openRow, whyUnopened } from '../../base/sealed-row.ts'
+import { decryptRow, findSealed, whyUndecryptable } from '../../base/sealed-row.ts'
 import type { Sealing } from '../postgres/sealing.ts'
 import type { Tables } from '../postgres/tables.ts'
 import { ActivationRefused } from './errors.ts'
@@ -62,7 +62,7 @@ export async function* rewriteTable(
   for (const trigger of triggers.filter((one) => one.startsWith('log_')))
     await sql`alter table ${name} enable always trigger ${sql.id(trigger)}`.execute(trx)
   const key = keyring.find(sealing.activation.key_id ?? undefined)
-  if (key) await refuseOtherKeys(trx, table, key.start)
+  if (key) await refuseOtherKeys(trx, table, key.prefix)
   // The statistics of the planner quote values, which would stay in clear or under the former key.
   await sql`analyze ${name} (${sql.join(Object.keys(table.kinds).map((column) => sql.id(column)))})`.execute(
     trx,
@@ -100,9 +100,9 @@ function reseal({ name, kinds }: SealedTable, row: StoredRow, keyring: Keyring, 
         ? 'run "troop cluster rotate-key", or restart a node'
         : "change the entity's value, or delete the entity",
     )
-  const opened = openRow(keyring, name, row.values)
+  const opened = decryptRow(keyring, name, row.values)
   const unopened = findSealed(opened)
-  if (unopened) throw refusal(unopened.column, whyUnopened(keyring, unopened))
+  if (unopened) throw refusal(unopened.column, whyUndecryptable(keyring, unopened))
   const sealed = sealing.sealFilter(name, opened)
   // A value that does not grow has fitted before.
   const isTooLong = (column: string) =>

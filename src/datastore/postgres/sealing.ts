@@ -3,7 +3,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Json, Row } from '../../base/json.ts'
 import { Keyring, type SealingKey } from '../../base/keyring.ts'
-import { findSealed, openLiveRow, sealValue } from '../../base/sealed-row.ts'
+import { decryptLiveRow, findSealed, sealValue } from '../../base/sealed-row.ts'
 import { DatastoreUnusable, SealedInput } from './errors.ts'
 
 /** Rows are found by a `key`, which a trigger therefore keeps sealed. This is a stored format. */
@@ -76,7 +76,7 @@ export class Sealing {
   }
 
   open(table: string, row: Row): Row {
-    return openLiveRow(this.#keyring, table, row)
+    return decryptLiveRow(this.#keyring, table, row)
   }
 
   openAll(table: string, rows: readonly Row[]): readonly Row[] {

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import { type Dial, SilentAddresses } from '../../base/net/silent-addresses.ts'
+import { type Dial, UnresponsiveAddresses } from '../../base/net/unresponsive-addresses.ts'
 import type { ConnectionTarget } from './connection-target.ts'
 import type { Candidate } from './destination.ts'
 import { LoginRefused, WrongRole } from './errors.ts'
@@ -33,7 +33,7 @@ export class ServerFinder {
   readonly #options: ServerFinderOptions
   /** To the current server. */
   readonly #sockets = new Set<Socket>()
-  readonly #silent = new SilentAddresses(systemClock)
+  readonly #silent = new UnresponsiveAddresses(systemClock)
   readonly #stopping = new AbortController()
   #route: ConnectionTarget | undefined
   #search: Promise<ConnectionTarget> | undefined

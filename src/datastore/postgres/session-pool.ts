@@ -8,7 +8,7 @@
 //   - Writes hold all open sessions only if there is just one. So other statements go on while writes wait
 //     for a lock.
 import { systemClock, type Timer } from '../../base/clock.ts'
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 import { isServerFull } from './failure.ts'
 import type { PostgresSession } from './session.ts'
 
@@ -234,7 +234,7 @@ export class SessionPool {
   #growLater({ patienceMs }: Thrift): Timer {
     const timer = systemClock.after(patienceMs, async () => {
       // If this process was the slow one, the answer is in the socket already.
-      await nextTurn()
+      await yieldToEventLoop()
       if (this.#patience !== timer) return
       this.#patience = undefined
       this.#openUpTo(2 * (this.size - this.#opening.size))

@@ -2,7 +2,7 @@
 
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
-import { openLiveRow, openRow } from '../../base/sealed-row.ts'
+import { decryptLiveRow, decryptRow } from '../../base/sealed-row.ts'
 import { type Table, wholeFilter } from '../../model/tables/define.ts'
 import type { Database } from '../postgres/database.ts'
 import { hasValues } from './postgres-reader.ts'
@@ -58,7 +58,7 @@ export async function readSuspects(
   return new Map(
     [...byTable].map(([name, found]) => [
       name,
-      found.map(({ image }) => openLiveRow(database.keyring, name, image)),
+      found.map(({ image }) => decryptLiveRow(database.keyring, name, image)),
     ]),
   )
 }
@@ -72,7 +72,7 @@ export async function readSuspect(database: Database, table: string, id: string)
     image: Row
   }>`select to_jsonb(entity) as image from ${sql.table(table)} entity where id = ${id}`
   const [found] = (await query.execute(database.primary)).rows
-  return found && openRow(database.keyring, table, found.image)
+  return found && decryptRow(database.keyring, table, found.image)
 }
 
 function conditionOf({ columns, texts, otherNameThan: names }: Suspects): RawBuilder<unknown> {

@@ -2,10 +2,10 @@
 // take it five times as long, and this thread twice as long.
 
 import { type RawBuilder, sql } from 'kysely'
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 import type { Json } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
-import { noteIfSealed, openValue } from '../../base/sealed-row.ts'
+import { decryptValue, recordIfSealed } from '../../base/sealed-row.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import { type Table, wholeFilter } from '../../model/tables/define.ts'
 import type { ReadBatch } from '../postgres/database.ts'
@@ -59,10 +59,10 @@ export async function scanStamped(
       if (cursor.needsRows) await fetchAhead(read, cursors)
       const rows = cursor.next()
       if (rows.length === 0) continue
-      for (const row of rows) noteIfSealed(keyring, cursor.entity.name, row)
+      for (const row of rows) recordIfSealed(keyring, cursor.entity.name, row)
       await take(cursor.entity, rows)
       count += rows.length
-      await nextTurn()
+      await yieldToEventLoop()
     }
   }
   return { value: count, stamp }
@@ -178,7 +178,7 @@ class TextColumn {
   readonly #values = new Map<string, Json>()
 
   constructor({ name: table }: Table, { name, type }: Column, keyring: Keyring) {
-    this.#open = (value) => (keyring.isEmpty ? value : openValue(keyring, { table, column: name }, value))
+    this.#open = (value) => (keyring.isEmpty ? value : decryptValue(keyring, { table, column: name }, value))
     this.#name = name
     this.#isJson = type !== 'text'
   }

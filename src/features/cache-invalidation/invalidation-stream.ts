@@ -2,7 +2,7 @@
 //
 // All receivers share one bounded log. A receiver that falls behind its start gets a message with a gap.
 import type { Clock, Timer } from '../../base/clock.ts'
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 
 export interface Batch {
   /** The number of invalidations in the stream before these. */
@@ -88,7 +88,7 @@ export class InvalidationStream {
   append(hashes: readonly number[], limitMs = limitMsMax): Promise<boolean> {
     this.#log.push(...hashes)
     this.#nextLimitMs = Math.min(this.#nextLimitMs, limitMs)
-    this.#nextBatch ??= nextTurn().then(() => this.#sendBatch())
+    this.#nextBatch ??= yieldToEventLoop().then(() => this.#sendBatch())
     return this.#nextBatch
   }
 

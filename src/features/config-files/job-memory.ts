@@ -59,7 +59,7 @@ export class JobMemory {
   /** The previous process of this kind must have exited. */
   watch(kind: JobKind, child: ChildProcess): WatchedJob {
     const { ledger } = this.#memory
-    const job = { wasEnded: false, end: () => void ledger.endJob(kind) }
+    const job = { wasEnded: false, end: () => void ledger.killJob(kind) }
     // A process that could not be started has no id, and does not exit.
     if (child.pid === undefined) return job
     ledger.addJob(kind, child.pid)

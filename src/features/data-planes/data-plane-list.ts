@@ -11,7 +11,7 @@ import type { DataPlaneSource, ListedDataPlane } from './routes.ts'
 export interface DataPlaneListDeps {
   readonly database: Pick<Database, 'primary'>
   readonly cluster: Pick<Cluster, 'members' | 'query'>
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   readonly clock: Clock
 }
 

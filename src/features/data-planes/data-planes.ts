@@ -29,8 +29,9 @@ export const dataPlanes = defineFeature(createDataPlanes, [
 ])
 
 function createDataPlanes({ datastore: { database, links }, agent, services: { clock } }: FeatureNode) {
-  const isAway = () => agent.isAway()
-  const list = database && links && new DataPlaneList({ database, cluster: agent.cluster, isAway, clock })
+  const isUnreachable = () => agent.isUnreachable()
+  const list =
+    database && links && new DataPlaneList({ database, cluster: agent.cluster, isUnreachable, clock })
   return { list, routes: () => clusteringRoutes(list) }
 }
 

@@ -27,7 +27,7 @@ const stepShare = 0.45
 
 interface AskingNode {
   readonly cluster: Pick<Cluster, 'ask' | 'head' | 'headPosition'>
-  isAway(): boolean
+  isUnreachable(): boolean
 }
 
 export async function endEverywhere(
@@ -54,7 +54,7 @@ export async function endEverywhere(
  */
 async function newestPosition(node: AskingNode, clock: Clock, limitMs: number): Promise<Position> {
   const readHead = () => withTimeout(clock, limitMs, node.cluster.head(), () => new Error('no head in time'))
-  const head = node.isAway() ? undefined : await readHead().catch(() => undefined)
+  const head = node.isUnreachable() ? undefined : await readHead().catch(() => undefined)
   return head?.position ?? node.cluster.headPosition
 }
 

@@ -4,8 +4,8 @@ import type { LogView } from '../../admin/server/log-view.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
-import { findSealed, type SealedValue, whyUnopened } from '../../base/sealed-row.ts'
-import type { UnopenedRow } from '../../base/unopened-rows.ts'
+import { findSealed, type SealedValue, whyUndecryptable } from '../../base/sealed-row.ts'
+import type { UndecryptableRow } from '../../base/undecryptable-rows.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import { secretColumns } from '../../model/secrets/unusable-secrets.ts'
 import { gatewayTables } from '../../model/stored.ts'
@@ -20,7 +20,7 @@ export interface KeyringProblemsDeps {
   /** Returns a row as the primary has it now, opened as far as possible. */
   readonly read: (table: string, id: string) => Promise<Row | undefined>
   /** While the datastore is away, the node may not know its active key. */
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   /** Returns the plugins for APIs, among which are the custom ones. */
   readonly plugins: () => readonly Plugin[]
   readonly onNewProblem: () => void
@@ -83,13 +83,13 @@ export class KeyringProblems {
     const [first] = ids
     if (active && !ids.includes(active.id))
       return `the active key ${active.id} is missing; this node still has it in memory, but cannot restart without it`
-    if (active?.id === first || this.#deps.isAway()) return undefined
+    if (active?.id === first || this.#deps.isUnreachable()) return undefined
     return active
       ? `the key ${active.id} is active, but a new database would use ${first}; put the newest key first, and activate it if it is not already active`
       : `no key is active, so secrets are stored in plaintext; run "troop keyring activate ${first}", or remove the keys`
   }
 
-  #rowProblem({ table, row }: UnopenedRow): RowProblem {
+  #rowProblem({ table, row }: UndecryptableRow): RowProblem {
     const sealed = findSealed(row) as SealedValue
     const remedy =
       table === 'cluster'
@@ -101,7 +101,7 @@ export class KeyringProblems {
       name: typeof row.name === 'string' ? row.name : null,
       field: sealed.column,
       closes: this.#closes(table, row),
-      reason: `it ${whyUnopened(this.#deps.keyring, sealed)}; ${remedy}`,
+      reason: `it ${whyUndecryptable(this.#deps.keyring, sealed)}; ${remedy}`,
     }
   }
 

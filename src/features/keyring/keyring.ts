@@ -36,7 +36,7 @@ function createKeyring({ setup, services, life, agent, datastore, features }: Fe
     keyring: keys,
     log: agent.events,
     read: datastore.suspects.readOne,
-    isAway: () => agent.isAway(),
+    isUnreachable: () => agent.isUnreachable(),
     plugins,
     onNewProblem: () => features.partOf(problems).monitor.logOthers(),
     clock: services.clock,

@@ -3,7 +3,7 @@
 // reaches.
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
-import { describeEnd } from '../../base/net/certificate.ts'
+import { describeExpiry } from '../../base/net/certificate.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { Entity } from '../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../model/secrets/placeholder-secrets.ts'
@@ -82,7 +82,7 @@ export class Forecast {
     return (this.#checks.get(entity.name)?.find(row, this.#vaults, []) ?? []).flatMap((finding) => {
       const reason =
         'validity' in finding
-          ? describeEnd(finding.validity, this.#options.clock.now())
+          ? describeExpiry(finding.validity, this.#options.clock.now())
           : `${finding.reason}${finding.closes ? '; its requests will be rejected' : ''}`
       return reason === undefined ? [] : { field: finding.field, reason }
     })

@@ -8,7 +8,7 @@ import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Random } from '../../base/random.ts'
-import { refuseSealed } from '../../base/sealed-row.ts'
+import { rejectIfSealed } from '../../base/sealed-row.ts'
 import { opened, requireOpened } from '../../catalog/opened-rows.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { StoreTransaction } from '../../datastore/rows/store.ts'
@@ -163,8 +163,8 @@ export class PluginJobs {
   #toolsOf(plugin: Plugin, job: RunningJob): JobTools & Pick<NodeHost, 'lookup'> {
     const { agent, random, authorities, outgoingProxy, lookup } = this.#deps
     const { row, stopping, vaults } = job
-    refuseSealed(gatewayTables.plugins.name, row)
-    refuseSealed(gatewayTables.vaults.name, vaults.findSealed(row.config as Row) ?? {})
+    rejectIfSealed(gatewayTables.plugins.name, row)
+    rejectIfSealed(gatewayTables.vaults.name, vaults.findSealed(row.config as Row) ?? {})
     return {
       plugin: row,
       config: fillConfig(plugin, completeConfig(plugin, row.config as Row), row, vaults),

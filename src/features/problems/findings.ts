@@ -1,6 +1,6 @@
 // The findings about all rows, as problems at a given time.
 
-import { describeEnd } from '../../base/net/certificate.ts'
+import { describeExpiry } from '../../base/net/certificate.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import type { Finding } from './row-checks.ts'
 
@@ -44,7 +44,7 @@ export class Findings {
 export function problemsOf(subject: Subject, findings: readonly Finding[], nowMs: number): RowProblem[] {
   return findings.flatMap((finding) => {
     if (!('validity' in finding)) return { ...subject, ...finding }
-    const reason = describeEnd(finding.validity, nowMs)
+    const reason = describeExpiry(finding.validity, nowMs)
     if (reason === undefined) return []
     const hasExpired = finding.validity.toMs <= nowMs
     return { ...subject, field: finding.field, closes: false, ...(hasExpired && { critical: true }), reason }

@@ -100,7 +100,7 @@ function createProblems(node: FeatureNode) {
     async start() {
       const firstRead = life.resources.use('expected configuration', expected).start()
       const droppedRead = life.resources.use('dropped data planes', dropped).start()
-      if (!agent.isAway()) await Promise.all([expected.lack && firstRead, droppedRead])
+      if (!agent.isUnreachable()) await Promise.all([expected.lack && firstRead, droppedRead])
       for (const { reason } of [...expected.problems, ...dropped.problems])
         options.report(`Warning: ${reason}`)
       if (datastore.database) life.resources.use('idle plugins', idlePlugins).start()

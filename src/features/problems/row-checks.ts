@@ -1,7 +1,7 @@
 // What can be wrong with stored rows, table by table. Each check asks the code that runs the row in a worker.
 
 import type { Json, Row } from '../../base/json.ts'
-import { type Validity, validityOf, whyTlsRefuses } from '../../base/net/certificate.ts'
+import { tlsRejectionReason, type Validity, validityOf } from '../../base/net/certificate.ts'
 import { isPlaceholder, placeholderStarts } from '../../base/placeholder.ts'
 import { isSealed } from '../../base/sealed-row.ts'
 import { pairKey, pathInVault } from '../../base/vault-files.ts'
@@ -177,7 +177,7 @@ function checkCertificate(row: Row, vaults: Vaults): Finding[] {
 function checkPair(row: Row, fields: (typeof pairFields)[number], vaults: Vaults): Finding[] {
   const pair = vaults.readPair(row, fields)
   if (!pair) return []
-  const kept = vaults.files?.formerPairs?.has(pairKey(pair)) ? '; the previous pair stays in use' : ''
+  const kept = vaults.files?.previousPairs?.has(pairKey(pair)) ? '; the previous pair stays in use' : ''
   if (!isKeyPair(pair))
     return [
       { field: fields[1], closes: false, critical: true, reason: `it does not match the certificate${kept}` },
@@ -188,7 +188,7 @@ function checkPair(row: Row, fields: (typeof pairFields)[number], vaults: Vaults
           field: fields[0],
           closes: false,
           critical: true,
-          reason: `TLS rejects it (${whyTlsRefuses(pair[0])})${kept}`,
+          reason: `TLS rejects it (${tlsRejectionReason(pair[0])})${kept}`,
         },
       ]
     : []

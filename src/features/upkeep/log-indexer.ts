@@ -10,7 +10,7 @@ import { buildLogIndexes } from '../../datastore/postgres/log-indexes.ts'
 export interface LogIndexerDeps {
   readonly database: Database
   /** A restore that is under way creates its indexes itself. */
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -24,7 +24,7 @@ const failurePauseMs = 10 * 60_000
 
 export function logIndexer(deps: LogIndexerDeps): Loop {
   const round = async (signal: AbortSignal) => {
-    const hasFailed = !deps.isAway() && !(await build(deps, signal))
+    const hasFailed = !deps.isUnreachable() && !(await build(deps, signal))
     return hasFailed ? failurePauseMs : intervalMs
   }
   return every(deps.clock, round, () => firstDelayMs)

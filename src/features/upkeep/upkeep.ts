@@ -31,7 +31,7 @@ function createUpkeep({ setup, services, life, agent, datastore: { database } }:
   const { clock, logger } = services
   const historyReach = new LastKnown({
     read: async () => database && new ChangeLog(database, retentionOf(setup.config)).reach(),
-    isAway: () => life.state !== 'serving' || agent.isAway(),
+    isUnreachable: () => life.state !== 'serving' || agent.isUnreachable(),
     waitMs: reachWaitMs,
     clock,
   })
@@ -46,8 +46,8 @@ function createUpkeep({ setup, services, life, agent, datastore: { database } }:
       const entities = () => entitiesOf(setup.plugins)
       const sweeper = new Sweeper({ ...services, logger: logger.scope('node'), database, entities })
       life.resources.use('sweeper', sweeper.loop).start()
-      const isAway = () => agent.isAway()
-      const indexer = logIndexer({ database, isAway, clock, logger: logger.scope('event-log') })
+      const isUnreachable = () => agent.isUnreachable()
+      const indexer = logIndexer({ database, isUnreachable, clock, logger: logger.scope('event-log') })
       life.resources.use('log indexer', indexer).start()
     },
   }

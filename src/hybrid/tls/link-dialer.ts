@@ -11,7 +11,7 @@ import {
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
-import { SilentAddresses } from '../../base/net/silent-addresses.ts'
+import { UnresponsiveAddresses } from '../../base/net/unresponsive-addresses.ts'
 import type { StreamLayer } from '../../cluster/transport/mesh-transport.ts'
 import type { OutgoingProxy } from '../../plugins/kit/http/outgoing-proxy.ts'
 import { LinkFailed } from '../errors.ts'
@@ -40,13 +40,13 @@ const certificateHint = 'see docs/reference/hybrid.md#certificates'
 export class LinkDialer implements Pick<StreamLayer, 'connect'> {
   readonly #options: LinkDialerOptions
   readonly #open = new OpenSockets()
-  readonly #silent: SilentAddresses
+  readonly #silent: UnresponsiveAddresses
   #trust: Trust
   #context: SecureContext
 
   constructor(options: LinkDialerOptions) {
     this.#options = options
-    this.#silent = new SilentAddresses(options.clock)
+    this.#silent = new UnresponsiveAddresses(options.clock)
     this.#trust = options.trust
     this.#context = createSecureContext(options.trust.context)
   }

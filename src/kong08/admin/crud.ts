@@ -18,7 +18,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
-import { refuseSealed } from '../../base/sealed-row.ts'
+import { rejectIfSealed } from '../../base/sealed-row.ts'
 import { isStorable } from '../../base/text.ts'
 import type {
   Filter,
@@ -197,7 +197,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       const { entity, scope } = collection
       const revise = (current: Row) => {
         checkIfMatch(ctx, toReply(entity, current))
-        refuseSealed(entity.name, current, given.input)
+        rejectIfSealed(entity.name, current, given.input)
         return check(collection, given, { mode: 'patch', current })
       }
       const found = { ...where, ...scope }

@@ -4,7 +4,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Json, JsonObject, Row } from '../../base/json.ts'
-import { refuseSealed } from '../../base/sealed-row.ts'
+import { rejectIfSealed } from '../../base/sealed-row.ts'
 import type { Store } from '../../datastore/rows/store.ts'
 import { messageParts } from '../../model/errors.ts'
 import type { GatewayModel } from '../../model/model.ts'
@@ -54,7 +54,7 @@ async function readTables({ store, model, plugins }: ConversionOptions): Promise
   }))
   const stored = new Map<string, Row[]>(entities.map(({ name }) => [name, []]))
   await store.scan(entities, ({ name }, rows) => stored.get(name)?.push(...rows))
-  for (const [table, rows] of stored) for (const row of rows) refuseSealed(table, row)
+  for (const [table, rows] of stored) for (const row of rows) rejectIfSealed(table, row)
   for (const rows of stored.values()) rows.sort((a, b) => (String(a.id) < String(b.id) ? -1 : 1))
   return stored
 }

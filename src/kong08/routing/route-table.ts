@@ -2,7 +2,7 @@
 // each segment of the path, however many APIs there are.
 
 import type { Row } from '../../base/json.ts'
-import { comparedName } from '../../base/net/host-name.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
 import { addRow, byAge, removeRow, SegmentTrie } from './segment-trie.ts'
 
 export class RouteTable {
@@ -37,7 +37,7 @@ export class RouteTable {
     this.#unindex(current)
   }
 
-  /** @param host  as `comparedName` returns it */
+  /** @param host  as `normalizeHostName` returns it */
   exact(host: string): Row | undefined {
     return this.#hosts.get(host)?.[0]
   }
@@ -98,7 +98,7 @@ function keysOf(row: Row): { host: Host | undefined; path: readonly string[] | u
 }
 
 function hostKey(requestHost: string): Host {
-  const name = comparedName(requestHost)
+  const name = normalizeHostName(requestHost)
   if (name.startsWith('*.')) return { kind: 'suffix', labels: name.slice(2).split('.').reverse() }
   if (name.endsWith('.*')) return { kind: 'prefix', labels: name.slice(0, -2).split('.') }
   return { kind: 'exact', name }

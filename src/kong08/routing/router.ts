@@ -2,7 +2,7 @@
 // projection of the table `apis`, patched row by row.
 
 import type { Row } from '../../base/json.ts'
-import { comparedName } from '../../base/net/host-name.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { Projection, ProjectionBuilder } from '../../catalog/catalog.ts'
 import { headerFlags } from '../../proxy/http/field-names.ts'
 import type { Headers } from '../../proxy/http/headers.ts'
@@ -77,7 +77,7 @@ export class Router implements Projection {
   }
 
   #matchHost(host: string): FoundApi | undefined {
-    const name = comparedName(host)
+    const name = normalizeHostName(host)
     const exact = this.#table.exact(name)
     if (exact) return { api: exact, by: 'host', host }
     const wild = this.#table.wildcard(name)

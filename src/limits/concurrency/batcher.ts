@@ -1,5 +1,5 @@
 // Collects the items of one turn of the event loop, so that they cost one message between threads.
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 
 export function batcher<Item>(send: (items: readonly Item[]) => void): (item: Item) => void {
   let items: Item[] = []
@@ -9,6 +9,6 @@ export function batcher<Item>(send: (items: readonly Item[]) => void): (item: It
     send(batch)
   }
   return (item) => {
-    if (items.push(item) === 1) void nextTurn().then(flush)
+    if (items.push(item) === 1) void yieldToEventLoop().then(flush)
   }
 }

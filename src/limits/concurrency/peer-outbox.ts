@@ -1,6 +1,6 @@
 // Sends the messages for one node in order: in batches, one call at a time.
 import type { Clock } from '../../base/clock.ts'
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 import type { PermitMessage } from './message.ts'
 
 export interface PeerOutboxDeps {
@@ -66,7 +66,7 @@ export class PeerOutbox {
 
   async #sendAll(): Promise<void> {
     this.#isSending = true
-    await nextTurn()
+    await yieldToEventLoop()
     while (!this.#isClosed) {
       await this.#call(this.#takeBatch())
       if (this.#messages.size === 0) break

@@ -22,7 +22,7 @@ export type CountAll = (requests: readonly CountRequest[]) => Promise<readonly C
 export interface CounterQueueOptions {
   readonly countAll: CountAll
   /** True while Postgres counts as unreachable. Then no query is sent. */
-  readonly isAway: () => boolean
+  readonly isUnreachable: () => boolean
   readonly clock: Clock
 }
 
@@ -45,7 +45,7 @@ export class CounterQueue {
     requests: readonly CountRequest[],
     onLate?: (error: Error) => void,
   ): Promise<readonly CountResult[]> {
-    if (this.#options.isAway()) throw new DatastoreAway(undefined, 'the database is not responding')
+    if (this.#options.isUnreachable()) throw new DatastoreAway(undefined, 'the database is not responding')
     if (this.#isLate) throw timeoutError()
     const { promise, resolve, reject } = Promise.withResolvers<readonly CountResult[]>()
     this.#queue.push({ requests, resolve, reject, onLate })

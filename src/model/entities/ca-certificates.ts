@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { whyTlsRefuses } from '../../base/net/certificate.ts'
+import { tlsRejectionReason } from '../../base/net/certificate.ts'
 import { certificate } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
 import { described, identity, required, text } from '../fields.ts'
@@ -40,7 +40,7 @@ function validateAuthority(pem: string, nowMs: number): Fault | undefined {
 
 function warnOfRefusal(pem: string, nowMs: number): string | undefined {
   const hasExpired = new X509Certificate(pem).validToDate.getTime() < nowMs
-  const reason = hasExpired ? 'it has expired' : whyTlsRefuses(pem)
+  const reason = hasExpired ? 'it has expired' : tlsRejectionReason(pem)
   return reason && `TLS rejects this CA (${reason}), so no certificate signed by it is trusted`
 }
 

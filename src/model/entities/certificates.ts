@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { Json, Row } from '../../base/json.ts'
-import { whyTlsRefuses } from '../../base/net/certificate.ts'
+import { tlsRejectionReason } from '../../base/net/certificate.ts'
 import type { PemPair } from '../../base/vault-files.ts'
 import { certificate, isVaultReference, privateKey } from '../checks/formats.ts'
 import { Fault } from '../fault.ts'
@@ -73,7 +73,7 @@ export function isKeyPair([cert, key]: PemPair): boolean {
 }
 
 function warnOfRefusal(pem: string): string | undefined {
-  const reason = whyTlsRefuses(pem)
+  const reason = tlsRejectionReason(pem)
   return reason && `TLS rejects this certificate (${reason}), so every connection that uses it fails`
 }
 

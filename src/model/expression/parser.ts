@@ -5,7 +5,7 @@
 //   choice      = term { "||" term }
 //   term        = [ "!" ] "(" expression ")" | left operator literal
 //   left        = field | ( "lower" | "any" ) "(" left ")"
-import { comparedName } from '../../base/net/host-name.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { Comparison, Expression, Junction, Operator, Test } from './expression.ts'
 import { readLiteral } from './literal.ts'
 import { Scanner } from './scanner.ts'
@@ -111,5 +111,5 @@ function nameRegex(regex: string): string {
  * same form.
  */
 function nameOperand(operator: Operator, text: string): string {
-  return operator === '^=' || operator === 'contains' ? text.toLowerCase() : comparedName(text)
+  return operator === '^=' || operator === 'contains' ? text.toLowerCase() : normalizeHostName(text)
 }

@@ -1,7 +1,7 @@
 // Estimates whether two routes compete for requests. Patterns, wildcards and expressions are taken to match
 // everything.
 
-import { comparedName } from '../../base/net/host-name.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { RouteRow } from '../entity-rows.ts'
 
 /** A route that has one of these can win over a route with a longer path. */
@@ -51,7 +51,7 @@ function isWeb(protocol: string): boolean {
 }
 
 function isSameHost(one: string, other: string): boolean {
-  const nameOf = (host: string) => comparedName(host.replace(/:\d+$/, ''))
+  const nameOf = (host: string) => normalizeHostName(host.replace(/:\d+$/, ''))
   return one.includes('*') || other.includes('*') || nameOf(one) === nameOf(other)
 }
 

@@ -1,6 +1,6 @@
 // Splits routes into pairs of one host and one path, and finds the pairs that a request can match together.
 // An index spares the comparison of each route with all others.
-import { comparedName } from '../../base/net/host-name.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { RouteRow } from '../entity-rows.ts'
 import { type Expression, termsOf } from '../expression/expression.ts'
 import { parseExpression } from '../expression/parser.ts'
@@ -43,7 +43,7 @@ export function reachesOf(route: RouteRow): Reach[] {
 }
 
 function nameOfHost(host: string): string {
-  return comparedName(host.replace(/:\d+$/, ''))
+  return normalizeHostName(host.replace(/:\d+$/, ''))
 }
 
 /** Only plain comparisons of the host and the path narrow the reach of an expression. */

@@ -6,8 +6,8 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import { isObject } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import { whyTlsRefuses } from '../../base/net/certificate.ts'
-import { type FolderReading, type PathFault, readVaultFolder } from '../../base/os/vault-folder.ts'
+import { tlsRejectionReason } from '../../base/net/certificate.ts'
+import { type FolderReading, type PathError, readVaultFolder } from '../../base/os/vault-folder.ts'
 import { type PemPair, pairKey, pathBelow, type VaultFiles } from '../../base/vault-files.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { isKeyPair, pairFields } from '../../model/entities/certificates.ts'
@@ -56,9 +56,9 @@ export class VaultWatcher {
   get problems(): RowProblem[] {
     const { folder, texts } = this.#files
     return [...(this.#reading?.faults ?? [])].flatMap(([path, fault]) => {
-      const isKept = fault.keepsFormer && texts.keys().some((file) => pathBelow(path, file) !== undefined)
+      const isKept = fault.keepsPrevious && texts.keys().some((file) => pathBelow(path, file) !== undefined)
       // Perhaps nothing refers to the file. An entity that does has a problem of its own, with this reason.
-      if (fault.keepsFormer && !isKept && path !== '') return []
+      if (fault.keepsPrevious && !isKept && path !== '') return []
       const reason = `${join(folder, path)} ${fault.reason}${isKept ? '; its previous content stays in use' : ''}`
       return { entity: 'settings', id: 'vault_fs_prefix', name: null, field: null, closes: false, reason }
     })
@@ -96,7 +96,7 @@ export class VaultWatcher {
     const keys = this.#options.keyringKeys().map((key) => key.replace(/=+$/, ''))
     const withKeys = [...reading.texts].filter(([, text]) => keys.some((key) => text.includes(key)))
     const paths = withKeys.map(([path]) => path)
-    const fault = { reason: 'contains a keyring key', keepsFormer: false }
+    const fault = { reason: 'contains a keyring key', keepsPrevious: false }
     return this.#withoutRefused(withFault(reading, paths, fault))
   }
 
@@ -114,7 +114,7 @@ export class VaultWatcher {
       const refused = lackingIn(after).filter((reference) => !lackingIn(before).includes(reference))
       const paths = refused.flatMap((reference) => after.read(reference).file ?? [])
       const reason = `has a value that the ${name} plugin rejects`
-      if (paths.length > 0) usable = withFault(usable, paths, { reason, keepsFormer: true })
+      if (paths.length > 0) usable = withFault(usable, paths, { reason, keepsPrevious: true })
     }
     return usable
   }
@@ -124,7 +124,7 @@ export class VaultWatcher {
     if (this.#stopping.signal.aborted || isDeepStrictEqual(reading, this.#reading)) return
     const next = { ...reading, texts: withFormerTexts(reading, this.#files.texts) }
     const changed = differingPaths(this.#files.texts, next.texts)
-    this.#files = { ...next, formerPairs: this.#findFormerPairs(next) }
+    this.#files = { ...next, previousPairs: this.#findFormerPairs(next) }
     this.#reading = reading
     this.#options.onChange()
     if (changed.length > 0) this.#options.logger.info('files of the vault read again', { files: changed })
@@ -141,22 +141,22 @@ export class VaultWatcher {
     if (isDeepStrictEqual(first, second)) return second
     const third = await readLater()
     const restless = differingPaths(second.texts, third.texts)
-    return withFault(third, restless, { reason: 'is being written', keepsFormer: true })
+    return withFault(third, restless, { reason: 'is being written', keepsPrevious: true })
   }
 
   /** A certificate and its key are two files, which are seldom replaced at the same moment. */
   #findFormerPairs(next: VaultFiles): Map<string, PemPair> {
     const [before, after] = [this.#vaultsWith(this.#files), this.#vaultsWith(next)]
-    const formerPairs = new Map<string, PemPair>()
+    const previousPairs = new Map<string, PemPair>()
     for (const row of this.#options.catalog.rows(gatewayTables.certificates)) {
       for (const fields of pairFields) {
         const [was, is] = [before.readPair(row, fields), after.readPair(row, fields)]
-        const former = was && (this.#files.formerPairs?.get(pairKey(was)) ?? was)
+        const former = was && (this.#files.previousPairs?.get(pairKey(was)) ?? was)
         if (!is || !former || pairKey(is) === pairKey(former)) continue
-        if (!canServe(is) && canServe(former)) formerPairs.set(pairKey(is), former)
+        if (!canServe(is) && canServe(former)) previousPairs.set(pairKey(is), former)
       }
     }
-    return formerPairs
+    return previousPairs
   }
 
   #vaultsWith(files: VaultFiles): Vaults {
@@ -169,10 +169,10 @@ export class VaultWatcher {
 
 /** A chain that is cut off after its first certificate still fits the key. */
 function canServe(pair: PemPair): boolean {
-  return isKeyPair(pair) && whyTlsRefuses(pair[0]) === undefined
+  return isKeyPair(pair) && tlsRejectionReason(pair[0]) === undefined
 }
 
-function withFault(reading: FolderReading, paths: readonly string[], fault: PathFault): FolderReading {
+function withFault(reading: FolderReading, paths: readonly string[], fault: PathError): FolderReading {
   const [texts, faults] = [new Map(reading.texts), new Map(reading.faults)]
   for (const path of paths) {
     texts.delete(path)
@@ -185,7 +185,7 @@ function withFormerTexts({ texts, faults }: FolderReading, former: VaultFiles['t
   const isKept = (path: string) => {
     const segments = path.split('/')
     const above = segments.map((_, length) => segments.slice(0, length).join('/'))
-    return [path, ...above].some((one) => faults.get(one)?.keepsFormer)
+    return [path, ...above].some((one) => faults.get(one)?.keepsPrevious)
   }
   return new Map([...[...former].filter(([path]) => isKept(path)), ...texts])
 }

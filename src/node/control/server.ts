@@ -66,7 +66,7 @@ function serve(socket: Socket, options: ControlServerOptions): RpcConnection {
     clock,
     // Enough for any command, and a limit for unauthenticated clients.
     frameBytesMax: 64 << 10,
-    answerBytesMax: replyBytesMax,
+    replyBytesMax: replyBytesMax,
     handle: (method, params) => {
       if (!welcome) {
         welcome = isWelcome(method, params, token)

@@ -1,5 +1,5 @@
 // The findings of `troop check` about the certificates that the settings name.
-import { describeEnd, validityOf } from '../../base/net/certificate.ts'
+import { describeExpiry, validityOf } from '../../base/net/certificate.ts'
 import type { Config } from '../../settings/config.ts'
 import type { ConfigIssue } from '../../settings/errors.ts'
 import { certificateOwners, settingOf } from '../../settings/key-pairs.ts'
@@ -26,7 +26,7 @@ export async function certificateWarnings(config: Config, nowMs: number): Promis
   for (const owner of certificateOwners) {
     const pair = await loadNamedPair(owner, config)
     const validity = pair && validityOf(pair.certificate)
-    const reason = validity && describeEnd(validity, nowMs)
+    const reason = validity && describeExpiry(validity, nowMs)
     const property = settingOf(`${owner}_cert`, config)
     if (reason && property) warnings.push({ property, reason, remedy: 'renew it, then run troop reload' })
   }

@@ -1,7 +1,7 @@
 // Reads the certificates of links from the settings and their files.
 import type { X509Certificate } from 'node:crypto'
-import { trustedAuthorities, withoutCircles } from '../../base/net/authorities.ts'
-import { certificateOfDer, describeEnd } from '../../base/net/certificate.ts'
+import { trustedAuthorities, withoutIssuerCycles } from '../../base/net/authorities.ts'
+import { certificateOfDer, describeExpiry } from '../../base/net/certificate.ts'
 import { Trust } from '../../hybrid/tls/trust.ts'
 import type { Config } from '../../settings/config.ts'
 import type { ConfigIssue } from '../../settings/errors.ts'
@@ -70,7 +70,7 @@ export async function parseLinkSources(sources: LinkSources): Promise<LinkTrust>
     const trust = new Trust({ pair, mode: 'shared', accepted: listed, names: undefined })
     return { trust, own, authorities: [] }
   }
-  const authorities = ca ? withoutCircles(parseCertificates(ca).map(String)).flatMap(certificatesIn) : []
+  const authorities = ca ? withoutIssuerCycles(parseCertificates(ca).map(String)).flatMap(certificatesIn) : []
   const accepted = ca ? authorities : trustedAuthorities(upstreamAuthorities).flatMap(certificatesIn)
   return { trust: new Trust({ pair, mode: 'pki', accepted, names }), own, authorities }
 }
@@ -83,7 +83,7 @@ export function linkWarnings({ own, authorities }: LinkTrust, nowMs: number): Co
       fromMs: certificate.validFromDate.getTime(),
       toMs: certificate.validToDate.getTime(),
     }
-    const reason = validity && describeEnd(validity, nowMs, warningMs)
+    const reason = validity && describeExpiry(validity, nowMs, warningMs)
     return reason
       ? [{ property, reason, remedy: 'replace it, because links stop working when it expires' }]
       : []

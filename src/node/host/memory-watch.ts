@@ -58,7 +58,7 @@ export function startMemoryBudget(
     relieve() {
       const { pressure, use, thresholds } = memory
       return (
-        relief.makeRoomForJob(use.jobBytes > 0, use.usedBytes > thresholds.high, use.ownBytes) ||
+        relief.freeMemoryForJob(use.jobBytes > 0, use.usedBytes > thresholds.high, use.ownBytes) ||
         relief.relieve(pressure, use.ownBytes)
       )
     },

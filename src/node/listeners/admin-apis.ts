@@ -8,8 +8,8 @@ import { codeOf } from '../../base/errors.ts'
 import {
   type Address,
   formatAddress,
-  isEverywhere,
   isLoopback,
+  isWildcardHost,
   parseAddress,
   reachableAddress,
 } from '../../base/net/address.ts'
@@ -125,7 +125,7 @@ export function pageUrl(listeners: Readonly<Record<string, string>>, advertised:
     const address = named
       .flatMap(([, text]) => parseAddress(text) ?? [])
       .map((bound) => reachableAddress(bound, own))
-      .find(({ host }) => !isEverywhere(host) && (!isLoopback(host) || isLoopback(own)))
+      .find(({ host }) => !isWildcardHost(host) && (!isLoopback(host) || isLoopback(own)))
     if (address) return `${scheme}://${formatAddress(address)}`
   }
   return null

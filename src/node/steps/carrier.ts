@@ -30,7 +30,7 @@ export async function openCarrier(node: FeatureNode): Promise<void> {
     self: () => agent.cluster.name,
     run: node.services.random.uuid(),
     applied: () => agent.events.applied().position,
-    isAway: () => agent.isAway(),
+    isUnreachable: () => agent.isUnreachable(),
     clock,
     logger,
   })
@@ -74,7 +74,7 @@ function createCalls(node: FeatureNode, database: Database): CarrierCalls {
     countAll: (requests) => node.counters.count(requests),
     marks: () => node.features.named('targetHealth').collectMarks(),
     invalidate: (batch) => node.features.named('cacheInvalidation').invalidator.receiveFromDataPlane(batch),
-    isAway: () => agent.isAway(),
+    isUnreachable: () => agent.isUnreachable(),
     fault: () => agent.datastoreFault,
     poolSize: setup.config['postgres.pool_size'],
     clock: node.services.clock,

@@ -59,7 +59,7 @@ function linkOf({ datastore: { uplink } }: FeatureNode): Pick<NodeStatus, 'link'
 }
 
 async function findSameAddress({ agent, services }: FeatureNode): Promise<string[]> {
-  if (agent.isAway()) return []
+  if (agent.isUnreachable()) return []
   const names = agent.cluster.roster.readSharing(agent.cluster.registration.address)
   return withTimeout(services.clock, postgresLimitMs, names, () => new Error()).catch(() => [])
 }
@@ -71,6 +71,6 @@ export async function checkLogin({
   datastore: { database },
   services,
 }: FeatureNode): Promise<void> {
-  if (!database || life.state !== 'serving' || agent.isAway()) return
+  if (!database || life.state !== 'serving' || agent.isUnreachable()) return
   await waitAtMost(services.clock, postgresLimitMs, database.logins.check())
 }

@@ -28,7 +28,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
   if (count < config.workers) node.options.report('ports cannot be shared on this platform: 1 worker')
   const counters = new CounterQueue({
     countAll: datastore.countAll,
-    isAway: () => agent.isAway(),
+    isUnreachable: () => agent.isUnreachable(),
     clock: services.clock,
   })
   const writer = datastore.writerOf(agent)

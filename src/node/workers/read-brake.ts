@@ -4,7 +4,7 @@
 
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 import { continueReads, suspendReads } from '../../base/node-internals/suspended-reads.ts'
 import { type MemoryBudget, type MemoryUse, sweepMs } from '../../base/threads/memory-budget.ts'
 import { Pressure } from '../../base/threads/memory-pressure.ts'
@@ -58,7 +58,7 @@ export class ReadBrake {
       this.#suspended.delete(socket)
       continueReads(socket)
     }
-    void nextTurn().then(() => this.#release())
+    void yieldToEventLoop().then(() => this.#release())
   }
 }
 

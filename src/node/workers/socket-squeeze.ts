@@ -5,10 +5,10 @@
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import {
-  narrowBuffers,
+  limitBuffers,
+  unlimitBuffers,
   unreadBytes,
   unsentBytes,
-  widenBuffers,
 } from '../../base/node-internals/socket-buffers.ts'
 import { type MemoryBudget, sweepMs } from '../../base/threads/memory-budget.ts'
 
@@ -72,7 +72,7 @@ export class SocketSqueeze {
 
   #widen(sockets: ReadonlySet<Socket>): void {
     if (this.#scope === 'none') return
-    for (const socket of sockets) if (this.#narrowed.has(socket)) widenBuffers(socket)
+    for (const socket of sockets) if (this.#narrowed.has(socket)) unlimitBuffers(socket)
     this.#narrowed = new WeakSet()
     this.#scope = 'none'
   }
@@ -103,7 +103,7 @@ export class SocketSqueeze {
     if (socket.connecting) socket.once('connect', () => this.add(socket))
     else if (!this.#narrowed.has(socket)) {
       this.#narrowed.add(socket)
-      narrowBuffers(socket, narrowBytes)
+      limitBuffers(socket, narrowBytes)
     }
   }
 }

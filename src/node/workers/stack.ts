@@ -1,5 +1,5 @@
 // Reads the current stack of a thread from a short CPU profile.
-import { sourcePlaces } from '../../base/source-places.ts'
+import { sourceLocations } from '../../base/source-locations.ts'
 
 /** The used part of V8's format. */
 interface Profile {
@@ -26,7 +26,7 @@ export function stackOf(profile: string): readonly string[] {
     if (url === '' || url.startsWith('node:')) continue
     // The line with most samples, since `lineNumber` is where the function starts.
     const busiest = [...(node.positionTicks ?? [])].sort((a, b) => b.ticks - a.ticks)[0]
-    const place = sourcePlaces.of(fileOf(url), busiest?.line ?? lineNumber + 1)
+    const place = sourceLocations.of(fileOf(url), busiest?.line ?? lineNumber + 1)
     frames.push(`${functionName || 'anonymous'} (${place})`)
   }
   return frames

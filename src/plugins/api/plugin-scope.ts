@@ -4,7 +4,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { codeOf } from '../../base/errors.ts'
 import { packageFile } from '../../base/package-file.ts'
-import { sourcePlaces } from '../../base/source-places.ts'
+import { sourceLocations } from '../../base/source-locations.ts'
 import type { AdminRoute } from './admin.ts'
 import { type Phases, type Plugin, Refusal } from './plugin.ts'
 
@@ -126,7 +126,7 @@ export function culpritOf(error: unknown, isRejection: boolean): { readonly plug
  * and libraries.
  */
 function foldersOf(error: unknown): (string | undefined)[] {
-  const stack = error instanceof Error ? sourcePlaces.inStack(String(error.stack)) : ''
+  const stack = error instanceof Error ? sourceLocations.inStack(String(error.stack)) : ''
   return [...stack.matchAll(/^ +at (?:async )?(?:.*? \()?((?:file:)?\/.*)$/gm)].flatMap(([, file = '']) => {
     if (file.startsWith(ownRoot)) return [folderOf(file.slice(ownRoot.length))]
     if (file.startsWith(bundleRoot)) return ['dist']

@@ -1,7 +1,7 @@
 // Reads how to balance and to check from the row of an upstream (Kong 3's fields).
 
 import type { Row } from '../../base/json.ts'
-import { isSealed, unopened } from '../../base/sealed-row.ts'
+import { isSealed, undecryptableReason } from '../../base/sealed-row.ts'
 import type { UpstreamRow } from '../../model/entity-rows.ts'
 import type { Checks, ReportLimits } from './health.ts'
 import type { BalancerSettings, HashSource } from './upstream-state.ts'
@@ -74,9 +74,9 @@ export function upstreamSettings(row: Partial<UpstreamRow>, certificate: Row | n
 }
 
 function findSealedValue({ id, name, healthchecks }: Row, certificate: Row | null): string | undefined {
-  if (isSealed(healthchecks)) return `upstream ${name} (${id}): healthchecks ${unopened}`
+  if (isSealed(healthchecks)) return `upstream ${name} (${id}): healthchecks ${undecryptableReason}`
   const column = ['cert', 'key'].find((one) => isSealed(certificate?.[one]))
-  return column && `certificate ${certificate?.id}: ${column} ${unopened}`
+  return column && `certificate ${certificate?.id}: ${column} ${undecryptableReason}`
 }
 
 function sourceOf(row: Partial<UpstreamRow>, field: 'hash_on' | 'hash_fallback'): HashSource {

@@ -8,7 +8,7 @@
 //
 // So no byte ever waits for a later byte of the service.
 import type { Transform } from 'node:stream'
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 import { appendChunk } from '../../plugins/api/body-hold.ts'
 import type { Coding } from '../../plugins/api/shipped.ts'
 import { describeCompressed, withoutDigests } from '../http/content-fields.ts'
@@ -56,7 +56,7 @@ export class CompressedResponse {
     this.#compressors = compressors
     this.#plan = plan
     this.#sink = sink
-    void nextTurn().then(() => this.#guard(() => this.#startStream()))
+    void yieldToEventLoop().then(() => this.#guard(() => this.#startStream()))
   }
 
   /** Keeps `chunk`. Returns false to pause until `CompressionSink.resume`. */
@@ -146,7 +146,7 @@ export class CompressedResponse {
   /** Each flush adds bytes, so the chunks of one turn share one. */
   #scheduleBatch(): void {
     this.#state = 'compressing'
-    void nextTurn().then(() => this.#guard(() => this.#compressBatch()))
+    void yieldToEventLoop().then(() => this.#guard(() => this.#compressBatch()))
   }
 
   #compressBatch(): void {

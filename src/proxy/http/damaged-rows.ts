@@ -1,7 +1,7 @@
 // Finds values that the keyring could not decrypt. The tables in memory keep such a row, so that its requests
 // still match it and are refused.
 import type { Row } from '../../base/json.ts'
-import { isSealed, unopened } from '../../base/sealed-row.ts'
+import { isSealed, undecryptableReason } from '../../base/sealed-row.ts'
 import { RowUnusable } from './errors.ts'
 
 export function findDamaged(
@@ -10,7 +10,7 @@ export function findDamaged(
   ...columns: readonly string[]
 ): RowUnusable | undefined {
   const column = columns.find((name) => isSealed(row[name]))
-  return column === undefined ? undefined : new RowUnusable(kind, row, `${column} ${unopened}`)
+  return column === undefined ? undefined : new RowUnusable(kind, row, `${column} ${undecryptableReason}`)
 }
 
 /** Checks a client certificate. Its `cert_alt` and `key_alt` are never presented, so they do not count. */

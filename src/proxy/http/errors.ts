@@ -2,7 +2,7 @@
 // proxied traffic.
 
 import { codeOf, TroopError } from '../../base/errors.ts'
-import { ParseRejected, tooComplexText } from '../../base/parsing/parse-memory.ts'
+import { ParseRejected, tooComplexMessage } from '../../base/parsing/parse-memory.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { NamedRow, Unchecked } from '../../model/entity-rows.ts'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
@@ -282,7 +282,7 @@ export const bodyTooLarge: GatewayResponse = {
   headers: { Connection: 'close' },
 }
 
-const bodyTooComplex: GatewayResponse = { status: 413, body: { message: tooComplexText } }
+const bodyTooComplex: GatewayResponse = { status: 413, body: { message: tooComplexMessage } }
 
 /** A plugin needs a body that is too large. */
 export class BodyRefused extends Refusal {

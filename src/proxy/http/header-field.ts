@@ -1,6 +1,6 @@
 // One header line, validated when it is created. A line that was received is passed on as it is.
 
-import { detachText } from '../../base/detach-text.ts'
+import { flatStringCopy } from '../../base/flat-string-copy.ts'
 import { http } from '../../base/http/http.ts'
 import { type HeaderName, headerNameOf } from './field-names.ts'
 
@@ -48,7 +48,7 @@ export function makeNamedField(of: HeaderName, given: string): HeaderField {
   const value = typeof given === 'string' ? given : String(given)
   if (of.lastValue === value) {
     // V8 keeps a joined text as its pieces, and would go through them for each head.
-    of.lastLine ??= detachText(lineOf(of, value))
+    of.lastLine ??= flatStringCopy(lineOf(of, value))
     return new HeaderField(of, of.lastLine, value)
   }
   requireValid(of, value)

@@ -24,7 +24,12 @@ export function templatedBody(
     ? undefined
     : incoming.headers.get('content-type')
   const accept = incoming.headers.get('accept') ?? sentType
-  const page = templates.render({ message, id: headers.get('x-kong-request-id') ?? id, accept, usualType })
+  const page = templates.render({
+    message,
+    id: headers.get('x-kong-request-id') ?? id,
+    accept,
+    originalType: usualType,
+  })
   if (!page) return undefined
   headers.set('Content-Type', page.type)
   return Buffer.from(page.body)
@@ -39,7 +44,7 @@ export function templatedRefusal(
   const headers: Record<string, string> = { ...response.headers, Vary: 'Accept' }
   const { 'X-Kong-Request-Id': id, 'Content-Type': usualType } = headers
   const message = messageOf(response) ?? ''
-  const page = templates.render({ message, id, accept, usualType })
+  const page = templates.render({ message, id, accept, originalType: usualType })
   if (!page) return { ...response, headers }
   const { status } = response
   return { status, body: page.body, headers: { ...headers, 'Content-Type': page.type }, errorText: message }

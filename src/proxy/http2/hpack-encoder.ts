@@ -1,5 +1,5 @@
 // Encodes the header blocks that one connection sends (RFC 7541).
-import { detachText } from '../../base/detach-text.ts'
+import { flatStringCopy } from '../../base/flat-string-copy.ts'
 import { type HeaderField, trimBlanks } from '../http/header-field.ts'
 import { SensitiveField } from './field.ts'
 import { DynamicTable, fieldBytes, staticTable, tableBytesMax } from './header-table.ts'
@@ -113,7 +113,7 @@ export class HpackEncoder {
     block.writeInteger(isAdded ? literalToIndex : isSensitive ? literalNeverIndexed : literal, nameIndex ?? 0)
     if (nameIndex === undefined) block.writeString(name)
     block.writeString(value)
-    if (isAdded) this.#add({ name, value: detachText(value), bytes, serial: this.#added++ })
+    if (isAdded) this.#add({ name, value: flatStringCopy(value), bytes, serial: this.#added++ })
   }
 
   #findField(name: string, value: string): number | undefined {

@@ -37,7 +37,7 @@ export class HandshakeQueue {
       memory,
       clock,
       intervals: newIntervals,
-      onRoom: () => this.#startNext(),
+      onCapacity: () => this.#startNext(),
     })
     this.#clock = clock
     this.#timeoutMs = timeoutMs
@@ -52,7 +52,7 @@ export class HandshakeQueue {
       this.#pacer.remove(socket)
       this.remove(socket)
     })
-    if (isCrowded || !this.#pacer.hasRoom) this.#enqueue(socket, start)
+    if (isCrowded || !this.#pacer.hasCapacity) this.#enqueue(socket, start)
     else {
       this.#pacer.add(socket)
       start()
@@ -119,6 +119,6 @@ export class HandshakeQueue {
   }
 
   get #hasRoom(): boolean {
-    return this.#running.size < handshakesMax && this.#pacer.hasRoom
+    return this.#running.size < handshakesMax && this.#pacer.hasCapacity
   }
 }

@@ -15,7 +15,7 @@ import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { type Address, formatAddress } from '../../base/net/address.ts'
 import type { Listener } from '../../base/net/listener.ts'
-import { detachFromNodeHttp, NodeHttpLane } from '../../base/node-internals/node-http-lane.ts'
+import { detachFromNodeHttp, NodeHttpParserPath } from '../../base/node-internals/node-http-parser-path.ts'
 import { takeConnectionListeners } from '../../base/node-internals/server-listeners.ts'
 import { SharedBufferSocket } from '../../base/node-internals/shared-buffer-socket.ts'
 import { parentOf } from '../../base/node-internals/tls-socket.ts'
@@ -128,7 +128,7 @@ export class HttpInbound implements Inbound {
   /** Undefined if the fast lane is off. */
   readonly #fastLane: FastLaneDeps | undefined
   readonly #http2Connections: Http2Connections
-  readonly #nodeHttp: NodeHttpLane
+  readonly #nodeHttp: NodeHttpParserPath
   #keepsAlive = true
   readonly #proxyProtocol: ProxyProtocol | undefined
   readonly #handler: RequestHandler
@@ -168,7 +168,7 @@ export class HttpInbound implements Inbound {
     this.#server = this.#tlsServer ?? http.createServer(serverOptions)
     // By default, node:http silently drops fields after the 2,000th.
     this.#server.maxHeadersCount = 0
-    this.#nodeHttp = new NodeHttpLane(
+    this.#nodeHttp = new NodeHttpParserPath(
       this.#server,
       tls ? 'secureConnection' : 'connection',
       serverOptions.maxHeaderSize as number,

@@ -13,7 +13,7 @@ import {
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import { memoize } from '../../base/memoize.ts'
-import { withoutCircles } from '../../base/net/authorities.ts'
+import { withoutIssuerCycles } from '../../base/net/authorities.ts'
 import { element, oid, sequence } from '../../base/net/der.ts'
 import { removeHandshakeErrorListener } from '../../base/node-internals/server-listeners.ts'
 import { andThen, type KeyPair } from '../../plugins/api/plugin.ts'
@@ -130,7 +130,7 @@ class Delegates {
   }
 
   #create(authorities: readonly string[] | undefined, isBare: boolean): Server {
-    const ca = authorities && withoutCircles(authorities).map(distrusted)
+    const ca = authorities && withoutIssuerCycles(authorities).map(distrusted)
     const options = isBare ? withOwnPairBySni(this.#options) : this.#options
     return new Server({
       ...serverOptions(ca?.length ? announcing(options, ca) : options),

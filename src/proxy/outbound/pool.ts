@@ -95,7 +95,12 @@ export class Pool implements ConnectionOwner {
   constructor(options: PoolOptions) {
     const { memory, clock } = options
     this.#options = options
-    this.#pacer = new ConnectionPacer({ memory, clock, intervals: 1, onRoom: () => this.#openForWaiters() })
+    this.#pacer = new ConnectionPacer({
+      memory,
+      clock,
+      intervals: 1,
+      onCapacity: () => this.#openForWaiters(),
+    })
   }
 
   get site(): string | undefined {
@@ -164,7 +169,7 @@ export class Pool implements ConnectionOwner {
   }
 
   get #mayOpen(): boolean {
-    return !this.isAtLimit && this.#pacer.hasRoom
+    return !this.isAtLimit && this.#pacer.hasCapacity
   }
 
   #openForWaiters(): void {

@@ -1,5 +1,5 @@
 // Stores the part of a response that its client has not taken yet, so that the service need not wait.
-import { nextTurn } from '../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../base/event-loop.ts'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
 import { BodyStore, type Intake, writeBytes } from '../http/body-store.ts'
 import type { BodyHolder } from '../http/request.ts'
@@ -51,7 +51,7 @@ export class ResponseBuffer implements Intake {
     this.ownsChunks &&= isOwned
     this.#store.add(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))
     if (this.#room === 'free') this.#store.findRoom(this)
-    if (this.#bytesOfTurn === 0) void nextTurn().then(() => this.#onTurn())
+    if (this.#bytesOfTurn === 0) void yieldToEventLoop().then(() => this.#onTurn())
     this.#bytesOfTurn += chunk.length
     return this.#room === 'free' && this.#bytesOfTurn < turnBytes
   }

@@ -2,7 +2,7 @@
 // certificate dialog on other server names. Plugins check each request, regardless of the server name of its
 // connection.
 import { isIP } from 'node:net'
-import { comparedName } from '../../base/net/host-name.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { PluginRow } from '../../model/entity-rows.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { RouteTables } from './plans/route-tables.ts'
@@ -40,7 +40,7 @@ export class CertificateRequests {
    */
   authoritiesFor(serverName: string): readonly string[] | undefined {
     if (!this.isUsed) return undefined
-    const name = comparedName(serverName)
+    const name = normalizeHostName(serverName)
     const demands = this.#demands().filter(({ names }) => names.some((one) => isNameMatch(one, name)))
     if (demands.length === 0) return undefined
     const ids = new Set(demands.flatMap(({ announced }) => announced))

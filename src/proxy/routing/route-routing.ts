@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { encodePath, normalizePath } from '../../base/http/request-path.ts'
 import type { Row } from '../../base/json.ts'
-import { comparedName } from '../../base/net/host-name.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { Random } from '../../base/random.ts'
 import type { PluginRow } from '../../model/entity-rows.ts'
 import { andThen, type KeyPair } from '../../plugins/api/plugin.ts'
@@ -250,7 +250,7 @@ export class RouteRouting implements Routing {
 function serverNameOf({ encrypted, connection }: IncomingRequest): string | undefined {
   if (!encrypted) return undefined
   const { servername } = connection as { readonly servername?: string | false }
-  return comparedName(servername || '')
+  return normalizeHostName(servername || '')
 }
 
 const pairs = new WeakMap<Row, KeyPair>()

@@ -1,6 +1,6 @@
 // Matches connections to routes, and works out their service, plugins and upstream.
 
-import { comparedName } from '../../base/net/host-name.ts'
+import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { PluginRow, RouteRow, ServiceRow } from '../../model/entity-rows.ts'
 import {
   cannotRunOnStreams,
@@ -52,7 +52,7 @@ export class StreamRouting {
     const attributes =
       serverName === undefined
         ? { source, destination: { ...destination, port }, serverName }
-        : { source, destination, serverName: comparedName(serverName) }
+        : { source, destination, serverName: normalizeHostName(serverName) }
     return tables.routes.streams.match(attributes, (route) => tables.isServed(route)) as RouteRow | null
   }
 

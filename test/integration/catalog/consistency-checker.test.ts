@@ -44,7 +44,7 @@ describe('consistency check on Postgres', () => {
         checkHead: (sent, answered) => follower.checkHead(sent, answered),
         reset: (reason) => follower.reset(reason),
       },
-      isAway: () => false,
+      isUnreachable: () => false,
       clock: parts.clock,
       logger: silentLogger,
       maxBytes: 1_000_000,

@@ -60,7 +60,7 @@ describe('key filter on Postgres', () => {
         checkHead: (sent, answered) => follower.checkHead(sent, answered),
         reset: (reason) => follower.reset(reason),
       },
-      isAway: () => false,
+      isUnreachable: () => false,
       filter: { keysMax: 1_000_000, pageRows: 100, random: parts.random },
       clock: parts.clock,
       logger: silentLogger,

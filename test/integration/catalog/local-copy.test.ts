@@ -114,7 +114,7 @@ describe('local copy of Postgres', () => {
     await node.stop()
 
     node = new CopyNode(database, folder)
-    node.isAway = true
+    node.isUnreachable = true
     expect(await node.catalog.loadFromCopy()).to.deep.equal(applied)
     expect([await find('k7'), await find('k2500')]).to.deep.equal([null, 'k2500'])
   })
@@ -139,7 +139,7 @@ describe('local copy of Postgres', () => {
     await node.copy.stop()
     await node.start()
     proxy.onRequest = () => proxy.cut()
-    node.isAway = true
+    node.isUnreachable = true
     expect([await find('k1'), await find('other')]).to.deep.equal(['k1', null])
   })
 })

@@ -6,7 +6,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { keyIdOf } from '../../../src/base/keyring.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { refuseSealed } from '../../../src/base/sealed-row.ts'
+import { rejectIfSealed } from '../../../src/base/sealed-row.ts'
 import { opened } from '../../../src/catalog/opened-rows.ts'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
 import {
@@ -217,7 +217,7 @@ describe('a store with a keyring', () => {
     await activate(first.id)
     const row = await store.read(gatewayTables.consumers, { username })
     expect(opened(database.keyring, 'consumers', row)).to.include({ username })
-    expect(() => refuseSealed('consumers', row ?? {})).not.to.throw()
+    expect(() => rejectIfSealed('consumers', row ?? {})).not.to.throw()
   })
 
   it('says once which of several keys a new datastore has taken @slow', async () => {

@@ -91,7 +91,7 @@ describe('round trips to Postgres', () => {
           page: (...query) => store.page(...query),
         },
         follower: { waitForPosition: () => (pull ??= catchUp()), checkHead: () => {}, reset: () => {} },
-        isAway: () => false,
+        isUnreachable: () => false,
         clock: systemClock,
         logger: silentLogger,
         maxBytes: 10_000_000,

@@ -293,20 +293,20 @@ describe('files that a node applies', () => {
   })
 
   it('wait for a datastore that is away, unless the node starts @slow', async () => {
-    let isAway = true
+    let isUnreachable = true
     let failures = 0
     const own = new PostgresStore(database)
     own.write = (...args) => {
-      if (!isAway) return store.write(...args)
+      if (!isUnreachable) return store.write(...args)
       failures++
       throw new DatastoreAway(new Error('refused'))
     }
     const one = await prepare('one', fileOf('a'), own)
     expect(await one.applier.start().catch(({ code }) => code)).to.equal('datastore-away')
-    isAway = false
+    isUnreachable = false
     const two = await prepare('two', fileOf('a'), own)
     await two.applier.start()
-    isAway = true
+    isUnreachable = true
     await two.write(fileOf('b'))
     await two.logger.next('files not applied yet')
     // The newest counts, once it is back.
@@ -314,7 +314,7 @@ describe('files that a node applies', () => {
     // The next attempt may have read the files before.
     const since = failures
     await until(() => failures >= since + 2)
-    isAway = false
+    isUnreachable = false
     await two.logger.next('files applied')
     expect(await names()).to.deep.equal(['c'])
     expect(two.logger.lines).to.deep.equal([])

@@ -348,9 +348,9 @@ describe('/auth', () => {
   })
 
   it('answers 503 while the issuer is away, and recovers', async () => {
-    issuer.isAway = true
+    issuer.isUnreachable = true
     expect(await send('GET /auth')).to.include({ status: 503 })
-    issuer.isAway = false
+    issuer.isUnreachable = false
     clock.advance(2000)
     expect((await signIn()).status).to.equal(201)
   })

@@ -57,7 +57,7 @@ describe('cluster counters on Postgres', () => {
   })
 
   const agentOf = (on = database) =>
-    new CounterQueue({ countAll: postgresCounters(on), isAway: () => away, clock })
+    new CounterQueue({ countAll: postgresCounters(on), isUnreachable: () => away, clock })
   const workerOf = (agent: CounterQueue) =>
     new ClusterCounters({ count: batchesOf(agent, clock), clock, logger: silentLogger })
 

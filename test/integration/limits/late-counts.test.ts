@@ -26,7 +26,7 @@ describe('a request whose count times out in the wait for a connection', () => {
   let test: TestDatabase
   let database: Database
   let gateway: TestGateway
-  let isAway = false
+  let isUnreachable = false
   let cluster: ClusterCounters
 
   before(async () => {
@@ -41,7 +41,11 @@ describe('a request whose count times out in the wait for a connection', () => {
   })
   beforeEach(async () => {
     await test.query('delete from ratelimiting_metrics')
-    const queue = new CounterQueue({ countAll: postgresCounters(database), isAway: () => isAway, clock })
+    const queue = new CounterQueue({
+      countAll: postgresCounters(database),
+      isUnreachable: () => isUnreachable,
+      clock,
+    })
     const common = { clock, logger: silentLogger }
     const local = new LocalCounters({ ...common, buffer: localCountersBuffer(64), owner: 1 })
     const records = { table: local, storeName: 'cluster' }
@@ -87,9 +91,9 @@ describe('a request whose count times out in the wait for a connection', () => {
 
   it("counts until the node's own count refuses it", async () => {
     await limit(route, {})
-    isAway = true
+    isUnreachable = true
     await get()
-    isAway = false
+    isUnreachable = false
     expect([await timeOut(), await stored()]).deep.equal([200, 2])
     expect([(await get()).status, await stored()]).deep.equal([429, 2])
   })

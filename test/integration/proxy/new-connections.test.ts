@@ -4,7 +4,7 @@ import { createServer as createHttp2Server } from 'node:http2'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import tls from 'node:tls'
 import { expect } from 'chai'
-import { nextTurn } from '../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import type { WriteBatch } from '../../../src/base/write-batch.ts'
 import { StreamInbound } from '../../../src/proxy/inbound/stream-inbound.ts'
 import { ProxyCounters } from '../../../src/proxy/stats/proxy-counters.ts'
@@ -105,7 +105,7 @@ describe('a worker that holds its writes', () => {
         socket.write(byte)
         await once(client, 'data')
       }
-      await nextTurn()
+      await yieldToEventLoop()
       expect(new ProxyCounters(gateway.counters).get('open')).equal(0)
     })
 
@@ -120,7 +120,7 @@ describe('a worker that holds its writes', () => {
     const response = once(client, 'data')
     {
       using _ = hold(gateway.writes)
-      await nextTurn().then(nextTurn)
+      await yieldToEventLoop().then(yieldToEventLoop)
       client.write(request)
       await until(() => new ProxyCounters(gateway.counters).get('upstreamInUse') === 1)
       await once(idle.end('HTTP/1.1 408 Timeout\r\nConnection: close\r\n\r\n'), 'close')

@@ -20,7 +20,7 @@ export class CopyNode {
   readonly store: PostgresStore
   readonly catalog: AgentCatalog
   /** Whether Postgres counts as unreachable. */
-  isAway = false
+  isUnreachable = false
   readonly #log: PostgresEventLog
   readonly #follower: Follower
 
@@ -46,7 +46,7 @@ export class CopyNode {
         checkHead: (sent, answered) => this.#follower.checkHead(sent, answered),
         reset: (reason) => this.#follower.reset(reason),
       },
-      isAway: () => this.isAway,
+      isUnreachable: () => this.isUnreachable,
       copy: this.copy,
       maxBytes: 1_000_000,
       ...parts,

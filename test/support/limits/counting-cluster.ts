@@ -83,7 +83,7 @@ export class CountingCluster {
   }
 
   #queueFor(countAll: CountAll): CounterQueue {
-    return new CounterQueue({ countAll, isAway: () => false, clock: this.clock })
+    return new CounterQueue({ countAll, isUnreachable: () => false, clock: this.clock })
   }
 
   #redisBatch(): CountBatch {

@@ -23,7 +23,7 @@ const realm = '/realms/company'
 
 export class ScriptedIssuer {
   keys = [signingKey('first')]
-  isAway = false
+  isUnreachable = false
   /** Returns true to take a call over. */
   intercept: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined
   /** Replaces the origin in the issuer's URLs, for a proxy before it. */
@@ -100,7 +100,7 @@ export class ScriptedIssuer {
     const call = url.split('/').at(-1) as string
     this.calls.push(call)
     this.forms[call] = Object.fromEntries(form)
-    if (this.isAway) return [503, {}]
+    if (this.isUnreachable) return [503, {}]
     if (this.answers[call]) return this.answers[call]
     if (call === 'keys') return [200, { keys: this.keys.map(publicPart) }]
     if (call === 'token') this.authorization = headers.authorization

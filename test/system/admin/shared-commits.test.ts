@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import type { Random } from '../../../src/base/random.ts'
-import { openLiveRow } from '../../../src/base/sealed-row.ts'
+import { decryptLiveRow } from '../../../src/base/sealed-row.ts'
 import { chanceFor, pick } from '../../simulation/chance.ts'
 import { type DrawnWrite, drawnPaths, drawWrite } from '../../support/admin/drawn-writes.ts'
 import { emergencyToken, tokenHeader, withUsers } from '../../support/admin/users.ts'
@@ -100,7 +100,7 @@ class Gateway {
     )
     const rowsOf = async (name: string) =>
       (await database.query(`select to_jsonb(t) as row from ${name} t order by id`)).map(({ row }) =>
-        steady(openLiveRow(this.#keyring, name, row as Row)),
+        steady(decryptLiveRow(this.#keyring, name, row as Row)),
       )
     const requirements = await database.query(
       `select name from migrations_core where name ~ '^requires' order by 1`,
@@ -109,7 +109,7 @@ class Gateway {
   }
 
   #open(event: Row) {
-    const open = (row: unknown) => row && openLiveRow(this.#keyring, event.entity as string, row as Row)
+    const open = (row: unknown) => row && decryptLiveRow(this.#keyring, event.entity as string, row as Row)
     return steady({ ...event, old: open(event.old), new: open(event.new) })
   }
 }

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { isObject, type Json } from '../../../src/base/json.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
-import { openRow } from '../../../src/base/sealed-row.ts'
+import { decryptRow } from '../../../src/base/sealed-row.ts'
 import { PostgresStore } from '../../../src/datastore/rows/postgres-store.ts'
 import type { TestDatabase } from '../../support/datastore/postgres.ts'
 import { openDatabase } from '../../support/event-log/log.ts'
@@ -123,7 +123,7 @@ async function readSecrets(cluster: SearchedCluster, keyring: Keyring): Promise<
   const secrets: string[] = []
   for (const [table, ofTable] of Map.groupBy(fields, (field) => field.table)) {
     const rows = (await cluster.query(`select * from ${schema}.${table}`)).map((row) =>
-      openRow(keyring, table, row),
+      decryptRow(keyring, table, row),
     )
     for (const { plugin, path } of ofTable) {
       const texts = rows.filter(({ name }) => !plugin || name === plugin).flatMap((row) => textsAt(row, path))

@@ -1,7 +1,7 @@
 // The stored forms of sealed values. The vectors come from Python's `cryptography`, and must never change.
 import { expect } from 'chai'
 import { Keyring, keyIdOf, SealingKey } from '../../../src/base/keyring.ts'
-import { findSealed, openRow, sealValue, whyUnopened } from '../../../src/base/sealed-row.ts'
+import { decryptRow, findSealed, sealValue, whyUndecryptable } from '../../../src/base/sealed-row.ts'
 
 /** The bytes 0 to 31. */
 const text = 'AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8='
@@ -20,17 +20,17 @@ describe('a key of the keyring', () => {
   it('seals and opens the fixed vectors', () => {
     for (const [value, sealed] of Object.entries(vectors)) {
       expect(key.seal(place, value)).to.equal(sealed)
-      expect(keyring.open(place, sealed)).to.equal(value)
+      expect(keyring.decrypt(place, sealed)).to.equal(value)
     }
     expect(key.digest(place, 'secret')).to.equal('ZXD55L48eZpSFS28CDQkWciWhFktqzkomZT01wIiwoI')
   })
 
   it('opens a value in no other table or column, and with no other key', () => {
     const sealed = key.seal({ table: 'ab', column: 'c' }, 'secret')
-    expect(key.open({ table: 'a', column: 'bc' }, sealed)).to.equal(undefined)
-    expect(key.open({ table: 'ab', column: 'd' }, sealed)).to.equal(undefined)
+    expect(key.decrypt({ table: 'a', column: 'bc' }, sealed)).to.equal(undefined)
+    expect(key.decrypt({ table: 'ab', column: 'd' }, sealed)).to.equal(undefined)
     const other = new SealingKey(Buffer.alloc(32).toString('base64'))
-    expect(other.open({ table: 'ab', column: 'c' }, sealed.replace(key.id, other.id))).to.equal(undefined)
+    expect(other.decrypt({ table: 'ab', column: 'c' }, sealed.replace(key.id, other.id))).to.equal(undefined)
   })
 
   it('opens no text with a changed, missing or added character', () => {
@@ -39,7 +39,7 @@ describe('a key of the keyring', () => {
       const [start, end] = [sealed.slice(0, at), sealed.slice(at + 1)]
       const changed = String.fromCharCode(sealed.charCodeAt(at) ^ 1)
       for (const damaged of [start, start + end, start + changed + end, `${start} ${sealed.slice(at)}`])
-        expect(keyring.open(place, damaged), damaged).to.equal(undefined)
+        expect(keyring.decrypt(place, damaged), damaged).to.equal(undefined)
     }
   })
 
@@ -50,7 +50,7 @@ describe('a key of the keyring', () => {
 
   it('opens no text that names another key, and finds no id inside a text', () => {
     const sealed = key.seal(place, 'secret')
-    expect(key.open(place, sealed.replace(key.id, '0'.repeat(16)))).to.equal(undefined)
+    expect(key.decrypt(place, sealed.replace(key.id, '0'.repeat(16)))).to.equal(undefined)
     expect(keyIdOf(`a${sealed}`)).to.equal(undefined)
   })
 
@@ -76,7 +76,7 @@ describe('a key of the keyring', () => {
     const own = new Keyring([text])
     own.setActive(own.find(key.id))
     own.replace([])
-    expect([own.ids, own.open(place, key.seal(place, 'secret'))]).to.deep.equal([[], 'secret'])
+    expect([own.ids, own.decrypt(place, key.seal(place, 'secret'))]).to.deep.equal([[], 'secret'])
     own.setActive(undefined)
     expect([own.isEmpty, own.find(key.id)]).to.deep.equal([true, undefined])
   })
@@ -91,7 +91,7 @@ describe('a sealed object', () => {
     key: 'é',
   }
   const sealed = sealValue(key, config, value, false) as Record<string, unknown>
-  const open = (stored: object) => openRow(keyring, config.table, { config: stored as never }).config
+  const open = (stored: object) => decryptRow(keyring, config.table, { config: stored as never }).config
 
   it('has the fixed form, whatever the order of its members', () => {
     expect(sealed).to.deep.equal({
@@ -122,9 +122,9 @@ describe('a sealed object', () => {
 
   it('stays as it is without its key, and names that key', () => {
     const other = new Keyring([Buffer.alloc(32).toString('base64')])
-    const row = openRow(other, config.table, { id: '1', config: sealed as never })
+    const row = decryptRow(other, config.table, { id: '1', config: sealed as never })
     expect(row.config).to.equal(sealed)
-    expect(whyUnopened(other, findSealed(row) ?? { column: '', keyId: '' })).to.contain(key.id)
+    expect(whyUndecryptable(other, findSealed(row) ?? { column: '', keyId: '' })).to.contain(key.id)
   })
 })
 

@@ -6,14 +6,14 @@ describe('a last known value', () => {
   it('comes from a late answer, and outlasts a failure and an outage', async () => {
     const late = Promise.withResolvers<string>()
     let reads = 0
-    let isAway = false
+    let isUnreachable = false
     const read = () => (reads++ === 0 ? late.promise : Promise.reject(new Error('refused')))
-    const known = new LastKnown({ read, isAway: () => isAway, waitMs: 1, clock })
+    const known = new LastKnown({ read, isUnreachable: () => isUnreachable, waitMs: 1, clock })
     expect([await known.read(), await known.read(), reads]).to.deep.equal([undefined, undefined, 1])
     late.resolve('late')
     await new Promise(setImmediate)
     expect([await known.read(), reads]).to.deep.equal(['late', 2])
-    isAway = true
+    isUnreachable = true
     expect([await known.read(), reads]).to.deep.equal(['late', 2])
     expect(await known.readFresh().catch(String)).to.equal('Error: refused')
   })

@@ -2,15 +2,15 @@ import { expect } from 'chai'
 import type { Json, JsonObject } from '../../../src/base/json.ts'
 import { Keyring, SealingKey } from '../../../src/base/keyring.ts'
 import {
+  decryptLiveRow,
+  decryptRow,
+  decryptValue,
   findSealed,
   isSealed,
-  noteIfSealed,
-  openLiveRow,
-  openRow,
-  openValue,
-  refuseSealed,
+  recordIfSealed,
+  rejectIfSealed,
   sealValue,
-  whyUnopened,
+  whyUndecryptable,
 } from '../../../src/base/sealed-row.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { noKeys } from '../../support/unguarded.ts'
@@ -40,20 +40,24 @@ describe('the sealed values of a row', () => {
   })
 
   it('open with their members in the order of jsonb, also inside lists', () => {
-    const opened = openValue(new Keyring([own.text]), place, seal({ list: [{ é: 1, bb: 1, z: 1, aa: 1 }] }))
+    const opened = decryptValue(
+      new Keyring([own.text]),
+      place,
+      seal({ list: [{ é: 1, bb: 1, z: 1, aa: 1 }] }),
+    )
     expect(JSON.stringify(opened)).to.equal('{"list":[{"z":1,"aa":1,"bb":1,"é":1}]}')
   })
 
   it('keep a member that SQL has added, even if it looks like a mask', () => {
     const stored = { ...(seal({ a: 1 }) as JsonObject), b: '******' }
-    expect(openValue(new Keyring([own.text]), place, stored)).to.deep.equal({ a: 1, b: '******' })
+    expect(decryptValue(new Keyring([own.text]), place, stored)).to.deep.equal({ a: 1, b: '******' })
   })
 
   it('open into a copy of the row, and a row without any is not copied', () => {
     const [clear, sealed] = [{ id: '1', key: 'a' }, Object.freeze({ id: '1', key: seal('a') })]
-    expect(openRow(new Keyring([own.text]), 'keys', sealed)).to.deep.equal(clear)
-    expect(openRow(new Keyring([own.text]), 'keys', clear)).to.equal(clear)
-    expect(openRow(noKeys(), 'keys', sealed)).to.equal(sealed)
+    expect(decryptRow(new Keyring([own.text]), 'keys', sealed)).to.deep.equal(clear)
+    expect(decryptRow(new Keyring([own.text]), 'keys', clear)).to.equal(clear)
+    expect(decryptRow(noKeys(), 'keys', sealed)).to.equal(sealed)
   })
 
   it('include those of a later version, but no name that only begins like one', () => {
@@ -61,7 +65,7 @@ describe('the sealed values of a row', () => {
     expect(findSealed({ id: '1', key: start })).to.deep.equal({ column: 'key', keyId: undefined })
     for (const column of ['username', 'custom_id', 'name', 'group']) {
       expect(findSealed({ [column]: start.padEnd(63, 'a') }), column).to.equal(undefined)
-      for (const text of [start.padEnd(64, 'a'), key.start])
+      for (const text of [start.padEnd(64, 'a'), key.prefix])
         expect(findSealed({ [column]: text })).to.include({ column })
     }
   })
@@ -71,8 +75,8 @@ describe('the sealed values of a row', () => {
 
     it('are noted for the status, if the process has keys', () => {
       const [right, wrong, none] = [new Keyring([own.text]), new Keyring([other.text]), noKeys()]
-      for (const keyring of [right, wrong]) openLiveRow(keyring, 'keys', row)
-      noteIfSealed(none, 'keys', row)
+      for (const keyring of [right, wrong]) decryptLiveRow(keyring, 'keys', row)
+      recordIfSealed(none, 'keys', row)
       expect([right, wrong, none].map(({ unopened }) => unopened.all)).to.deep.equal([
         [],
         [{ table: 'keys', row }],
@@ -81,20 +85,20 @@ describe('the sealed values of a row', () => {
     })
 
     it('are refused, unless a change replaces the text', () => {
-      expect(() => refuseSealed('keys', row)).to.throw('is sealed and cannot be opened')
-      expect(() => refuseSealed('keys', row, { name: 'b' })).to.throw('is sealed and cannot be opened')
-      for (const key of ['new', null]) refuseSealed('keys', row, { key })
-      refuseSealed('keys', { id: '1', config: {} })
+      expect(() => rejectIfSealed('keys', row)).to.throw('is sealed and cannot be opened')
+      expect(() => rejectIfSealed('keys', row, { name: 'b' })).to.throw('is sealed and cannot be opened')
+      for (const key of ['new', null]) rejectIfSealed('keys', row, { key })
+      rejectIfSealed('keys', { id: '1', config: {} })
     })
 
     it('are refused in an object even then, since the change would be merged into its masks', () => {
-      expect(() => refuseSealed('keys', { id: '1', config: seal({ a: 1 }) }, { config: { a: 2 } })).to.throw(
-        'config',
-      )
+      expect(() =>
+        rejectIfSealed('keys', { id: '1', config: seal({ a: 1 }) }, { config: { a: 2 } }),
+      ).to.throw('config')
     })
 
     it('are explained by damage or by a missing key', () => {
-      const why = (keyId?: string) => whyUnopened(new Keyring([own.text]), { column: 'key', keyId })
+      const why = (keyId?: string) => whyUndecryptable(new Keyring([own.text]), { column: 'key', keyId })
       expect(why()).to.equal('is sealed and corrupted')
       expect(why(own.id)).to.include('cannot be decrypted')
       expect(why(other.id)).to.include('not in keyring_keys')

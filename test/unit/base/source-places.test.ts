@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
-import { SourcePlaces } from '../../../src/base/source-places.ts'
+import { SourceLocations } from '../../../src/base/source-locations.ts'
 
 /**
  * The first line of the bundled file comes from line 3 of the source, from its column 5 on. The second has no
@@ -14,7 +14,7 @@ const map = { version: 3, sources: ['../src/a.ts'], names: [], mappings: 'AAEI;'
 describe('places in a bundle', () => {
   let dir: string
   let url: string
-  let places: SourcePlaces
+  let places: SourceLocations
 
   before(async () => {
     dir = await mkdtemp(join(tmpdir(), 'troop places (1) '))
@@ -22,7 +22,7 @@ describe('places in a bundle', () => {
     await mkdir(join(dir, 'dist'))
     for (const path of ['dist/a.js.map', 'plugin.js.map'])
       await writeFile(join(dir, path), JSON.stringify(map))
-    places = new SourcePlaces(new URL(`${url}/dist/`))
+    places = new SourceLocations(new URL(`${url}/dist/`))
   })
   after(() => rm(dir, { recursive: true }))
 

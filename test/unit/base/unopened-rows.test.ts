@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { UnopenedRows } from '../../../src/base/unopened-rows.ts'
+import { UndecryptableRows } from '../../../src/base/undecryptable-rows.ts'
 
 describe('the rows that could not be opened', () => {
   it('are reported once for each table and id, and again after they were forgotten', () => {
-    const rows = new UnopenedRows()
+    const rows = new UndecryptableRows()
     let reports = 0
     rows.onNoted = () => reports++
     const row = { id: '1' }
@@ -22,7 +22,7 @@ describe('the rows that could not be opened', () => {
   })
 
   it('are at most 100', () => {
-    const rows = new UnopenedRows()
+    const rows = new UndecryptableRows()
     for (let id = 0; id < 200; id++) rows.note('a', { id })
     expect(rows.all).to.have.length(100)
   })

@@ -14,7 +14,7 @@ const query = { lookup: { prefix: 'consumers' }, values: ['a'] } as unknown as Q
 /** A node at position 5. Its log never brings another one. */
 function node(heads: { primary: Stamp; replica?: Stamp }) {
   const calls: string[] = []
-  const state = { isAway: false }
+  const state = { isUnreachable: false }
   const follower = {
     waitForPosition(position: number) {
       calls.push(`wait for ${position}`)
@@ -34,7 +34,7 @@ function node(heads: { primary: Stamp; replica?: Stamp }) {
     history,
     follower,
     clock: new ManualClock(),
-    isAway: () => state.isAway,
+    isUnreachable: () => state.isUnreachable,
     relationsOf: () => [],
     onOtherHistory: () => calls.push('reload'),
   } as unknown as CheckedReadsDeps)
@@ -95,7 +95,7 @@ describe('a read of the datastore', () => {
 
   it('fails at once while the datastore is unreachable', async () => {
     const { reads, readApplied, state } = node({ primary: stampAt(5), replica: stampAt(5) })
-    state.isAway = true
+    state.isUnreachable = true
     const { code } = new DatastoreMarkedDown()
     expect([await reads.find(query, 0).catch(codeOf), await readApplied().catch(codeOf)]).to.deep.equal([
       code,

@@ -359,7 +359,7 @@ describe('ConsistencyChecker', () => {
   it('fails without a read while the datastore is unreachable, and keeps all entries', async () => {
     const { catalog, datastore, spoil } = await loaded()
     await spoil('k2')
-    datastore.isAway = true
+    datastore.isUnreachable = true
     datastore.answers = undefined
     expect(await codeFrom(catalog.verify(limitMs))).to.equal('datastore-away')
     expect(datastore.questions).to.have.length(0)

@@ -365,7 +365,7 @@ describe('a worker beside a large local copy', () => {
 
     it('answers from a purged copy while Postgres is away', async () => {
       const { datastore, catalog, find } = node
-      datastore.isAway = true
+      datastore.isUnreachable = true
       datastore.answers = () => new DatastoreMarkedDown()
       catalog.purgeAll()
       expect(await find(1)).to.deep.equal(key(1))

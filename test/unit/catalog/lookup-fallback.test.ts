@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { nextTurn } from '../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import type { CachedValue } from '../../../src/catalog/apply.ts'
@@ -27,7 +27,7 @@ describe('LookupFallback', () => {
     const ask = () => {
       const load = Promise.withResolvers<FlightResult<CachedValue>>()
       const answer = fallback.answer('key', {} as Query, load.promise)
-      return { load, outcome: () => Promise.race([answer, nextTurn().then(() => 'waits')]) }
+      return { load, outcome: () => Promise.race([answer, yieldToEventLoop().then(() => 'waits')]) }
     }
     return { clock, ask }
   }
@@ -41,7 +41,7 @@ describe('LookupFallback', () => {
     expect(await first.outcome()).to.deep.equal(purged)
     expect(await ask().outcome()).to.deep.equal(purged)
     first.load.resolve(read)
-    await nextTurn()
+    await yieldToEventLoop()
     expect(await ask().outcome()).to.equal('waits')
   })
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
-import { nextTurn } from '../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import type { Row } from '../../../src/base/json.ts'
 import { packRows } from '../../../src/catalog/packed-rows.ts'
 import { PendingLoad } from '../../../src/catalog/pending-load.ts'
@@ -33,7 +33,7 @@ describe('a pending load', () => {
     let longest = 0
     while (calls.length < ids.length) {
       const before = calls.length
-      await nextTurn()
+      await yieldToEventLoop()
       longest = Math.max(longest, calls.length - before)
     }
     await load.built
@@ -43,7 +43,7 @@ describe('a pending load', () => {
 
   it('adds each row once if it is finished within a chunk', async () => {
     const { load, calls } = slowLoad()
-    await until(() => calls.length > 0, { pause: nextTurn })
+    await until(() => calls.length > 0, { pause: yieldToEventLoop })
     expect([...load.finish().rows('routes').keys()]).to.deep.equal(ids)
     await load.built
     expect(calls).to.deep.equal([...ids, 'commit'])

@@ -42,7 +42,7 @@ describe('AgentCatalog.requestPosition', () => {
         checkHead() {},
         reset() {},
       },
-      isAway: () => false,
+      isUnreachable: () => false,
       clock,
       logger: silentLogger,
       maxBytes: 1_000_000,

@@ -41,7 +41,7 @@ describe('AgentCatalog.revalidate', () => {
     const { catalog, datastore } = await loaded()
     await catalog.find(credential, byKey, ['k'])
     catalog.revalidate()
-    datastore.isAway = true
+    datastore.isUnreachable = true
     datastore.answers = undefined
     const found = await catalog.find(credential, byKey, ['k'])
     expect(found).to.deep.include({ isStale: true }).and.to.have.nested.property('value.key', 'k')

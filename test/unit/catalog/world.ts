@@ -72,7 +72,7 @@ export class Datastore implements StampedReader {
   /** What the replica answers under a key instead of what is there, as a fault would. */
   readonly lies = new Map<string, readonly Row[]>()
   /** Whether it is known not to answer. */
-  isAway = false
+  isUnreachable = false
   /** Whether a replica answers while the primary is away. */
   hasReplica = false
 
@@ -312,7 +312,7 @@ export function makeWorld({
     keyring: noKeys(),
     store: datastore,
     follower: follower,
-    isAway: () => datastore.isAway,
+    isUnreachable: () => datastore.isUnreachable,
     clock,
     logger,
     filter: filterKeysMax ? { keysMax: filterKeysMax, pageRows, random: systemRandom } : undefined,

@@ -46,7 +46,7 @@ describe('the cluster query', () => {
     new Roster({
       rows: async () => rows,
       self: () => 'self',
-      isAway: () => false,
+      isUnreachable: () => false,
       members,
       statusOf: (name) => members().find((one) => one.name === name)?.status,
       isGone: () => true,
@@ -59,7 +59,7 @@ describe('the cluster query', () => {
     members,
     self: () => 'self',
     peer: () => undefined,
-    isAway: () => false,
+    isUnreachable: () => false,
     lastPosition: () => undefined,
     roster: rosterWith(),
     limits: () => answerLimits(60_000),

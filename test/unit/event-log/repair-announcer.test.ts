@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { nextTurn } from '../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { RepairAnnouncer } from '../../../src/event-log/repair-announcer.ts'
@@ -22,7 +22,7 @@ describe('the announcement of a repair', () => {
     /** Returns the announcements of that time. */
     const pass = async (ms: number) => {
       clock.advance(ms)
-      await nextTurn()
+      await yieldToEventLoop()
       return announced.splice(0)
     }
     return { announcer, pass }

@@ -1,7 +1,7 @@
 // Invalidations among three nodes of the mesh and two data planes, on connections that a test cuts or pauses.
 import { expect } from 'chai'
 import { withTimeout } from '../../../src/base/clock.ts'
-import { nextTurn } from '../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import { ClusterInvalidator } from '../../../src/features/cache-invalidation/cluster-invalidator.ts'
 import { logMax } from '../../../src/features/cache-invalidation/invalidation-stream.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -104,7 +104,7 @@ describe('invalidations across the cluster', () => {
   async function pass(ms: number): Promise<void> {
     for (let passedMs = 0; passedMs <= ms; passedMs += 50) {
       if (passedMs > 0) clock.advance(50)
-      for (let hop = 0; hop < 5; hop++) await nextTurn()
+      for (let hop = 0; hop < 5; hop++) await yieldToEventLoop()
     }
   }
 
@@ -131,7 +131,7 @@ describe('invalidations across the cluster', () => {
     clock.hold(1200)
     await pass(0)
     const second = write(a, 2)
-    await nextTurn()
+    await yieldToEventLoop()
     c.resume()
     const [{ ms }] = await Promise.all([second, first])
     expect([ms >= 200, a.invalidator.counts.incomplete]).to.deep.equal([true, 0])

@@ -13,7 +13,7 @@ function reasonsWith(...keys: string[]): string {
     keyring,
     log: standaloneAdminOptions.log,
     read: async () => undefined,
-    isAway: () => false,
+    isUnreachable: () => false,
     plugins: () => [],
     onNewProblem: () => {},
     clock: systemClock,

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { LogWatcher } from '../../../src/admin/server/log-view.ts'
-import { nextTurn } from '../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import type { Row } from '../../../src/base/json.ts'
 import type { LogFields } from '../../../src/base/logs/logger.ts'
 import { ProblemMonitor } from '../../../src/features/problems/problem-monitor.ts'
@@ -99,7 +99,7 @@ describe('ProblemMonitor', () => {
     expect(ids()).to.deep.equal(['r'])
     suspects = async () => new Map([['gateway_plugins', [{ id: 'p', name: 'gone', consumer: 'c' }]]])
     clock.advance(10_000)
-    await nextTurn()
+    await yieldToEventLoop()
     expect(ids()).to.deep.equal(['r', 'p'])
   })
 
@@ -130,7 +130,7 @@ describe('ProblemMonitor', () => {
     await start()
     tables.gateway_routes = [route]
     change('gateway_routes', null, route)
-    await nextTurn()
+    await yieldToEventLoop()
     const reason = 'the plugin cannot run on tcp and tls connections, so route db'
     expect(monitor.problems.map(({ id, closes, reason }) => [id, closes, reason])).to.deep.equal([
       ['guard', true, `${reason} closes them`],
@@ -138,7 +138,7 @@ describe('ProblemMonitor', () => {
     ])
     tables.gateway_routes = []
     change('gateway_routes', route, null)
-    await nextTurn()
+    await yieldToEventLoop()
     expect(ids()).to.deep.equal([])
   })
 

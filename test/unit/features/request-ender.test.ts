@@ -21,7 +21,7 @@ describe('ending requests on all nodes', () => {
       headPosition: 9,
     }
     expect(
-      await endEverywhere({ cluster, isAway: () => false }, new ManualClock(), owner, 1000),
+      await endEverywhere({ cluster, isUnreachable: () => false }, new ManualClock(), owner, 1000),
     ).to.deep.equal({
       ...owner,
       requests: 2,
@@ -44,7 +44,7 @@ describe('ending requests on all nodes', () => {
       head: () => new Promise<never>(() => {}),
       headPosition: 9,
     }
-    const ended = endEverywhere({ cluster, isAway: () => false }, clock, owner, 1000)
+    const ended = endEverywhere({ cluster, isUnreachable: () => false }, clock, owner, 1000)
     clock.advance(500)
     await ended
     expect(asked).to.deep.equal([{ owner, position: 9, limitMs: 1000 }])

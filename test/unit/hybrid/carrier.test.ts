@@ -4,7 +4,7 @@
 import { type Duplex, duplexPair } from 'node:stream'
 import { expect } from 'chai'
 import { codeOf } from '../../../src/base/errors.ts'
-import { nextTurn } from '../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import { silentLogger as logger } from '../../../src/base/logs/logger.ts'
 import { encodeFrame } from '../../../src/base/rpc/wire.ts'
@@ -80,7 +80,7 @@ async function link(parts: Record<string, unknown> = {}) {
     entities: () => entities,
     mayWrite: (table: unknown) => table === ticket,
     writer: () => ({ insert: async (table: string) => written.push(table) }),
-    isAway: () => false,
+    isUnreachable: () => false,
     poolSize: 10,
     // Reads of the head need no gap here.
     clock: { sleep: async () => {} },
@@ -118,7 +118,7 @@ async function link(parts: Record<string, unknown> = {}) {
     const closed = new Promise((resolve) => stream.once('close', resolve))
     const send = (message: object) => stream.write(encodeFrame(message, frameBytesMax))
     send({ id: 0, method: linkMethods.hello, params: { version: linkVersion } })
-    await nextTurn()
+    await yieldToEventLoop()
     return { stream, send, closed }
   }
   const permits = new NodePermits(
@@ -132,7 +132,7 @@ async function link(parts: Record<string, unknown> = {}) {
     links,
     self: () => 'hub',
     applied: () => 7,
-    isAway: () => false,
+    isUnreachable: () => false,
     clock,
     logger,
   })
@@ -279,8 +279,8 @@ describe('a carrier', () => {
     })
     calls.gate.attach({ heldCluster: async () => 'first', onMended() {}, async onKeyMissing() {} })
     const writing = [1, 2, 3].map(() => rejection(calls.call('rows.insert', ['tickets', {}])))
-    while (begun < 2) await nextTurn()
-    await nextTurn()
+    while (begun < 2) await yieldToEventLoop()
+    await yieldToEventLoop()
     gate.lastFingerprint = 'empty'
     end()
     expect(await writing[2]).to.include({ condition: 'other-cluster' })
@@ -290,7 +290,7 @@ describe('a carrier', () => {
   it('makes its data planes load again after a datastore that only it has found half restored', async () => {
     let fault: unknown
     let loads = 0
-    const { calls } = await link({ isAway: () => fault !== undefined, fault: () => fault })
+    const { calls } = await link({ isUnreachable: () => fault !== undefined, fault: () => fault })
     calls.gate.attach({ heldCluster: async () => 'shop', onMended: () => loads++, async onKeyMissing() {} })
     await calls.call('log.head', [])
     fault = new DatastoreUnusable('incomplete', 'it lacks a trigger')
@@ -304,7 +304,7 @@ describe('a carrier', () => {
     let fault: unknown
     const keyId = () => (fault ? '0123456789abcdef' : null)
     const { calls } = await link({
-      isAway: () => fault !== undefined,
+      isUnreachable: () => fault !== undefined,
       fault: () => fault,
       log: { head: async () => (fault ? Promise.reject(fault) : stamp) },
       inspect: async () => ({ cluster: 'shop', isWanted: true, keyId: keyId(), fingerprint: 'first' }),
@@ -353,7 +353,7 @@ describe('a carrier', () => {
     const ask = () => calls.call('store.distinct', ['consumers', 'username'])
     for (let i = 0; i < callsMax; i++) void ask()
     expect(await rejection(ask())).to.be.instanceOf(NoFreeConnection)
-    await nextTurn()
+    await yieldToEventLoop()
     expect(running).to.equal(6)
   })
 
@@ -384,10 +384,10 @@ describe('a carrier', () => {
     stranger.write(
       encodeFrame({ id: 1, method: linkMethods.hello, params: { version: linkVersion + 1 } }, 1000),
     )
-    await nextTurn()
+    await yieldToEventLoop()
     expect(Buffer.concat(sent).toString()).to.include(`expected protocol version ${linkVersion}, got`)
     for (let ms = 1000; ms < silenceLimitMs; ms += 1000) clock.advance(1000)
-    await nextTurn()
+    await yieldToEventLoop()
     expect(stranger.destroyed).to.equal(false)
     clock.advance(1000)
     await closed
@@ -427,7 +427,7 @@ describe('a carrier', () => {
         send({ id, method: any(methods), params: any([{ guard, args: value(3) }, value(3)]) })
       send(any([value(3), { method: any(methods), params: value(2) }]))
       stream.end(Buffer.from(random.hex(any([3, 8, 40])), 'hex'))
-      await nextTurn()
+      await yieldToEventLoop()
     }
     expect(written).to.deep.equal([])
     expect(links.all()).to.deep.equal([])
@@ -480,12 +480,12 @@ describe('a carrier', () => {
       for (let round = 0; round < 20; round++) {
         const { stream, send } = await client()
         send({ ...message, params: round === 0 ? message.params : spoil(message.params) })
-        await nextTurn()
+        await yieldToEventLoop()
         mostHeld = Math.max(mostHeld, permits.counts.held + permits.counts.waiting)
         stream.destroy()
       }
     }
-    await nextTurn()
+    await yieldToEventLoop()
     expect([...reached]).to.have.lengthOf(8)
     expect([...tablesUsed]).to.have.members(['consumers', 'windows', 'tickets'])
     expect([mostHeld > 0, permits.counts.held, permits.counts.waiting]).to.deep.equal([true, 0, 0])
@@ -526,7 +526,7 @@ describe('the bounds of a carrier', () => {
     const { client, sent } = await link({ countAll: () => ++begun && hang() })
     const { send } = await client()
     for (let id = 0; id <= callsMax; id++) send({ id, method: 'count', params: { args: [[]] } })
-    await nextTurn()
+    await yieldToEventLoop()
     expect(begun).to.equal(callsMax)
     expect(`${sent.at(-1)}`).to.include(`${callsMax} calls are being handled`)
   })
@@ -557,7 +557,7 @@ describe('the bounds of a carrier', () => {
     stream.pause()
     for (let id = 0; id < 100 && !stream.destroyed; id++) {
       send({ id, method: 'invalidate', params: { args: [{ hashes: [], hasGap: false }] } })
-      await nextTurn()
+      await yieldToEventLoop()
     }
     await closed
     expect(answers).to.be.closeTo(unsentBytesMax / answer.length, 3)
@@ -586,7 +586,7 @@ describe('the bounds of a carrier', () => {
     const leaveBehind = async (requests: object[], times: number) => {
       const { stream, send } = await client()
       for (let id = 0; id < times; id++) send({ id, method: 'count', params: { args: [requests] } })
-      await nextTurn()
+      await yieldToEventLoop()
       stream.destroy()
     }
     const large = { ...counter, identifier: 'x'.repeat(waitingCharactersMax / 10) }
@@ -597,7 +597,7 @@ describe('the bounds of a carrier', () => {
     await leaveBehind(Array(2).fill(windows), waitingCountersMax / 200 - 1)
     expect(await rejection(calls.call('count', [[windows, windows]]))).to.be.instanceOf(NoFreeConnection)
     finish([])
-    await nextTurn()
+    await yieldToEventLoop()
     expect(await calls.call('count', [[large, windows, windows]])).to.deep.equal([])
   })
 })

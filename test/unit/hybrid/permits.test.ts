@@ -1,6 +1,6 @@
 // Data planes claim permits through the real `NodePermits` of a carrier. The tests deliver the notices.
 import { expect } from 'chai'
-import { nextTurn } from '../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import { linkMethods } from '../../../src/hybrid/link.ts'
 import { carryPermits, claimsPerLinkMax, UplinkPermits } from '../../../src/hybrid/permits.ts'
 import type { LinkFollower } from '../../../src/hybrid/uplink.ts'
@@ -20,7 +20,7 @@ const alone = (name: string) => ({
 const ask = { key: 'shop', conn: 3, burst: 0, waitMs: 1000, policy: 'cluster' } as const
 
 async function settle() {
-  for (let turn = 0; turn < 8; turn++) await nextTurn()
+  for (let turn = 0; turn < 8; turn++) await yieldToEventLoop()
 }
 
 function cluster() {
@@ -150,7 +150,8 @@ describe('the permits of data planes', () => {
       }
       const formers: ({ close(): void } | undefined)[] = []
       const move = () => formers.push(any(edges).relink())
-      for (let step = 0; step < 150; step++) await any([claim, claim, release, release, nextTurn, move])()
+      for (let step = 0; step < 150; step++)
+        await any([claim, claim, release, release, yieldToEventLoop, move])()
       for (const permit of open) release(permit)
       for (const link of formers) link?.close()
       await settle()

@@ -3,7 +3,7 @@
 // Its memory does not grow with the number of consumers. One sort on disk brings each consumer together with
 // its credentials and plugins, and a second one puts the resulting items into the order of the file.
 
-import { nextTurn } from '../../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../../base/event-loop.ts'
 import type { Row } from '../../../base/json.ts'
 import { ExternalSort } from '../../../base/os/external-sort.ts'
 import type { Entity } from '../../../model/schema.ts'
@@ -104,7 +104,7 @@ class Exporter {
         rows.push(JSON.parse(image))
         group.rows.set(kind, rows)
       }
-      await nextTurn()
+      await yieldToEventLoop()
     }
     await this.#add(group.rows)
     return this.#children.describe()

@@ -3,7 +3,7 @@
 // ids.
 
 import type { Json, JsonObject, Row } from '../../../base/json.ts'
-import { refuseSealed } from '../../../base/sealed-row.ts'
+import { rejectIfSealed } from '../../../base/sealed-row.ts'
 import type { Entity } from '../../../model/schema.ts'
 import { findPlaceholderSecrets } from '../../../model/secrets/placeholder-secrets.ts'
 import { hasAllTags, isIssuedRow } from '../../../model/stored.ts'
@@ -107,7 +107,7 @@ export function itemsOf(
     const possibleParents = parentFieldsOf(entity)
     for (const [place, row] of placed(entity, rows)) {
       // Without the database, nobody can delete a damaged row, and the others must still be saved.
-      if (!isBackup) refuseSealed(kind, row)
+      if (!isBackup) rejectIfSealed(kind, row)
       const isNamed =
         ['plugins', 'acls', 'targets'].includes(kind) ||
         entity.links !== undefined ||

@@ -8,7 +8,7 @@ import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { http } from '../../../base/http/http.ts'
-import { type Dial, SilentAddresses } from '../../../base/net/silent-addresses.ts'
+import { type Dial, UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import { ClientLeft } from '../client-wait.ts'
 import { type OutgoingProxy, TunnelAgent } from './outgoing-proxy.ts'
 import { sharedLookup } from './shared-lookup.ts'
@@ -78,14 +78,14 @@ export class HttpTransport {
    * By the kind of connection: one that was not verified must not serve a request that asks for verification.
    */
   readonly #agents = new Map<string, Agent>()
-  readonly #silent: SilentAddresses
+  readonly #silent: UnresponsiveAddresses
   #timesClosed = 0
 
   /** @param idleMs  how long an unused connection stays open; 0 closes each connection after its request */
   constructor(clock: Clock, idleMs = defaultIdleMs, lookup?: LookupFunction) {
     this.#clock = clock
     this.#idleMs = idleMs
-    this.#silent = new SilentAddresses(clock, sharedLookup(lookup))
+    this.#silent = new UnresponsiveAddresses(clock, sharedLookup(lookup))
   }
 
   /**

@@ -11,7 +11,7 @@ import { describeError } from '../../../base/errors.ts'
 import { http } from '../../../base/http/http.ts'
 import { formatAddress, unbracketed } from '../../../base/net/address.ts'
 import { AddressList, validateRange } from '../../../base/net/address-list.ts'
-import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
+import { UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import type { OutgoingProxyOptions } from '../../api/host.ts'
 
 export class OutgoingProxy {
@@ -19,10 +19,10 @@ export class OutgoingProxy {
   readonly #login: Readonly<Record<string, string>>
   readonly #exceptAddresses: AddressList
   readonly #exceptDomains: readonly string[]
-  readonly #silent: SilentAddresses
+  readonly #silent: UnresponsiveAddresses
 
   constructor({ url, exceptions }: OutgoingProxyOptions, lookup?: LookupFunction) {
-    this.#silent = new SilentAddresses(systemClock, lookup)
+    this.#silent = new UnresponsiveAddresses(systemClock, lookup)
     const isRange = (text: string) => validateRange(text) === undefined
     this.#url = new URL(url)
     const { username, password } = this.#url

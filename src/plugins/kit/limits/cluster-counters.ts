@@ -3,7 +3,7 @@
 import QuickLRU from 'quick-lru'
 import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { roomOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
+import { remainingOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
 import type { Correcting, Correction } from '../../api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
 import type { KnownRecordTable, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
@@ -125,7 +125,7 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
     const { cost = 1 } = ask
     const counts = ask.ahead && this.#cachedWindows(key, counter)
     if (counts) {
-      if (roomOf(counts, ask.windows) < cost) return { counted: false, counts }
+      if (remainingOf(counts, ask.windows) < cost) return { counted: false, counts }
       this.#cached.get(key)?.add(cost)
       this.#sender.owe(key, counter, cost)
       return { counted: true, counts: withAdded(counts, cost) }

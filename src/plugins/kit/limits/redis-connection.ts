@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
-import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
+import { UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { isReplyError, loadLibrary, openClient, timeoutOf } from './redis-client.ts'
 import type { RedisSettings } from './redis-fields.ts'
@@ -60,7 +60,7 @@ export interface ConnectionListener {
 export class RedisConnection {
   readonly #settings: RedisSettings
   readonly #host: Host
-  readonly #silent: SilentAddresses
+  readonly #silent: UnresponsiveAddresses
   readonly #listener: ConnectionListener
   #client: Promise<Redis> | undefined
   readonly #sessions = new WeakMap<Redis, Session>()
@@ -84,7 +84,7 @@ export class RedisConnection {
     this.#listener = listener
     this.#settings = settings
     this.#host = host
-    this.#silent = new SilentAddresses(host.clock, host.lookup)
+    this.#silent = new UnresponsiveAddresses(host.clock, host.lookup)
   }
 
   /**

@@ -81,7 +81,7 @@ export class LogWriter implements Backlog {
     const dropped = new FailureLog(this.#services, droppedSentence, (dropped) => ({ path: name, dropped }))
     const source: LineSource = {
       waitingBytesMax,
-      outlastsErrors: false,
+      keepsLinesOnError: false,
       onDropped: (lines, error = readerLags) => {
         this.#dropped += lines
         dropped.add(lines, error)
@@ -100,7 +100,7 @@ export class LogWriter implements Backlog {
     const { clock } = this.#services
     const nodeLog = this.#nodeLog
     if (name === nodeLog?.name && !nodeLog.sink.destination.isFile) return nodeLog.sink
-    return new LineSink(StandardStream.at(name)?.withoutWaits() ?? new RotatedFile(name, clock), clock)
+    return new LineSink(StandardStream.at(name)?.asNonBlocking() ?? new RotatedFile(name, clock), clock)
   }
 
   #closeIdle(): void {

@@ -4,7 +4,7 @@ import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { type Timer, withTimeout } from '../../../base/clock.ts'
 import { type Address, formatAddress } from '../../../base/net/address.ts'
-import { type Dial, SilentAddresses } from '../../../base/net/silent-addresses.ts'
+import { type Dial, UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import type { QueueOptions } from './queue-fields.ts'
 import { NotSent, type RecordSender } from './record-queue.ts'
 import type { ConnectionTimes, SenderHost } from './record-queues.ts'
@@ -27,7 +27,7 @@ export class TcpSender implements RecordSender {
   readonly charsKept: number | undefined
   readonly policy: QueueOptions | undefined
   readonly #options: TcpSenderOptions
-  readonly #silent: SilentAddresses
+  readonly #silent: UnresponsiveAddresses
   /** That of the last connection. */
   #dial: Dial | undefined
   /** Undefined without a usable connection. */
@@ -40,7 +40,7 @@ export class TcpSender implements RecordSender {
     this.charsKept = options.queue?.bytesMax
     this.policy = options.queue
     this.#options = options
-    this.#silent = new SilentAddresses(options.clock, options.lookup)
+    this.#silent = new UnresponsiveAddresses(options.clock, options.lookup)
   }
 
   async send(records: readonly string[]): Promise<void> {

@@ -1,6 +1,6 @@
 // Validates JSON that every parser reads alike, and whose size is bounded. Parsers disagree about which copy
 // of a repeated key counts, so the gateway could check one while the service uses the other.
-import { nextTurn } from '../../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../../base/event-loop.ts'
 import { type Json, type JsonObject, tryParseJson } from '../../../base/json.ts'
 import { endOfString } from '../../../base/json-strings.ts'
 import { jsonCost } from '../../../base/parsing/json-cost.ts'
@@ -51,7 +51,7 @@ export function checkJsonBytes(
   const outcome = largeChecks.last.then(async () => {
     const stages = checkInStages(subject, validate, bytes.toString(), validation)
     for (;;) {
-      await nextTurn()
+      await yieldToEventLoop()
       const stage = stages.next()
       if (stage.done) return stage.value
     }

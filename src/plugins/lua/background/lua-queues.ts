@@ -2,7 +2,7 @@
 // sender. Entries wait outside of Lua, so that a dead receiver cannot take the memory of guards.
 
 import { isDeepStrictEqual } from 'node:util'
-import { nextTurn } from '../../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../../base/event-loop.ts'
 import type { QueueOptions } from '../../kit/logging/queue-fields.ts'
 import { RecordQueue, type RecordSender } from '../../kit/logging/record-queue.ts'
 import { LuaTable, type LuaValue } from '../runtime/values.ts'
@@ -129,7 +129,7 @@ class HandlerSender implements RecordSender<Entry> {
 
   async send(entries: readonly Entry[]): Promise<void> {
     // The handler must not run within `enqueue`, nor hold the worker by enqueueing without end.
-    await nextTurn()
+    await yieldToEventLoop()
     if (!this.#handler) throw new Error(exiting)
     if (this.#background.isCrowded(this.#handler)) throw new Error('Lua is low on memory')
     const values = entries.map(({ value }) => value)

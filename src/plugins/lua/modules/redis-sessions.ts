@@ -2,7 +2,7 @@
 // that it could forget to close.
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
-import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
+import { UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import { isReplyError, openClient, replyInTime } from '../../kit/limits/redis-client.ts'
 import type { RedisSettings } from '../../kit/limits/redis-fields.ts'
 import type { HostValue } from '../runtime/values.ts'
@@ -24,12 +24,12 @@ interface RedisSession {
 
 export class RedisSessions {
   readonly #host: ModuleHost
-  readonly #silent: SilentAddresses
+  readonly #silent: UnresponsiveAddresses
   readonly #sessions = new Map<string, RedisSession>()
 
   constructor(host: ModuleHost) {
     this.#host = host
-    this.#silent = new SilentAddresses(host.clock, host.lookup)
+    this.#silent = new UnresponsiveAddresses(host.clock, host.lookup)
   }
 
   /**

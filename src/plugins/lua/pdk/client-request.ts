@@ -1,6 +1,6 @@
 // Facts about the client's request, which `kong.request`, `kong.client` and `ngx.var` report.
 import type { TLSSocket } from 'node:tls'
-import { comparedName } from '../../../base/net/host-name.ts'
+import { normalizeHostName } from '../../../base/net/host-name.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import type { LuaValue } from '../runtime/values.ts'
@@ -24,7 +24,7 @@ export function hostOf(request: PluginRequest): string {
 
 /** Returns the name as routes compare it, so that a final dot gets no request past a guard. */
 export function nameIn(authority: string): string {
-  return comparedName(authority.slice(authority.indexOf('@') + 1).replace(/:\d*$/, ''))
+  return normalizeHostName(authority.slice(authority.indexOf('@') + 1).replace(/:\d*$/, ''))
 }
 
 export function rawPathOf({ incoming }: PluginRequest): string {

@@ -135,7 +135,7 @@ export class ResponseState implements Fields {
     const { id = '', incoming } = this.#request
     const accept = preferredType(type ?? incoming.headers.get('accept') ?? '')
     const page =
-      templates?.render({ message, id, accept, usualType: accept }) ?? formatError(accept, message, id)
+      templates?.render({ message, id, accept, originalType: accept }) ?? formatError(accept, message, id)
     this.put('Content-Type', [page.type])
     if (templates && type === undefined) this.put('Vary', [...this.all('vary'), 'Accept'])
     this.exit(status, toBytes(page.body), '')

@@ -3,7 +3,7 @@
 //
 // Invariant: before Lua runs for a request, every handler has seen all changes that the worker has applied.
 // If some changes are unknown, or Troop ends a handler early, the runtime is replaced instead.
-import { nextTurn } from '../../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../../base/event-loop.ts'
 import type { RowChange } from '../../../catalog/catalog.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import type { NodeHost } from '../../api/shipped.ts'
@@ -74,7 +74,7 @@ export class RowEvents {
     this.#versions.set(entity, this.versionOf(entity) + 1)
     const handlers = this.#handlers.filter((handler) => handler.entity === entity)
     // An idle worker must not collect events.
-    if (handlers.length > 0 && this.#due.length === 0) void nextTurn().then(() => this.deliver())
+    if (handlers.length > 0 && this.#due.length === 0) void yieldToEventLoop().then(() => this.deliver())
     for (const change of changes) for (const handler of handlers) this.#due.push([handler, change])
   }
 }

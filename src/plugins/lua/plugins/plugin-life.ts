@@ -2,7 +2,7 @@
 // gets each change before the next phase or timer. While that has failed or is incomplete, a plugin that may
 // be a guard lets no request pass.
 import { describeError } from '../../../base/errors.ts'
-import { nextTurn } from '../../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../../base/event-loop.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { Throttle } from '../../../base/throttle.ts'
@@ -73,7 +73,7 @@ export class PluginLife {
 
   /** Updates the plugin soon. The caller can be in the middle of a change, or of a call of Lua. */
   wake(): void {
-    this.#waking ??= nextTurn().then(() => {
+    this.#waking ??= yieldToEventLoop().then(() => {
       this.#waking = undefined
       this.#throttle.call()
     })
@@ -142,7 +142,7 @@ export class PluginLife {
   }
 
   async #watch(warmup: Warmup): Promise<void> {
-    await nextTurn()
+    await yieldToEventLoop()
     for (let waiting = warmup.wait(); waiting; waiting = warmup.wait()) await waiting
     this.#report()
     await warmup.over

@@ -10,7 +10,7 @@ import {
   ParseRejected,
   reserveBytes,
   reserveToParse,
-  tooComplexText,
+  tooComplexMessage,
 } from '../../../base/parsing/parse-memory.ts'
 import { formCost, quotingCost } from '../../../base/parsing/text-cost.ts'
 import { Refusal } from '../../api/plugin.ts'
@@ -46,7 +46,7 @@ export function eventTextOf(request: TypedRequest, forwarded: Forwarded, config:
   } catch (error) {
     // JSON.stringify overflows the stack at a few thousand levels.
     const isTooComplex = error instanceof RangeError || (error instanceof ParseRejected && !error.isTemporary)
-    throw isTooComplex ? new Refusal(413, tooComplexText) : error
+    throw isTooComplex ? new Refusal(413, tooComplexMessage) : error
   }
 }
 

@@ -4,7 +4,7 @@ import { connect as connectTcp, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type SecureContext } from 'node:tls'
 import { type Clock, withTimeout } from '../../../base/clock.ts'
 import { extentOf } from '../../../base/net/der.ts'
-import type { Dial } from '../../../base/net/silent-addresses.ts'
+import type { Dial } from '../../../base/net/unresponsive-addresses.ts'
 import { type Answer, bindRequest, parseAnswer, startTlsRequest, unbindRequest } from './message.ts'
 
 /** Address and encryption of an LDAP server. */
@@ -29,7 +29,7 @@ export interface ConnectionOptions extends LdapEndpoint {
 }
 
 /** Bind responses are short; a longer message is an error. */
-const answerBytesMax = 64 * 1024
+const replyBytesMax = 64 * 1024
 
 export class DirectoryConnection {
   readonly #options: ConnectionOptions
@@ -165,7 +165,7 @@ export class DirectoryConnection {
   #takeMessage(): Buffer | undefined {
     const extent = extentOf(this.#received)
     if (extent === undefined) return undefined
-    if (extent > answerBytesMax) throw new RangeError(`LDAP message of ${extent} bytes`)
+    if (extent > replyBytesMax) throw new RangeError(`LDAP message of ${extent} bytes`)
     if (extent > this.#received.length) return undefined
     const message = this.#received.subarray(0, extent)
     this.#received = this.#received.subarray(extent)

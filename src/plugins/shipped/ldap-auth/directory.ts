@@ -5,7 +5,7 @@ import type { Timer } from '../../../base/clock.ts'
 import { ConcurrencyLimiter } from '../../../base/concurrency-limiter.ts'
 import { TroopError } from '../../../base/errors.ts'
 import { formatAddress } from '../../../base/net/address.ts'
-import { SilentAddresses } from '../../../base/net/silent-addresses.ts'
+import { UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import { type ConnectionOptions, DirectoryConnection } from './directory-connection.ts'
 import type { Answer } from './message.ts'
 
@@ -43,7 +43,7 @@ const refusals: ReadonlySet<number> = new Set([
 export class Directory {
   readonly #options: DirectoryOptions
   readonly #name: string
-  readonly #silent: SilentAddresses
+  readonly #silent: UnresponsiveAddresses
   readonly #limiter = new ConcurrencyLimiter(connectionsMax)
   /** The connection used last is taken first, so that the others expire. */
   #idle: Idle[] = []
@@ -55,7 +55,7 @@ export class Directory {
   constructor(options: DirectoryOptions) {
     this.#options = options
     this.#name = formatAddress(options)
-    this.#silent = new SilentAddresses(options.clock, options.lookup)
+    this.#silent = new UnresponsiveAddresses(options.clock, options.lookup)
   }
 
   /** True without connections and requests. */

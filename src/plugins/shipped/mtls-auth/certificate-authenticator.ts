@@ -3,7 +3,7 @@ import type { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
 import type { Row } from '../../../base/json.ts'
 import { LogThrottle } from '../../../base/logs/log-throttle.ts'
-import { comparedName } from '../../../base/net/host-name.ts'
+import { normalizeHostName } from '../../../base/net/host-name.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -180,5 +180,5 @@ function isCoalesced({ incoming }: PluginRequest): boolean {
   const { servername, alpnProtocol } = (incoming.connection ?? {}) as Partial<TLSSocket>
   if (!servername || alpnProtocol !== 'h2') return false
   const host = (incoming.headers.get('host') ?? '').replace(/:\d+$/, '')
-  return comparedName(host) !== comparedName(servername)
+  return normalizeHostName(host) !== normalizeHostName(servername)
 }

@@ -1,5 +1,5 @@
 // Checks requests against the operations of an OpenAPI document.
-import { nextTurn } from '../../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../../base/event-loop.ts'
 import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
 import type { Json } from '../../../base/json.ts'
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
@@ -71,9 +71,9 @@ function inputsOf(config: OasConfig): Json {
 
 async function loadApi(config: OasConfig, memory: ParseMemory, isDryRun: boolean): Promise<Api> {
   // Each of these steps can take over 100 ms for a large document.
-  await nextTurn()
+  await yieldToEventLoop()
   const document = await readDocument(config.api_spec, config.api_spec_encoded, memory)
-  await nextTurn()
+  await yieldToEventLoop()
   return readApi(document, config, { isDryRun, onPause: () => checkRoomToCompile(memory) })
 }
 

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto'
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../../base/clock.ts'
-import { detachText } from '../../../base/detach-text.ts'
+import { flatStringCopy } from '../../../base/flat-string-copy.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
@@ -88,7 +88,7 @@ export class AccessTokens {
     return andThen(this.#issuers.hasSigned(settings, token), (isSigned) => {
       if (!isSigned) return "it does not have the issuer's name or signature"
       if (!this.#callers.has(claims))
-        this.#callers.set(claims, { claims, accessToken: detachText(token.text) })
+        this.#callers.set(claims, { claims, accessToken: flatStringCopy(token.text) })
       return this.#callers.get(claims) as Caller
     })
   }
@@ -106,7 +106,7 @@ export class AccessTokens {
     if (known instanceof SharedCall) {
       if (!known.isAbandoned) return known.join(abortSignalOf(request))
     } else if (known && known.until > this.#clock.monotonic()) return known
-    const call = new SharedCall((signal) => this.#introspect(detachText(text), settings, signal))
+    const call = new SharedCall((signal) => this.#introspect(flatStringCopy(text), settings, signal))
     results.set(key, call)
     call.result.then(
       // An abandoned call may end after the one that has replaced it.

@@ -1,6 +1,6 @@
 // Limits the number of requests in sliding or fixed windows of any size.
 import { memoize } from '../../../base/memoize.ts'
-import { roomOf, usedOf, type WindowCount } from '../../../base/window-count.ts'
+import { remainingOf, usedOf, type WindowCount } from '../../../base/window-count.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
 import { defineShippedPlugin, type WindowAsk, type WindowTally } from '../../api/shipped.ts'
 import { answerUsage, windowCounter } from '../../kit/limits/caller-usage.ts'
@@ -46,7 +46,7 @@ export const rateLimitingAdvanced = defineShippedPlugin({
         if (explain)
           return stores.read(ask, config).then((counts): undefined => {
             explain(describeUse(ask, counts))
-            if (roomOf(counts, ask.windows) < 1) throw limitRefusal(config)
+            if (remainingOf(counts, ask.windows) < 1) throw limitRefusal(config)
           })
         return andThen(takeOnce(stores, ask, config, tools), (tally): undefined => {
           const isRefused = !hasPassed(tally, ask)

@@ -1,6 +1,6 @@
 // Counts in the store that a configuration names, and charges the penalties of refused requests.
 import { memoize } from '../../../base/memoize.ts'
-import { roomOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
+import { remainingOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
 import type { CounterStore } from '../../api/correcting.ts'
 import { andThen } from '../../api/plugin.ts'
 import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
@@ -70,7 +70,7 @@ export class WindowStores {
 }
 
 export function hasPassed({ counted, counts }: WindowTally, { windows }: WindowAsk): boolean {
-  return counted && roomOf(counts, windows) >= 0
+  return counted && remainingOf(counts, windows) >= 0
 }
 
 /** Returns the ask for the windows without room. */

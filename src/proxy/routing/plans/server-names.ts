@@ -1,19 +1,19 @@
 // The names that certificates are for (Kong's SNIs).
 
 import type { Row } from '../../../base/json.ts'
-import { comparedName } from '../../../base/net/host-name.ts'
+import { normalizeHostName } from '../../../base/net/host-name.ts'
 import { tableLimits } from '../router/table-limits.ts'
 import { GroupedRows } from './grouped-rows.ts'
 
 /** Lists by the name in lower case: stored names can differ by case alone. */
 export class ServerNames extends GroupedRows {
   constructor() {
-    super(({ name }) => comparedName(String(name)), tableLimits.mapMax)
+    super(({ name }) => normalizeHostName(String(name)), tableLimits.mapMax)
   }
 
   /** Returns the most exact row for a name. A star stands for one label. */
   find(serverName: string): { readonly row: Row; readonly exactness: number } | undefined {
-    const name = comparedName(serverName)
+    const name = normalizeHostName(serverName)
     const wildcards = [name.replace(/^[^.]*/, '*'), name.replace(/[^.]*$/, '*')]
     for (const [i, candidate] of [name, ...wildcards, '*'].entries()) {
       // The same on all nodes, whichever came first.

@@ -139,12 +139,12 @@ export class Vaults extends GroupedRows {
   }
 
   #withFormerPairs(row: Row): Row {
-    const formerPairs = this.files?.formerPairs
-    if (!formerPairs?.size) return row
+    const previousPairs = this.files?.previousPairs
+    if (!previousPairs?.size) return row
     let kept = row
     for (const fields of pairFields) {
       const pair = this.readPair(row, fields)
-      const former = pair && formerPairs.get(pairKey(pair))
+      const former = pair && previousPairs.get(pairKey(pair))
       if (former) kept = { ...kept, [fields[0]]: former[0], [fields[1]]: former[1] }
     }
     return kept

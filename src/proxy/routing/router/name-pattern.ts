@@ -1,5 +1,5 @@
 // Values of `hosts` and `snis`: a name, `*.name` with any labels in front, or `name.*` with any behind.
-import { comparedName } from '../../../base/net/host-name.ts'
+import { normalizeHostName } from '../../../base/net/host-name.ts'
 import { splitHost } from './request-attributes.ts'
 
 export interface NamePattern {
@@ -14,7 +14,7 @@ export const nameCharsMax = 255
 
 export function parseNamePattern(value: string): NamePattern {
   const { name: written, port } = splitHost(value)
-  const name = comparedName(written)
+  const name = normalizeHostName(written)
   if (name.startsWith('*')) return { kind: 'ending', text: name.slice(1), port }
   if (name.endsWith('*')) return { kind: 'beginning', text: name.slice(0, -1), port }
   return { kind: 'exact', text: name, port }

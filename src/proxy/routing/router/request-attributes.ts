@@ -1,12 +1,12 @@
 // The attributes of a request by which routes are matched.
-import { comparedName } from '../../../base/net/host-name.ts'
+import { normalizeHostName } from '../../../base/net/host-name.ts'
 import type { ClientAddress, Peer } from '../../http/client-address.ts'
 import type { Headers } from '../../http/headers.ts'
 import type { IncomingRequest } from '../../http/request.ts'
 
 export interface RequestAttributes {
   readonly method: string
-  /** As `comparedName` returns it, without port; undefined for a request without host (HTTP/1.0). */
+  /** As `normalizeHostName` returns it, without port; undefined for a request without host (HTTP/1.0). */
   readonly hostName: string | undefined
   /** The port in `Host`, else that of the listener. */
   readonly port: number
@@ -34,7 +34,7 @@ export function hostAttributes(
 ): Pick<RequestAttributes, 'hostName' | 'port'> {
   if (!host) return { hostName: undefined, port: listenerPort }
   const { name, port = listenerPort } = splitHost(host)
-  return { hostName: comparedName(name), port }
+  return { hostName: normalizeHostName(name), port }
 }
 
 /** @param host  `name`, `name:port` or an IP address in brackets with an optional port */

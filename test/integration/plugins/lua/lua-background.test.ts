@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import type { LuaOptions } from '../../../../src/plugins/api/host.ts'
 import type { Plugin } from '../../../../src/plugins/api/plugin.ts'
@@ -84,7 +84,7 @@ describe('Lua in the background', () => {
 
   async function pass(ms: number): Promise<void> {
     clock.advance(ms)
-    await nextTurn()
+    await yieldToEventLoop()
   }
 
   const messages = () => lua.gateway.lines.flatMap(({ fields }) => fields.message ?? [])
@@ -141,7 +141,7 @@ describe('Lua in the background', () => {
       const answered = lua.send()
       const answer = await arrived.promise
       const replaced = lua.gateway.gateway.stop()
-      await nextTurn()
+      await yieldToEventLoop()
       await expectMessages(['tick true'], 10_000).finally(answer)
       await Promise.all([answered, replaced])
       await expectMessages(['tick true', '["late"]'], 10_000)

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import type { Row } from '../../../../src/base/json.ts'
 import { definePlugin, type Plugin } from '../../../../src/plugins/api/plugin.ts'
 import { loadLuaPlugin } from '../../../../src/plugins/lua/lua.ts'
@@ -48,7 +48,7 @@ describe('the life of a Lua plugin', () => {
 
   async function pass(ms: number): Promise<void> {
     clock.advance(ms)
-    await nextTurn()
+    await yieldToEventLoop()
   }
 
   async function untilLoading(): Promise<void> {

@@ -264,12 +264,12 @@ describe('sign-in by OpenID Connect', () => {
 
     it('answers 503 until it has the keys, and keeps these while the issuer is away', async () => {
       await configure()
-      issuer.isAway = true
+      issuer.isUnreachable = true
       expect([await statusFor({}), await statusFor({}), issuer.calls.length]).deep.equal([503, 503, 1])
-      issuer.isAway = false
+      issuer.isUnreachable = false
       clock.advance(2000)
       expect(await statusFor({})).equal(200)
-      issuer.isAway = true
+      issuer.isUnreachable = true
       clock.advance(86_400_000)
       expect(await statusFor({})).equal(200)
       await until(() => issuer.count('keys') === 2)
@@ -885,12 +885,12 @@ describe('sign-in by OpenID Connect', () => {
     it('keeps a session while the issuer is away, and refreshes it afterwards', async () => {
       await configure()
       const cookie = await signIn()
-      issuer.isAway = true
+      issuer.isUnreachable = true
       clock.advance(300_000)
       expect([await statusOf(cookie), await statusOf(cookie), issuer.count('token')]).deep.equal([
         200, 200, 2,
       ])
-      issuer.isAway = false
+      issuer.isUnreachable = false
       clock.advance(60_000)
       expect(seenBy(await plugin.send('/', cookie)).authorization).equal('Bearer access-3')
     })

@@ -53,7 +53,7 @@ describe('rate-limiting', () => {
     const buffer = localCountersBuffer(1000)
     const agent = new CounterQueue({
       countAll: postgresCounters(database),
-      isAway: () => away,
+      isUnreachable: () => away,
       clock: parts.clock,
     })
     const local = new LocalCounters({ buffer, owner: 1, clock, logger: silentLogger })

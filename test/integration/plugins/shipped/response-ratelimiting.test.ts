@@ -55,7 +55,7 @@ describe('response-ratelimiting', () => {
     clock.advance(Date.parse('2024-01-15T12:34:56Z'))
     const agent = new CounterQueue({
       countAll: postgresCounters(database),
-      isAway: () => away,
+      isUnreachable: () => away,
       clock: parts.clock,
     })
     const local = new LocalCounters({

@@ -248,10 +248,10 @@ describe('the watch after a change', () => {
 
   it('makes up for readings that fail, and reports the failure of the last one', async () => {
     const away = new Error('away')
-    const failing = (isAway: (second: number) => boolean): Scene => ({
+    const failing = (isUnreachable: (second: number) => boolean): Scene => ({
       ...shop(fine, broken),
       onRead(second) {
-        if (isAway(second)) throw away
+        if (isUnreachable(second)) throw away
       },
     })
     expect(await watch(failing((second) => second > 0 && second < 20))).to.include({

@@ -28,7 +28,7 @@ describe('a line sink', () => {
 
   const source = (waitingBytesMax = 100): LineSource => ({
     waitingBytesMax,
-    outlastsErrors: false,
+    keepsLinesOnError: false,
     onDropped(lines) {
       dropped += lines
     },

@@ -141,7 +141,7 @@ describe('an RPC connection', () => {
   it('can send longer results than it accepts requests', async () => {
     const [a, b] = duplexPair()
     const asking = new RpcConnection(a, { clock: systemClock, handle: refuseAll, frameBytesMax: 2000 })
-    const bounds = { frameBytesMax: 300, answerBytesMax: 2000 }
+    const bounds = { frameBytesMax: 300, replyBytesMax: 2000 }
     const answering = new RpcConnection(b, { clock: systemClock, handle: () => 'x'.repeat(1000), ...bounds })
     expect(await asking.call('big', null, 1000)).to.have.length(1000)
     asking.call('long', 'x'.repeat(1000), 1000).catch(() => undefined)

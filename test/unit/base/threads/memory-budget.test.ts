@@ -162,12 +162,12 @@ describe('the memory budget', () => {
 
     beforeEach(() => {
       rooms = 0
-      pacer = new ConnectionPacer({ memory, clock, intervals: 2, onRoom: () => rooms++ })
+      pacer = new ConnectionPacer({ memory, clock, intervals: 2, onCapacity: () => rooms++ })
     })
 
     function openAll(): object[] {
       const opened: object[] = []
-      while (pacer.hasRoom) pacer.add(opened[opened.push({}) - 1] as object)
+      while (pacer.hasCapacity) pacer.add(opened[opened.push({}) - 1] as object)
       return opened
     }
 
@@ -233,7 +233,7 @@ describe('the relief of garbage', () => {
       [true, true, 120, true],
     ] as const
     for (const [isRunning, isShort, ownMb, hasShrunk] of steps) {
-      expect(relief.makeRoomForJob(isRunning, isShort, ownMb * mb)).to.equal(hasShrunk)
+      expect(relief.freeMemoryForJob(isRunning, isShort, ownMb * mb)).to.equal(hasShrunk)
       expect(state.calls.splice(0).join()).to.equal(hasShrunk ? 'drop,shrink,trim' : '')
       clock.advance(60_000)
     }
@@ -241,7 +241,7 @@ describe('the relief of garbage', () => {
 
   it('neither shrinks nor collects for nine times as long as a shrink for a job took', () => {
     const { clock, state, relief, relieve } = start()
-    const makeRoom = (ownMb: number) => relief.makeRoomForJob(true, true, ownMb * mb)
+    const makeRoom = (ownMb: number) => relief.freeMemoryForJob(true, true, ownMb * mb)
     makeRoom(150)
     state.calls.length = 0
     clock.advance(899)

@@ -70,7 +70,7 @@ class Disk implements CopyStorage {
   findTampering: CopyStorage['findTampering'] = async () => this.file.findTampering()
   connect: CopyStorage['connect'] = () => expect.fail('these tests have no worker')
   beginSuccessor: CopyStorage['beginSuccessor'] = async () => this.file.beginSuccessor()
-  promote: CopyStorage['promote'] = async (keepsFormer, which) => this.file.promote(keepsFormer, 0, which)
+  promote: CopyStorage['promote'] = async (keepsPrevious, which) => this.file.promote(keepsPrevious, 0, which)
   clearIncoming: CopyStorage['clearIncoming'] = async () => this.file.clearIncoming()
   incoming: CopyStorage['incoming'] = {
     commit: async (...commit) => this.file.commit('incoming', ...commit),
@@ -179,12 +179,12 @@ describe('the local copy', () => {
   }
 
   function goAway(): void {
-    datastore.isAway = true
+    datastore.isUnreachable = true
     datastore.answers = () => new DatastoreMarkedDown()
   }
 
   function comeBack(): void {
-    datastore.isAway = false
+    datastore.isUnreachable = false
     datastore.answers = () => undefined
   }
 
@@ -437,7 +437,7 @@ describe('the local copy', () => {
 
     it('comes after a replica that has the applied position, and before one that lags, if it was purged', async () => {
       const { catalog, write, find } = await filledNode()
-      datastore.isAway = true
+      datastore.isUnreachable = true
       datastore.hasReplica = true
       catalog.purgeAll()
       expect(await catalog.find(credential, byKey, ['k1'])).to.include({ isStale: false })

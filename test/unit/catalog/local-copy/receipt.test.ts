@@ -106,7 +106,7 @@ describe('ReceiptKeeper', () => {
       sponsorships: { unregistered },
       registry: { requireWritable: async () => {} },
       log: { head },
-      isAway: () => false,
+      isUnreachable: () => false,
       clock,
       logger: silentLogger,
     })

@@ -16,7 +16,7 @@ describe('the log of other nodes', () => {
     const asked: unknown[] = []
     const common = {
       log,
-      isAway: () => false,
+      isUnreachable: () => false,
       peersAhead: () => [],
       recent,
       digestAt: (position: number) => log.events[position]?.digest,
@@ -53,7 +53,7 @@ describe('the log of other nodes', () => {
   })
 
   it('is read first if the datastore is known to be unreachable', async () => {
-    const { log, own } = make({ isAway: () => true })
+    const { log, own } = make({ isUnreachable: () => true })
     goAway(log)
     expect(await own.read(log.at(2))).to.deep.include({ path: 'peer' })
     expect(log.reads).to.equal(0)

@@ -21,7 +21,7 @@ describe('the announcer', () => {
         },
       },
       registration: () => registration,
-      isAway: () => false,
+      isUnreachable: () => false,
       clock: systemClock,
       logger: silentLogger,
     })

@@ -36,7 +36,7 @@ describe('the registry sync', () => {
       removed: [] as string[],
       reconciled: [] as number[],
       errors: 0,
-      isAway: false,
+      isUnreachable: false,
     }
     const rounds = new RegistrySync({
       registry: {
@@ -46,7 +46,7 @@ describe('the registry sync', () => {
         },
       },
       async read() {
-        if (seen.isAway) throw new Error('away')
+        if (seen.isUnreachable) throw new Error('away')
         return { rows, asOf: 9, askedAtMs: clock.monotonic() }
       },
       self: () => self,
@@ -93,9 +93,9 @@ describe('the registry sync', () => {
     expect(told()).to.deep.equal(['a'])
     expect(rounds.isGone({ ...gone, life: 2 })).to.equal(false)
     // Nobody could write while the datastore was away.
-    seen.isAway = true
+    seen.isUnreachable = true
     await rounds.syncOnce()
-    seen.isAway = false
+    seen.isUnreachable = false
     await rounds.syncOnce()
     clock.advance(29_999)
     expect(told()).to.deep.equal([])
@@ -108,9 +108,9 @@ describe('the registry sync', () => {
     await rounds.syncOnce()
     clock.advance(59_999)
     await rounds.syncOnce()
-    seen.isAway = true
+    seen.isUnreachable = true
     await rounds.syncOnce()
-    seen.isAway = false
+    seen.isUnreachable = false
     clock.advance(30_000)
     await rounds.syncOnce()
     clock.advance(59_999)

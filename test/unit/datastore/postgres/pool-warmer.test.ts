@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import { keepPoolWarm } from '../../../../src/datastore/postgres/pool-warmer.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
@@ -21,7 +21,7 @@ function startNodes(count: number, poolSize = 10) {
   }
   const run = async (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
-      await nextTurn()
+      await yieldToEventLoop()
       clock.advance(1000)
     }
   }

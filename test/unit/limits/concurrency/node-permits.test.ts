@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import type { PermitCluster } from '../../../../src/limits/concurrency/cluster-link.ts'
 import type { PermitBatch, PermitMessage } from '../../../../src/limits/concurrency/message.ts'
 import { NodePermits } from '../../../../src/limits/concurrency/node-permits.ts'
@@ -27,7 +27,7 @@ describe('the places of a node', () => {
   })
   const pass = async (ms: number) => {
     for (let passed = 0; passed < ms; passed += 50) {
-      await nextTurn()
+      await yieldToEventLoop()
       clock.advance(50)
     }
   }
@@ -41,7 +41,7 @@ describe('the places of a node', () => {
     const outcomes = await Promise.all(permits.map(({ outcome }) => outcome))
     expect(outcomes).deep.equal(['granted', 'granted', 'timeout', 'full'])
     for (const { release } of [...permits, ...permits]) release()
-    await nextTurn()
+    await yieldToEventLoop()
     const refused = { full: 1, timeout: 1, unanswered: 0 }
     expect(node.counts).deep.equal({ held: 0, waiting: 0, fallbacks: 0, refused })
     expect(clock.pending).equal(0)
@@ -52,7 +52,7 @@ describe('the places of a node', () => {
     const dying = node.connect(() => {})
     dying.order([1, 2, 3].map((id) => ({ id, ask })))
     const { outcome } = worker.claim({ ...ask, burst: 2 })
-    await nextTurn()
+    await yieldToEventLoop()
     dying.close()
     expect(await outcome).equal('granted')
     expect(node.counts).include({ held: 1, waiting: 0 })
@@ -78,7 +78,7 @@ describe('the places of a node', () => {
       }),
     )
     const known = worker.claim({ ...ask, waitMs: 60_000 })
-    await nextTurn()
+    await yieldToEventLoop()
     const { id: view } = new View('self', ['other'])
     node.receive({ from: 'other', number: 1, messages: [{ kind: 'ask', session: 1, view }] })
     await pass(100)
@@ -154,7 +154,7 @@ describe('the places of a node', () => {
   it('drop a call that arrives after a later one, and refuse an invalid one', async () => {
     start(beside(async () => null))
     worker.claim(ask)
-    await nextTurn()
+    await yieldToEventLoop()
     const { id: view } = new View('self', ['other'])
     const grant = [{ kind: 'verdict', session: 1, id: 1, verdict: 'granted' }]
     node.receive({ from: 'other', number: 2, messages: [{ kind: 'ask', session: 1, view }] })

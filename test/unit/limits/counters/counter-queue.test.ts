@@ -13,7 +13,7 @@ async function countBeside(sqlState: string) {
       if (identifiers.includes('bad')) throw new DatastoreError('it failed', undefined, sqlState)
       return requests.map(() => ({ granted: 1, used: [], leftMs: [] }))
     },
-    isAway: () => false,
+    isUnreachable: () => false,
     clock: new ManualClock(),
   })
   const counting = ['a', 'b', 'bad', 'c'].map((identifier) =>

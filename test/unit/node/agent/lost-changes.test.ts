@@ -38,13 +38,13 @@ describe('the report of lost changes', () => {
   /** The log has the node's history from `firstKept` to `lastKept`, and another one after it. */
   const make = (lastKept: number, firstKept = 0, hasCopy = false) => {
     const clock = new ManualClock()
-    const seen = { saved: [] as Loss[], errors: [] as unknown[], isAway: false, isFull: false }
+    const seen = { saved: [] as Loss[], errors: [] as unknown[], isUnreachable: false, isFull: false }
     const lostChanges = new LostChanges({
       hasCopy,
       keyring: noKeys(),
       eventPages: {
         async read({ after }) {
-          if (seen.isAway) throw new DatastoreAway(undefined)
+          if (seen.isUnreachable) throw new DatastoreAway(undefined)
           const digest = after < firstKept ? null : `${after <= lastKept ? 'old' : 'new'} ${after}`
           return { events: [], until: after, head: stampAt(20), firstKept, digest }
         },
@@ -142,10 +142,10 @@ describe('the report of lost changes', () => {
 
   it('waits for the datastore, and logs the loss even if its file cannot be written', async () => {
     const { clock, seen, lostChanges } = make(12)
-    Object.assign(seen, { isAway: true, isFull: true })
+    Object.assign(seen, { isUnreachable: true, isFull: true })
     const checked = lostChanges.check(tail)
     await new Promise(setImmediate)
-    seen.isAway = false
+    seen.isUnreachable = false
     clock.advance(1000)
     await checked
     expect(seen.errors).to.have.nested.property('0.error.message', 'disk full')

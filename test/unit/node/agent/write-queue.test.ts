@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import { DatastoreAway } from '../../../../src/datastore/postgres/errors.ts'
 import { commitMax } from '../../../../src/datastore/rows/shared-commits.ts'
 import { gatewayTables } from '../../../../src/model/stored.ts'
@@ -39,7 +39,7 @@ describe('the queue of writes', () => {
 
   async function batchesAfter(step: () => unknown): Promise<string> {
     step()
-    await nextTurn()
+    await yieldToEventLoop()
     return batches.join(' ')
   }
 
@@ -85,7 +85,7 @@ describe('the queue of writes', () => {
   it('reports how long a commit has held the subjects of a write that it leaves out', async () => {
     await commitTwo()
     const results = add('!', 'd')
-    await nextTurn()
+    await yieldToEventLoop()
     await batchesAfter(() => clock.advance(700))
     commit.resolve()
     expect(await results).to.deep.equal(['LeftOut 700', 'd'])

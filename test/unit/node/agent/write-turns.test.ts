@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import { headStartMs, type Turn, WriteTurns } from '../../../../src/node/agent/write-turns.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
@@ -35,7 +35,7 @@ describe("the turns of a node's writes", () => {
 
   async function stepsAfter(step: () => unknown): Promise<string> {
     await step()
-    await nextTurn()
+    await yieldToEventLoop()
     return steps.splice(0).join(', ')
   }
 

@@ -492,7 +492,7 @@ describe('a request to an OpenID plugin', () => {
         expect((await logOut(one)).status).equal(302)
         expect(String(plugin.lines[0]?.fields.error)).match(/revocation: .*unsupported_token_type/)
         expect(locationOf(await logOut())).equal(`${issuer.url}/end_session?client_id=gateway`)
-        issuer.isAway = true
+        issuer.isUnreachable = true
         await configure({ ...config, ssl_verify: false })
         expect([(await logOut(other)).status, rows()]).deep.equal([200, []])
       })

@@ -13,7 +13,7 @@ const key = SharedCache.keyOf('a')
 
 describe('purges of proxy-cache', () => {
   let clock: ManualClock
-  let nodes: Map<string, { cache: SharedCache; host: AdminHost; answers: Answers; isAway: boolean }>
+  let nodes: Map<string, { cache: SharedCache; host: AdminHost; answers: Answers; isUnreachable: boolean }>
   /** Resolves once the nodes were asked so many times. */
   let asked: { times: number; wait: PromiseWithResolvers<void> }
 
@@ -32,16 +32,16 @@ describe('purges of proxy-cache', () => {
         clock,
       })
       const host = hosts.routesOf([]).find(({ plugin }) => plugin === 'proxy-cache')?.host as AdminHost
-      nodes.set(name, { cache, host, answers: pluginAnswers(hosts), isAway: false })
+      nodes.set(name, { cache, host, answers: pluginAnswers(hosts), isUnreachable: false })
       store(name)
     }
   })
 
   async function ask(method: string, params: unknown): Promise<ReadonlyMap<string, NodeReply>> {
     const replies = [...nodes].map(
-      async ([name, { answers, isAway }]): Promise<[string, NodeReply]> => [
+      async ([name, { answers, isUnreachable }]): Promise<[string, NodeReply]> => [
         name,
-        isAway ? { error: 'away' } : { value: await answers[method]?.(params) },
+        isUnreachable ? { error: 'away' } : { value: await answers[method]?.(params) },
       ],
     )
     asked.times++
@@ -63,7 +63,7 @@ describe('purges of proxy-cache', () => {
   }
 
   it('drops responses everywhere, and names who cannot be reached', async () => {
-    node('b').isAway = true
+    node('b').isUnreachable = true
     const purge = await purgeAll(node('a').host, { key })
     expect(purge).deep.equal({
       isFound: true,
@@ -86,12 +86,12 @@ describe('purges of proxy-cache', () => {
   })
 
   it('reaches them when they are back, and leaves the others alone', async () => {
-    node('b').isAway = true
+    node('b').isUnreachable = true
     await purgeAll(node('a').host)
     store('c')
     await pass()
     expect(holders()).deep.equal(['b', 'c'])
-    node('b').isAway = false
+    node('b').isUnreachable = false
     await pass()
     expect(holders()).deep.equal(['c'])
     expect([asked.times, clock.pending]).deep.equal([3, 0])

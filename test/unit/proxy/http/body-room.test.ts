@@ -1,6 +1,6 @@
 // The room of bodies that can stream, and of bodies that cannot.
 import { expect } from 'chai'
-import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import { blockBytes } from '../../../../src/base/os/block-file.ts'
 import { bodyProblems } from '../../../../src/features/problems/body-problems.ts'
 import { spaceRule } from '../../../../src/node/workers/body-room.ts'
@@ -44,7 +44,7 @@ function workerWith(memory: number, disk: number, space?: Partial<DiskSpace>) {
     while (errors.length === 0) {
       store.add(block)
       store.findRoom(intake)
-      await nextTurn()
+      await yieldToEventLoop()
     }
     return { held: store.bytes / blockBytes - 1, isCrowded: errors[0]?.cause instanceof DiskCrowded }
   }

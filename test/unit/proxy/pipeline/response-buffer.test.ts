@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { nextTurn } from '../../../../src/base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../src/base/event-loop.ts'
 import { blockBytes } from '../../../../src/base/os/block-file.ts'
 import { copyBytes, freeBytes } from '../../../../src/base/spare-bytes.ts'
 import { BodyAccount } from '../../../../src/proxy/http/body-account.ts'
@@ -50,7 +50,7 @@ class Download {
   }
 
   async fill(): Promise<void> {
-    for (await nextTurn(); !this.isPaused; await nextTurn()) this.send(blockBytes)
+    for (await yieldToEventLoop(); !this.isPaused; await yieldToEventLoop()) this.send(blockBytes)
   }
 }
 
@@ -77,7 +77,7 @@ describe('the buffer of a response', () => {
     download.send(12 * blockBytes)
     for (const left of [11, 10, 9]) {
       download.buffer.onDrain()
-      await nextTurn()
+      await yieldToEventLoop()
       expect([budget.counters.get('diskBodyBytes') / blockBytes, file.writes]).deep.equal([left, 1])
     }
   })
@@ -97,18 +97,18 @@ describe('the buffer of a response', () => {
         if (typeof step === 'number') download.send(step)
         else if (step === 'drain') download.buffer.onDrain()
         else if (step === 'fault') file.fault = file.fault ? undefined : 'ENOSPC'
-        else if (step === 'turn') await nextTurn()
+        else if (step === 'turn') await yieldToEventLoop()
         else for (let i = 0; i < 4; i++) await Promise.resolve()
       }
       const ends: number[] = []
       const drainWhile = async (isDue: () => boolean) => {
-        for (let i = 0; i < 500 && isDue(); i++, await nextTurn()) download.buffer.onDrain()
+        for (let i = 0; i < 500 && isDue(); i++, await yieldToEventLoop()) download.buffer.onDrain()
         expect(isDue()).equal(false)
       }
       if (steps.length % 2 === 0) await drainWhile(() => download.isPaused)
       download.buffer.end(() => ends.push(download.received))
       await drainWhile(() => ends.length === 0)
-      await nextTurn()
+      await yieldToEventLoop()
       const held = budget.counters.get('diskBodyBytes') + budget.counters.get('heldBodyBytes')
       expect([ends, download.faults, held]).deep.equal([[download.sent], [], 0])
     })

@@ -2,7 +2,7 @@
 // limits, `required`, `properties` and `items`. The other keywords are plain functions in the files beside
 // this one, since ajv cannot bound their work.
 import { systemClock } from '../../../../base/clock.ts'
-import { nextTurn } from '../../../../base/event-loop.ts'
+import { yieldToEventLoop } from '../../../../base/event-loop.ts'
 import { isObject, type Json } from '../../../../base/json.ts'
 import { arrayChecks, isTuple, unevaluatedItems } from './array-checks.ts'
 import { attempt, type Check, type Compile, type SchemaViolation, sequence, violation } from './check.ts'
@@ -122,7 +122,7 @@ export class SchemaCompiler {
   async #pauseIfDue(): Promise<void> {
     if (systemClock.monotonic() < this.#sliceEndMs) return
     this.#onPause?.()
-    await nextTurn()
+    await yieldToEventLoop()
     this.#sliceEndMs = systemClock.monotonic() + sliceMs
   }
 

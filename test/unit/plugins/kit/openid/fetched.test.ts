@@ -7,19 +7,19 @@ describe('a fetched document of an issuer', () => {
   let clock: ManualClock
   let fetched: Fetched<{ version: number }>
   let fetches: number
-  let isAway: boolean
+  let isUnreachable: boolean
 
   beforeEach(() => {
     clock = new ManualClock()
     clock.advance(1_000_000)
     fetched = new Fetched(clock)
     fetches = 0
-    isAway = false
+    isUnreachable = false
   })
 
   async function fetch(): Promise<{ version: number }> {
     fetches++
-    if (isAway) throw new Error('away')
+    if (isUnreachable) throw new Error('away')
     return { version: fetches }
   }
   /** Returns the version that a caller gets who needs at least `wanted`. */
@@ -56,9 +56,9 @@ describe('a fetched document of an issuer', () => {
   })
 
   it('gives all callers the error of a failed fetch for two seconds', async () => {
-    isAway = true
+    isUnreachable = true
     expect(await Promise.all([get(), get()])).deep.equal(['away', 'away'])
-    isAway = false
+    isUnreachable = false
     clock.advance(1999)
     expect(await get()).equal('away')
     clock.advance(1)
@@ -67,7 +67,7 @@ describe('a fetched document of an issuer', () => {
 
   it('serves the callers that it fits while the issuer is away', async () => {
     await get()
-    isAway = true
+    isUnreachable = true
     expect([await get(2), await get(1)]).deep.equal(['away', 1])
   })
 })

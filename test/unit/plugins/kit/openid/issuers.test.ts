@@ -132,7 +132,7 @@ describe('calls to an OpenID issuer', () => {
 
     it('are shared by configurations that trust the same sources', async () => {
       await hasSigned()
-      issuer.isAway = true
+      issuer.isUnreachable = true
       expect(await hasSigned(undefined, { client_id: ['other'] })).equal(true)
       expect(await failureOf(hasSigned(undefined, { ssl_verify: false }))).match(/^away/)
     })

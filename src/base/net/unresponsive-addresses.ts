@@ -1,5 +1,5 @@
-// Steers connections past the addresses of a name that hang. Node tries the next address only if one accepts
-// no connection, but the system of a hanging process still accepts them.
+// Avoids the unresponsive addresses of a host name. Node tries the next address only if a connection attempt
+// fails, but the kernel still accepts connections for a process that hangs.
 import { type LookupAddress, lookup as systemLookup } from 'node:dns'
 import type { LookupFunction } from 'node:net'
 import type { Clock } from '../clock.ts'
@@ -8,14 +8,17 @@ import type { Clock } from '../clock.ts'
 export interface Dial {
   /** For the option `lookup` of the socket. */
   readonly lookup: LookupFunction
-  /** Call it if the server has not answered in time. Later dials then begin with another address. */
+  /** Call it if the server has not responded in time. Later dials then begin with another address. */
   onSilent(): void
 }
 
-/** Time for which a silent address comes last. It is long, since each new try can cost a request. */
+/**
+ * How long an unresponsive ("silent") address is tried last. It is long, since each new try can cost a
+ * request.
+ */
 const avoidedMs = 60_000
 
-export class SilentAddresses {
+export class UnresponsiveAddresses {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #lookup: LookupFunction
   /** When each address was last silent, by name and address. */
@@ -38,12 +41,13 @@ export class SilentAddresses {
           if (options.all) done(null, addresses)
           else done(null, address, family)
         }),
-      // If the first address has refused and a later one hangs, the next dial begins with that later one.
+      // If the first address has refused the connection and a later one hangs, the next dial begins with that
+      // later one.
       onSilent: () => void (first && this.#silentAt.set(first, this.#clock.monotonic())),
     }
   }
 
-  /** The address that was silent last comes last, so addresses take turns if all of them are. */
+  /** The most recently silent address comes last, so the addresses rotate if all of them are silent. */
   #inOrder(name: string, found: readonly LookupAddress[]): LookupAddress[] {
     const since = this.#clock.monotonic() - avoidedMs
     for (const [key, at] of this.#silentAt) if (at <= since) this.#silentAt.delete(key)

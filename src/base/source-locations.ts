@@ -1,4 +1,4 @@
-// Turns places in the bundle into places in the sources, for stack traces. Node's own support parses each
+// Maps locations in the bundle to locations in the sources, for stack traces. Node's own support parses each
 // source map when it loads the file, in every thread. This module reads a map only when an error needs it.
 import { readFileSync } from 'node:fs'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -10,13 +10,13 @@ interface SourceMap {
   readonly mappings: string
 }
 
-/** An error that repeats has the same places. These take about 300 kB. */
-const placesKept = 1000
+/** Cache size. A repeating error has the same locations each time. A full cache takes about 300 kB. */
+const cachedLocationsMax = 1000
 
-export class SourcePlaces {
+export class SourceLocations {
   readonly #bundleUrl: string
-  readonly #places = new Map<string, string>()
-  /** A map takes up to a megabyte, so the garbage collector may have it. */
+  readonly #locations = new Map<string, string>()
+  /** A map takes up to a megabyte, so the garbage collector may free it. */
   readonly #maps = new Map<string, WeakRef<SourceMap>>()
 
   /** @param bundle  the folder of the bundle */
@@ -37,23 +37,23 @@ export class SourcePlaces {
    * @param file  a URL, or the path of a CommonJS file
    */
   of(file: string, line: number, column?: number): string {
-    const place = format(file, line, column)
+    const location = format(file, line, column)
     const url = file.startsWith('/') ? pathToFileURL(file).href : file
-    if (!url.startsWith(this.#bundleUrl)) return place
-    const source = this.#places.get(place) ?? this.#find(url, line, column)
-    if (source === undefined) return place
-    if (this.#places.size >= placesKept) this.#places.clear()
-    this.#places.set(place, source)
+    if (!url.startsWith(this.#bundleUrl)) return location
+    const source = this.#locations.get(location) ?? this.#find(url, line, column)
+    if (source === undefined) return location
+    if (this.#locations.size >= cachedLocationsMax) this.#locations.clear()
+    this.#locations.set(location, source)
     return source
   }
 
   #find(url: string, line: number, column: number | undefined): string | undefined {
     const map = this.#mapOf(url)
-    const place = findMapping(map?.mappings ?? '', line - 1, (column ?? Number.POSITIVE_INFINITY) - 1)
-    const source = place && map?.sources[place.source]
+    const location = findMapping(map?.mappings ?? '', line - 1, (column ?? Number.POSITIVE_INFINITY) - 1)
+    const source = location && map?.sources[location.source]
     // A line that the bundler has added has no source.
     if (!source) return undefined
-    return format(new URL(source, url).href, place.line + 1, column && place.column + 1)
+    return format(new URL(source, url).href, location.line + 1, column && location.column + 1)
   }
 
   #mapOf(url: string): SourceMap | undefined {
@@ -70,7 +70,7 @@ export class SourcePlaces {
   }
 }
 
-export const sourcePlaces = new SourcePlaces(packageFile('dist/'))
+export const sourceLocations = new SourceLocations(packageFile('dist/'))
 
 function format(file: string, line: number, column: number | undefined): string {
   return column === undefined ? `${file}:${line}` : `${file}:${line}:${column}`
