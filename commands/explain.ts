@@ -11,9 +11,9 @@ import { adminFlag, configFlag, jsonFlag, showSecretsFlag, TroopCommand } from '
 import { widthOf } from '../src/cli/wrap.ts'
 import {
   type RequestExplanation,
-  type RequestQuestion,
+  type RequestToExplain,
   requestExplanation,
-  requestQuestion,
+  requestToExplain,
 } from '../src/reports/request-explanation.ts'
 
 /** With --exit-code, if no service gets the request. */
@@ -90,7 +90,7 @@ export class Explain extends TroopCommand {
     this.printLines(explanationLines(told, { paint: this.output.paint, width, admin: admin?.url, warnings }))
   }
 
-  async #askNode(path: string | undefined, question: RequestQuestion): Promise<Answer> {
+  async #askNode(path: string | undefined, question: RequestToExplain): Promise<Answer> {
     const loaded = await loadForRunningNode({ path })
     const node = await this.findAnyNode(loaded)
     const told = await node.ask((client) => client.explain(question))
@@ -99,9 +99,9 @@ export class Explain extends TroopCommand {
 }
 
 /** @throws {QuestionInvalid} */
-function questionOf(given: object): RequestQuestion {
+function questionOf(given: object): RequestToExplain {
   const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
-  const { data, error } = requestQuestion.safeParse(set)
+  const { data, error } = requestToExplain.safeParse(set)
   if (data) return data
   throw new QuestionInvalid(
     error.issues.map(({ path, message }) => `${path.join('.')} ${message}`).join(', '),

@@ -11,7 +11,7 @@ import {
   recordLines,
 } from '../src/cli/requests/request-lines.ts'
 import { widthOf } from '../src/cli/wrap.ts'
-import type { RefusalList } from '../src/reports/cluster-activity.ts'
+import type { RejectionList } from '../src/reports/cluster-activity.ts'
 import { recordsVersion } from '../src/reports/request-record.ts'
 
 export class Failures extends AdminCommand {
@@ -40,7 +40,7 @@ export class Failures extends AdminCommand {
     const status = flags.status ?? (id === undefined && !flags.invalid ? '5xx' : undefined)
     const path = withQuery('/cluster/refusals', { service_errors: true, ...filterQuery(flags), status, id })
     const { body } = await askAdmin(await this.findAdmin(flags), path, { sinceVersion: recordsVersion })
-    const { data, unanswered } = body as RefusalList
+    const { data, unanswered } = body as RejectionList
     const [first, ...others] = data
     const missing =
       unanswered.length > 0 ? `No response from ${unanswered.map(nodeCell).join(', ')}.` : undefined

@@ -7,7 +7,7 @@ import type { NodeStatus } from '../src/node/control/control.ts'
 import type { NodeClient } from '../src/node/host/node-client.ts'
 import { listProblems } from '../src/node/host/status-problems.ts'
 import { workingDirAt } from '../src/node/host/working-dir.ts'
-import { describeReach } from '../src/reports/reach.ts'
+import { describeLogReach } from '../src/reports/log-reach.ts'
 
 /**
  * `degraded`: the process runs, but does not respond or does not serve. `waiting`: its start waits for
@@ -141,7 +141,7 @@ function certaintyDetails({ datastoreAnswers, freshnessMs, copy, history }: Node
   if (!datastoreAnswers && freshnessMs !== undefined)
     lines.push(['up to date', describeFreshness(freshnessMs)])
   if (copy) lines.push(['copy', describeCopy(copy)])
-  if (history) lines.push(['history', describeReach(history)])
+  if (history) lines.push(['history', describeLogReach(history)])
   return lines
 }
 

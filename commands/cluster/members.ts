@@ -6,8 +6,8 @@ import { LiveLines } from '../../src/cli/live-lines.ts'
 import { configFlag, jsonFlag, TroopCommand } from '../../src/cli/troop-command.ts'
 import { widthOf } from '../../src/cli/wrap.ts'
 import type { ControlClient } from '../../src/node/control/control.ts'
-import { findUnable, type MemberPosition } from '../../src/reports/node-reports.ts'
-import { describeUnable } from '../../src/reports/node-words.ts'
+import { describeDegradedNodes } from '../../src/reports/node-messages.ts'
+import { findDegradedNodes, type MemberPosition } from '../../src/reports/node-reports.ts'
 
 /** Refresh interval of `--watch`. */
 const watchIntervalMs = 1000
@@ -50,7 +50,8 @@ export class ClusterMembers extends TroopCommand {
     this.printLines(this.#lines(listed))
     // The report for a terminal has these sentences already.
     if (!process.stdout.isTTY)
-      for (const sentence of describeUnable(findUnable(listed))) this.printer.line('warn', sentence)
+      for (const sentence of describeDegradedNodes(findDegradedNodes(listed)))
+        this.printer.line('warn', sentence)
   }
 
   async #watch(client: ControlClient, wanted: string | undefined, signal: AbortSignal): Promise<void> {

@@ -2,7 +2,7 @@
 
 import { describeDisabledPlugins } from '../reports/disabled-plugins.ts'
 import type { ExplainedPlugin, Reference, RequestExplanation } from '../reports/request-explanation.ts'
-import { describeTargetZones } from '../reports/zone-words.ts'
+import { describeTargetZones } from '../reports/zone-messages.ts'
 import { shellWord } from './dev/shell.ts'
 import type { Paint } from './printer.ts'
 import { pairLines } from './table.ts'

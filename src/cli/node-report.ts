@@ -3,8 +3,8 @@ import { formatAddress, parseAddress, reachableAddress } from '../base/net/addre
 import { shortNames, shortNodeName } from '../base/node-name.ts'
 import type { NodeStatus } from '../node/control/control.ts'
 import type { NodeClient } from '../node/host/node-client.ts'
+import { describeLogReach } from '../reports/log-reach.ts'
 import type { ClusterPositions, MemberPosition } from '../reports/node-reports.ts'
-import { describeReach } from '../reports/reach.ts'
 import { spanCell } from './cells.ts'
 import { agreementOf } from './cluster/convergence.ts'
 import { describeCopy, describeDatastore, describeFreshness } from './copy-words.ts'
@@ -52,7 +52,7 @@ export function statusReport(
       ...sponsorDetails(view.status),
       ['change', String(position ?? 'not loaded')],
       ['copy', copy && describeCopy(copy)],
-      ['history', view.status.history && describeReach(view.status.history)],
+      ['history', view.status.history && describeLogReach(view.status.history)],
       ...listenerDetails(view),
       ['files', [path, logFile].filter((file) => file !== undefined).join('  ')],
     ]),

@@ -1,4 +1,6 @@
-// Responses of the Admin API about the running cluster. Members are only ever added.
+// Schemas of the Admin API responses about the running cluster. For compatibility, fields may only be added.
+// A "position" or "change number" is the sequence number of an event in the configuration log, and `head` is
+// the latest position.
 import { z } from 'zod'
 import { anyObject, count, countOrNull, flag, listOf, text, textOrNull, texts, time } from './member-types.ts'
 import { requestRecord } from './request-schemas.ts'
@@ -52,7 +54,7 @@ export const memberList = z.object({
 export type MemberList = z.infer<typeof memberList>
 
 const fromAllNodes = z.object({ unanswered: texts.describe('the nodes whose data is missing') })
-export type Unanswered = z.infer<typeof fromAllNodes>
+export type UnansweredNodes = z.infer<typeof fromAllNodes>
 
 const rowImage = anyObject.nullable().describe('the entity, with secrets masked as `******`')
 
@@ -174,18 +176,22 @@ export const responseList = fromAllNodes.extend({
 })
 export type ResponseList = z.infer<typeof responseList>
 
-/** Requests with a status from 500, and requests that the gateway or a plugin has refused with 4xx. */
-export const refusalList = fromAllNodes.extend({
+/**
+ * Requests with a status of 500 or higher, and requests that the gateway or a plugin has rejected with 4xx.
+ */
+export const rejectionList = fromAllNodes.extend({
   data: listOf(requestRecord.extend({ node: text })).describe('newest first'),
 })
-export type RefusalList = z.infer<typeof refusalList>
+export type RejectionList = z.infer<typeof rejectionList>
 
 export const problemList = fromAllNodes.extend({
   data: listOf(rowProblem.extend({ nodes: texts })).describe('problems that block requests come first'),
 })
 export type ProblemList = z.infer<typeof problemList>
 
-/** A time in which an address got no requests. Nodes send it to each other, too. */
+/**
+ * A period in which a target address was considered unhealthy and got no requests. Also sent between nodes.
+ */
 export const outage = z.object({
   from: z.number().describe('milliseconds since the Unix epoch'),
   to: z.number().nullable().describe('null while the outage is ongoing'),
@@ -194,7 +200,7 @@ export const outage = z.object({
 })
 export type Outage = z.infer<typeof outage>
 
-/** A probe or a request that has failed at an address. Nodes send it to each other, too. */
+/** A probe or a request that has failed at an address. Also sent between nodes. */
 export const addressFailure = z.object({
   at: z.number().describe('milliseconds since the Unix epoch'),
   by: text.describe('`probe` or `request`'),
@@ -205,11 +211,11 @@ export const addressFailure = z.object({
 })
 export type AddressFailure = z.infer<typeof addressFailure>
 
-/** The standbys of an upstream are `serving` while they take the place of its primaries. */
+/** The standbys of an upstream are `serving` while they replace its primary targets. */
 export const standbyUses = ['waiting', 'serving'] as const
 export type StandbyUse = (typeof standbyUses)[number]
 
-/** One address of a target. A target whose name has no address is listed once, without one. */
+/** One address of a target. A target whose name has no address is listed once, with a null address. */
 const targetState = z.object({
   id: text,
   target: text,
@@ -226,9 +232,9 @@ const targetState = z.object({
   ),
   unhealthy_on: texts.describe('the nodes that are not sending it requests'),
   outages: listOf(outage).describe('the last hour on the first node of `unhealthy_on`, or else on this node'),
-  /** The newest failure on the nodes of `unhealthy_on`, or else on any node. It stays after a recovery. */
+  /** The newest failure on the nodes of `unhealthy_on`, or else on any node. It is kept after a recovery. */
   last_failure: addressFailure.extend({ node: text }).exactOptional(),
-  /** Probes and nodes of 0.2.0 are left out. */
+  /** Excludes health check probes, and the traffic of nodes that run version 0.2.0. */
   recent: recentTraffic.describe(
     'attempts in the last 5 minutes; an attempt without a response counts as an error',
   ),

@@ -1,16 +1,19 @@
-// Files that a gateway is to be like, and what that changes, as the Admin API and the command line tell it.
-// Members are only ever added.
+// The request to apply configuration files to the gateway, and the report of the resulting changes, for the
+// Admin API and the command line. For compatibility, fields may only be added.
 import { z } from 'zod'
 import { anyJson, count, countOrNull, flag, text, textOrNull } from './member-types.ts'
-import { shadowChoices, shadowMs, shadowReport } from './shadow-report.ts'
+import { shadowMs, shadowOptions, shadowReport } from './shadow-report.ts'
 
-/** The reason for a change. It is one line, as terminals print it. */
+/** The reason for a change. It must be a single line, since it is printed in terminals. */
 export const changeMessage = z
   .string()
   .max(500, 'expected at most 500 characters')
   .regex(/^[^\p{Cc}\p{Cs}]*$/u, 'expected one line without control characters')
 
-/** A position of the log, or a time in ISO 8601 with its zone. */
+/**
+ * A point in the configuration history: a log position (change number), or an ISO 8601 time with a UTC
+ * offset.
+ */
 export const moment = z.union([count, z.iso.datetime({ offset: true })])
 export type Moment = z.infer<typeof moment>
 
@@ -30,7 +33,7 @@ export const configurationRequest = z.object({
     .max(shadowMs.max)
     .exactOptional()
     .describe('plans only: test the plan against live requests on all nodes for this long'),
-  ...shadowChoices.shape,
+  ...shadowOptions.shape,
   message: changeMessage.exactOptional().describe('the reason for the change, shown in the history'),
   api_tokens: flag
     .default(false)

@@ -1,13 +1,13 @@
-// The steps in which `troop cluster verify` compares the local copies of all nodes with Postgres.
-// Wire format: members are only ever added.
+// The steps in which `troop cluster verify` compares each node's local copy (its on-disk replica of the
+// configuration) with Postgres. These schemas are sent between nodes, so fields may only be added.
 import { z } from 'zod'
 
-/** A step begins behind this id of this table. */
+/** Where a step begins: after this id in this table. */
 export const copyCursor = z.object({ entity: z.string(), after: z.string().nullable() })
 export type CopyCursor = z.infer<typeof copyCursor>
 
 /** The result of one node, for one step or for all. */
-export const copyVerdict = z.object({
+export const copyComparisonResult = z.object({
   /** The rows that were compared. */
   rows: z.int(),
   /** The number of rows that differed, by table. */
@@ -15,16 +15,16 @@ export const copyVerdict = z.object({
   /** Why a part of the copy, or all of it, was not compared. */
   obstacle: z.string().exactOptional(),
 })
-export type CopyVerdict = z.infer<typeof copyVerdict>
+export type CopyComparisonResult = z.infer<typeof copyComparisonResult>
 
-export function notCompared(obstacle: string): CopyVerdict {
-  return { rows: 0, wrong: {}, obstacle }
+export function notCompared(reason: string): CopyComparisonResult {
+  return { rows: 0, wrong: {}, obstacle: reason }
 }
 
 export const copyStepRequest = z.object({
   /** Undefined for the first step. */
   from: copyCursor.optional(),
-  /** These nodes have dropped out, and are not asked. */
+  /** These nodes have dropped out, and are not queried. */
   skipped: z.array(z.string()),
   limitMs: z.number().nonnegative(),
 })
@@ -35,7 +35,7 @@ export const copyStep = z.object({
   next: copyCursor.optional(),
   /** The rows that were read from Postgres. */
   rows: z.int(),
-  /** By node. */
-  verdicts: z.record(z.string(), z.union([z.object({ error: z.string() }), copyVerdict])),
+  /** The result of each node, by node name. */
+  verdicts: z.record(z.string(), z.union([z.object({ error: z.string() }), copyComparisonResult])),
 })
 export type CopyStep = z.infer<typeof copyStep>

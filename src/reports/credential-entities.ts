@@ -1,4 +1,5 @@
-// The entities whose rows people give to consumers, as the Admin API lists them. Members are only ever added.
+// The credential entity types that can be issued to consumers, as the Admin API lists them. For
+// compatibility, fields may only be added.
 import { z } from 'zod'
 import { flag, listOf, text, textOrNull, texts } from './member-types.ts'
 

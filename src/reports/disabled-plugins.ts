@@ -1,4 +1,4 @@
-// The sentences with which `troop explain` and the Admin UI name the disabled plugins of a request.
+// The messages with which `troop explain` and the Admin UI describe the disabled plugins of a request.
 import type { ExplainedPlugin, RequestExplanation } from './request-explanation.ts'
 
 export function describeDisabledPlugins({ disabled_plugins = [], plugins }: RequestExplanation): string[] {

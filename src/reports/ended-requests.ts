@@ -5,8 +5,8 @@ import { count, text } from './member-types.ts'
 export const ownerKinds = ['consumer', 'route'] as const
 
 /**
- * The owner whose requests end. One name can stand for several rows, for example a deleted one and its
- * successor.
+ * The consumer or route whose requests are ended. One name can refer to several rows, for example a deleted
+ * row and its replacement.
  */
 export const requestOwner = z.object({ kind: z.enum(ownerKinds), ids: z.array(text) })
 export type RequestOwner = z.infer<typeof requestOwner>

@@ -1,5 +1,5 @@
-// The facts from the declarations that forms need, and that Kong's schema documents have no place for.
-// Members are only ever added.
+// Hints for the Admin UI's forms, taken from the entity and plugin declarations, that Kong's schema format
+// cannot express. For compatibility, fields may only be added.
 import { z } from 'zod'
 import { text, texts } from './member-types.ts'
 

@@ -1,5 +1,5 @@
-// Past changes of the configuration, as the Admin API and the command line tell them. Members are only ever
-// added.
+// The history of configuration changes, as the Admin API and the command line report it. For compatibility,
+// fields may only be added.
 import { z } from 'zod'
 import { reportedChange } from './configuration-change.ts'
 import { count, countOrNull, text, textOrNull } from './member-types.ts'

@@ -1,4 +1,5 @@
-// The keyring as the Admin API shows it. No report has a key, only ids. Members are only ever added.
+// The keyring as the Admin API shows it. Reports only contain key ids, never keys. For compatibility, fields
+// may only be added.
 import { z } from 'zod'
 import { count, countOrNull, flag, listOf, text, textOrNull, texts } from './member-types.ts'
 
@@ -32,9 +33,9 @@ export const keyringReport = z.object({
 })
 export type KeyringReport = z.infer<typeof keyringReport>
 
-export const activated = z.object({
+export const activationResponse = z.object({
   active: textOrNull,
   rows: count,
   cluster_key_replaced: flag.describe('if false, you need to run `troop cluster rotate-key`'),
 })
-export type Activated = z.infer<typeof activated>
+export type ActivationResponse = z.infer<typeof activationResponse>

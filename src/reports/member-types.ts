@@ -1,5 +1,5 @@
-// The types that members of many reports have. A report is declared once, as a zod schema: its TypeScript
-// type and its part of `/openapi.json` follow from that. Workers and the Admin UI import only the types.
+// Field types that many reports share. A report is declared once, as a zod schema: its TypeScript
+// type and its part of `/openapi.json` are derived from that. Workers and the Admin UI import only the types.
 import { z } from 'zod'
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 

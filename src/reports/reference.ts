@@ -1,4 +1,5 @@
-// How reports name a row. Workers use this file, so it must not load the schemas of the reports.
+// Builds the `{ id, name }` reference with which reports identify a row. Workers use this file, so it must
+// not load the schemas of the reports.
 import type { Row } from '../base/json.ts'
 import type { Reference } from './request-explanation.ts'
 

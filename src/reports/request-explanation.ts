@@ -1,5 +1,5 @@
-// What the gateway would do with a request, as the Admin API and the command line tell it. Members are only
-// ever added.
+// A dry run of a request (`troop explain`): what the gateway would do with it, as the Admin API and the
+// command line report it. For compatibility, fields may only be added.
 import { z } from 'zod'
 import { anyJson, anyObject, count, countOrNull, flag, listOf, text, textOrNull } from './member-types.ts'
 
@@ -11,8 +11,8 @@ function areHeaders(headers: Readonly<Record<string, string | readonly string[]>
   return Object.entries(headers).every(([name, values]) => token.test(name) && [values].flat().every(isLine))
 }
 
-/** A request that is not sent. */
-export const requestQuestion = z.object({
+/** The request to explain. It is only simulated, never sent. */
+export const requestToExplain = z.object({
   method: text.regex(token, 'must be a single word').default('GET'),
   url: text.regex(
     /^https?:\/\/[^/?#\s@]+(?:[/?#][^\s\p{Cc}]*)?$/iu,
@@ -30,10 +30,10 @@ export const requestQuestion = z.object({
     .describe('client IP address'),
   show_secrets: flag.exactOptional().describe('show the parts of `url` that may contain secrets'),
 })
-export type RequestQuestion = z.infer<typeof requestQuestion>
+export type RequestToExplain = z.infer<typeof requestToExplain>
 
-/** The node adds this to a question; a client cannot. */
-export interface Asker {
+/** The caller's permissions. The node adds this to a `RequestToExplain`; a client cannot set it. */
+export interface ExplainCaller {
   /** True for a token that can only read. The explanation then depends on no secret. */
   readonly isReader?: boolean
 }

@@ -1,4 +1,4 @@
-// Why a request was refused or has failed, in words.
+// Readable messages that explain why a request was rejected or has failed.
 import { notifyOnly, type RequestRecord, serviceError, shed } from './request-record.ts'
 
 export type RequestFailure = Pick<RequestRecord, 'status' | 'plugin' | 'reason' | 'address' | 'crowded_by'>
@@ -8,7 +8,7 @@ interface Violation {
   readonly violation?: string | undefined
 }
 
-/** By reason: what an address did, and what that usually means. */
+/** For each upstream failure reason: what happened, and what that usually means. */
 const addressFailures: Readonly<Record<string, readonly [deed: string, advice: string]>> = {
   refused: ['refused the connection', 'Nothing is listening on that port, or the host is unreachable.'],
   unresolved: ['was not found in DNS', 'The name has no address, or the name server is not responding.'],
@@ -31,7 +31,7 @@ const addressFailures: Readonly<Record<string, readonly [deed: string, advice: s
   busy: ['had no free connection', 'The node had reached its connection limit for this address.'],
 }
 
-const ownFailures: Readonly<Record<string, string>> = {
+const gatewayFailures: Readonly<Record<string, string>> = {
   'no-target': 'no target was available',
   ended: 'an administrator ended the request',
   'no-service': 'the route has no service',
@@ -49,26 +49,26 @@ const ownFailures: Readonly<Record<string, string>> = {
 /** Returns a clause such as `192.0.2.1:80 refused the connection: 502`. */
 export function causeOf({ status, plugin, reason, address, crowded_by: holder }: RequestFailure): string {
   const who = plugin ?? 'Troop'
-  // Nodes of 0.2.0 report no reasons.
+  // Nodes that run version 0.2.0 report no reasons.
   if (reason === null && plugin === null && status >= 500) return `Troop reported no reason: ${status}`
   if (reason === null) return `${who} refused it with ${status}`
   if (reason === serviceError) return `${address ?? 'the service'} answered with ${status}`
   if (reason === 'status') return `${address ?? 'the service'} answered with ${status}, so it was sent again`
   if (reason === shed) return `Troop shed it${holder ? ` because of the ${holder}` : ''}: ${status}`
   if (reason === notifyOnly) return `${who} found it invalid, but forwarded it: ${status}`
-  const [deed] = addressFailures[reason] ?? []
-  if (deed) return `${address ?? 'the service'} ${deed}: ${status}`
-  return `${ownFailures[reason] ?? `${who} failed (${reason.replaceAll('-', ' ')})`}: ${status}`
+  const [symptom] = addressFailures[reason] ?? []
+  if (symptom) return `${address ?? 'the service'} ${symptom}: ${status}`
+  return `${gatewayFailures[reason] ?? `${who} failed (${reason.replaceAll('-', ' ')})`}: ${status}`
 }
 
-/** Returns a text such as `POST /payments: body /amount must be an integer`, if the request is invalid. */
+/** Returns a string such as `POST /payments: body /amount must be an integer`, if the request is invalid. */
 export function violationOf({ operation, violation }: Violation): string | undefined {
   return operation ? `${operation}: ${violation}` : violation
 }
 
 /** Returns a sentence about the likely cause; it is empty if there is nothing to add. */
 export function adviceFor({ reason }: RequestFailure): string {
-  if (reason === null || reason in ownFailures) return ''
+  if (reason === null || reason in gatewayFailures) return ''
   if (reason === serviceError) return 'The error came from the service, and Troop passed it on.'
   if (reason === 'status') return 'This is a single attempt. The client received the response to a later one.'
   if (reason === notifyOnly) return 'The plugin is configured to only report invalid requests.'

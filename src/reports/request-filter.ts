@@ -8,7 +8,7 @@ export type RequestFilter = z.infer<typeof requestFilter>
 
 type Owner = { readonly id?: unknown } | null | undefined
 
-/** A filter reads only these members of a record, so a worker can apply it before it makes the record. */
+/** A filter reads only these fields of a record, so a worker can apply it before it builds the record. */
 export interface FilteredRequest
   extends Pick<RequestRecord, 'id' | 'client' | 'path' | 'status' | 'duration_ms'> {
   readonly route: Owner
@@ -17,7 +17,7 @@ export interface FilteredRequest
   readonly violation?: string | undefined
 }
 
-export function fitsFilter(filter: RequestFilter, request: FilteredRequest): boolean {
+export function matchesFilter(filter: RequestFilter, request: FilteredRequest): boolean {
   const { id, client, path, status, slowerThanMs, isInvalid } = filter
   return (
     isAmong(filter.route, request.route) &&
@@ -32,7 +32,10 @@ export function fitsFilter(filter: RequestFilter, request: FilteredRequest): boo
   )
 }
 
-/** Gives `/ü` one spelling. Browsers send `/%C3%BC`, curl sends `/%c3%bc`, and some encode nothing. */
+/**
+ * Normalizes the percent-encoding of a path such as `/ü`. Browsers send `/%C3%BC`, curl sends `/%c3%bc`, and
+ * some encode nothing.
+ */
 export function encodedPath(path: string): string {
   return path
     .replace(/[^!-~]+/gu, (others) => encodeURIComponent(others.toWellFormed()))

@@ -1,12 +1,13 @@
-// The record of a request that has ended. Nodes keep the records of failed and refused requests, and make
-// others only while somebody watches (docs/reference/requests.md). Members are only ever added. The Admin UI
-// and the workers use this file, so it must not load a schema.
+// The record of a request that has ended. Nodes keep the records of failed and rejected requests, and only
+// build records of other requests while somebody runs `troop tail` (docs/reference/requests.md). For
+// compatibility, fields may only be added. The Admin UI and the workers use this file, so it must not load a
+// schema.
 
 import type { z } from 'zod'
 import type { Reference } from './request-explanation.ts'
 import type { requestRecord } from './request-schemas.ts'
 
-/** The `reason` of a request that its service has answered with a status from 500. */
+/** The `reason` of a request for which the service returned a status of 500 or higher. */
 export const serviceError = 'service-error'
 
 /** The reason of a request that was beyond the fair share of its service. */
@@ -18,12 +19,14 @@ export const notifyOnly = 'notify-only'
 /** The status that nginx logs if the client closed the connection before the response. */
 export const clientClosedRequest = 499
 
-/** A record has no query, no header but the host, and no body. All its strings have passed `recordText`. */
+/**
+ * A record has no query, no header except the host, and no body. All its strings have passed `recordText`.
+ */
 export type RequestRecord = z.infer<typeof requestRecord>
 
 /**
- * A node lists so many failures, and as many refusals, since the Admin UI asks all nodes every few seconds. A
- * filter finds the other requests that a node keeps.
+ * The number of failures, and likewise of rejections, that a node lists. It is limited because the Admin UI
+ * polls all nodes every few seconds. A filter finds the other requests that a node keeps.
  */
 export const listedMax = 100
 
@@ -33,8 +36,8 @@ export const recordsVersion = '0.5.0'
 export type LoggedRequest = ReturnType<typeof loggedRequestOf>
 
 /**
- * Returns the record under the names of the JSON access log, which the node's log and the commands use too.
- * As there, JSON leaves out the members that a request lacks.
+ * Returns the record with the field names of the JSON access log, which the node's log and the commands use
+ * too. As in the access log, the JSON omits the fields that a request lacks.
  */
 export function loggedRequestOf(record: RequestRecord, node?: string) {
   const status = record.sent_status ?? record.status
@@ -73,7 +76,9 @@ function nameOf(reference: Reference | null): string | undefined {
   return reference?.name ?? reference?.id
 }
 
-/** The states in the `node` events of `GET /cluster/requests`. Each text follows the node's name. */
+/**
+ * The states in the `node` events of `GET /cluster/requests`. Each message is printed after the node's name.
+ */
 export const nodeStateText = {
   watched: 'is watched from now on',
   interrupted: 'is watched again, and an unknown number of its requests are missing',
@@ -88,9 +93,12 @@ export type NodeState = keyof typeof nodeStateText
 /** The events of `GET /cluster/requests` by name. */
 export type TailEvents = {
   readonly request: LoggedRequest
-  /** Comes once, when each node has answered or is named. Later requests of `watched` nodes are counted. */
+  /**
+   * Sent once, when every node has either responded or been reported in a `node` event. From then on, the
+   * requests of the `watched` nodes are counted.
+   */
   readonly ready: { readonly watched: number; readonly nodes: number }
-  /** The number of requests that fit the filter and were not sent. */
+  /** The number of requests that matched the filter but were not sent. */
   readonly gap: { readonly left_out: number }
   readonly node: { readonly node: string; readonly state: NodeState }
 }

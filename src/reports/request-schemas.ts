@@ -1,9 +1,12 @@
-// Request records and their filters, for the Admin API and the messages between nodes. Wire formats: members
-// may only be added, with a default for older nodes.
+// Request records and their filters, for the Admin API and the messages between nodes. Fields may only be
+// added, with a default for older nodes.
 import { z } from 'zod'
 import { recordText } from './record-text.ts'
 
-/** The answer of a data plane is input, and older nodes escape nothing. */
+/**
+ * Strings are sanitized again on receipt: a data plane's reply is untrusted input, and older nodes escape
+ * nothing.
+ */
 const text = z.string().overwrite(recordText)
 const textOrNull = text.nullable().default(null)
 const integerOrNull = z.int().nullable().default(null)
@@ -11,7 +14,10 @@ const reference = z.object({ id: text, name: textOrNull }).nullable().default(nu
 /** The limit is over 3,000 years, so `at` plus `duration_ms` is still a valid date. */
 const ms = z.number().min(0).max(1e14)
 
-/** Nodes of 0.2.0 lack `reason`, `address` and `consumer`; nodes before 0.5.0 all members from `client`. */
+/**
+ * Nodes that run 0.2.0 do not send `reason`, `address` and `consumer`. Nodes before 0.5.0 do not send
+ * `client` or any field after it.
+ */
 export const requestRecord = z.object({
   at: ms.describe('when the request arrived, in milliseconds since the Unix epoch'),
   id: textOrNull.describe('the value of `X-Kong-Request-Id`; null for requests to APIs'),
@@ -51,18 +57,18 @@ export const requestRecord = z.object({
   trace_id: textOrNull,
 })
 
-/** A list, since one name can stand for a consumer of services and one of APIs. */
+/** A list, since one name can refer to both a Kong 3 consumer and a Kong 0.8 consumer. */
 const ids = z.array(z.string()).readonly().optional()
 
-/** All members must fit. A node ignores members that it does not know. */
+/** A request must match all fields that are set. A node ignores unknown fields. */
 export const requestFilter = z.object({
-  /** The start of a request's id. */
+  /** A prefix of a request's id. */
   id: z.string().optional(),
   route: ids,
   service: ids,
   consumer: ids,
   client: z.string().optional(),
-  /** The start of the path, in the form of `encodedPath`. */
+  /** A prefix of the path, in the form of `encodedPath`. */
   path: z.string().optional(),
   /** The lowest and the highest status. */
   status: z.tuple([z.int(), z.int()]).readonly().optional(),

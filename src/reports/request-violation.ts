@@ -1,12 +1,12 @@
-// The validation result of request-validator and oas-validation. Its texts come from the OpenAPI document or
-// JSON Schema and never from the request, so reports and logs may contain them.
+// The validation result of request-validator and oas-validation. Its strings come from the OpenAPI document
+// or JSON Schema and never from the request, so reports and logs may contain them.
 
-/** `operation` stands for a path or method that the document lacks. */
+/** `operation` means a path or method that the document lacks. */
 export type RequestPart = 'operation' | 'path' | 'query' | 'header' | 'cookie' | 'body'
 
 export interface RequestViolation {
   readonly part: RequestPart
-  /** A sentence such as `body /amount must be an integer`, with `*` in place of each array index. */
+  /** A message such as `body /amount must be an integer`, with `*` in place of each array index. */
   readonly rule: string
 }
 

@@ -1,4 +1,5 @@
-// A stored row that a node can't run, or soon can't. Wire format: members are only ever added.
+// A stored row that a node cannot run, or will soon be unable to run. Sent between nodes, so fields may only
+// be added.
 import { z } from 'zod'
 import { flag, text, textOrNull } from './member-types.ts'
 
@@ -21,7 +22,7 @@ export const rowProblem = z.object({
 })
 export type RowProblem = z.infer<typeof rowProblem>
 
-/** Most problems that a node reports. Its log has the others. */
+/** The maximum number of problems that a node reports. The rest are only in its log. */
 export const problemsMax = 100
 
 /** A warning about the datastore as a whole. */

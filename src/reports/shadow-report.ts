@@ -1,25 +1,29 @@
-// The result of a shadow run (docs/reference/shadow.md). Members are only ever added.
+// The result of a shadow run, which evaluates live requests against a planned configuration change and
+// compares the outcome with the current configuration (docs/reference/shadow.md). For compatibility, fields
+// may only be added.
 import { z } from 'zod'
 import { count, countOrNull, flag, listOf, text, textOrNull, texts } from './member-types.ts'
 import { reference } from './request-explanation.ts'
 
 export const shadowMs = { min: 1000, max: 600_000 }
 
-/** The caller's choices decide only the outcome, and not the comparison. No choice implies another. */
-export const shadowChoices = z.object({
+/**
+ * Options that only affect whether the run passes, not how requests are compared. No option implies another.
+ */
+export const shadowOptions = z.object({
   allow_guard_changes: flag
     .exactOptional()
     .describe('with `shadow_ms`: allow security plugins to be changed or removed'),
   allow_unjudged: flag.exactOptional().describe('with `shadow_ms`: allow the changes listed in `unjudged`'),
   strict: flag.exactOptional().describe('with `shadow_ms`: stop on any difference in a request or response'),
 })
-export type ShadowChoices = z.infer<typeof shadowChoices>
+export type ShadowOptions = z.infer<typeof shadowOptions>
 
-/** These differences stop any run. Version 0.6.0 refuses a report with a further kind. */
+/** These differences always fail a run. Version 0.6.0 rejects a report that has an unknown kind. */
 export const stoppingKinds = ['slow', 'unrouted', 'moved', 'refused', 'admitted', 'unauthenticated'] as const
 const otherKinds = ['status', 'unguarded', 'address', 'path', 'rerouted'] as const
 
-/** An upstream as a plan leaves it. It travels to the workers of all nodes. */
+/** An upstream as it would be after the plan. It is sent to the workers of all nodes. */
 export interface PlannedUpstream {
   /** The percentage of `healthchecks.threshold`. */
   readonly threshold: number
@@ -76,7 +80,9 @@ const validatedRequests = z.object({
   plugin: text,
   route: textOrNull,
   operation: textOrNull,
-  /** The comparisons in which the validator had all that it needed. The other counts are estimates. */
+  /**
+   * The comparisons in which the validator had all the input that it needed. The other counts are estimates.
+   */
   compared: count,
   requests: count,
   bodies: count,
@@ -85,22 +91,28 @@ const validatedRequests = z.object({
 })
 export type ValidatedRequests = z.infer<typeof validatedRequests>
 
-/** All that leaves a worker or a node. */
+/** The findings of a shadow run. This is the only data that a worker or a node sends out. */
 export const shadowFindings = z.object({
   requests: count,
   compared: count,
-  /** The requests for which the compared ones stand. */
+  /** The number of requests that the compared sample represents. */
   represented: count,
-  /** The requests of routes that have not had a turn. A route's first turn subtracts its requests again. */
+  /**
+   * The requests of routes that have not been sampled yet. A route's first sample subtracts its requests
+   * again, so this can be negative.
+   */
   waiting: z.int(),
   groups: listOf(shadowGroup),
-  /** The names of the plugins that could not tell their answer. */
+  /** The names of the plugins whose decision could not be determined in a dry run. */
   unknown: texts,
-  /** The names of those that can refuse, and that the change brings to a request. Version 0.6.0 lacks it. */
+  /**
+   * The names of those `unknown` plugins that can reject requests, and that the change newly applies to a
+   * request. Version 0.6.0 does not send it.
+   */
   unjudged: texts.exactOptional(),
-  /** The number of requests that meet each new or changed limit, by the id of its row. */
+  /** The number of requests that are subject to each new or changed limit, by the id of its row. */
   limited: z.record(text, z.number()).exactOptional(),
-  /** Version 0.8.0 lacks these two. */
+  /** Version 0.8.0 does not send these two fields. */
   skipped_bodies: count.exactOptional(),
   validated: listOf(validatedRequests).exactOptional(),
   /** Absent before 0.8.0, where a single healthy target counts as enough. */

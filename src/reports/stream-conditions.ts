@@ -1,8 +1,8 @@
-// Says in one line which connections a stream route takes. The page uses this file, so it imports nothing of
-// Node.
+// Describes in one line which connections a stream route matches. The Admin UI uses this file, so it imports
+// no Node module.
 import type { Json, Row } from '../base/json.ts'
 
-/** For example `tls db.example on port 5432 from 10.0.0.0/8`. Returns undefined for a route of requests. */
+/** For example `tls db.example on port 5432 from 10.0.0.0/8`. Returns undefined for an HTTP or gRPC route. */
 export function describeStreamConditions({
   protocols,
   snis,
@@ -15,10 +15,10 @@ export function describeStreamConditions({
   return parts.filter((part) => part).join(' ')
 }
 
-function describeEnd(word: string, addresses: Json | undefined): string {
+function describeEnd(preposition: string, addresses: Json | undefined): string {
   if (!Array.isArray(addresses) || addresses.length === 0) return ''
-  const texts = addresses.map(({ ip, port }) =>
+  const labels = addresses.map(({ ip, port }) =>
     [ip, port != null && `port ${port}`].filter((part) => part).join(' '),
   )
-  return `${word} ${texts.join(', ')}`
+  return `${preposition} ${labels.join(', ')}`
 }

@@ -1,17 +1,23 @@
 // The variants and thresholds of traffic reports. Workers and the Admin UI use this file, so it loads no zod.
 
-/** One value for each of the two destinations of the plugin canary. */
+/** One value for each of the two destinations of the canary plugin. */
 export type Variants<T> = { readonly canary: T; readonly original: T }
 
 export type Variant = keyof Variants<unknown>
 
-export function forEachVariant<T>(make: (variant: keyof Variants<T>) => T): Variants<T> {
-  return { canary: make('canary'), original: make('original') }
+export function forEachVariant<T>(create: (variant: keyof Variants<T>) => T): Variants<T> {
+  return { canary: create('canary'), original: create('original') }
 }
 
-/** It is a bound of the routes' buckets. */
+/**
+ * A request counts as slow above this. The value must be one of the bucket bounds of the route latency
+ * histograms.
+ */
 export const slowMs = 3000
-/** It lies well above `slowMs`, so that a service that gets a little slower does not seem to hang. */
+/**
+ * A request without a response counts as overdue after this. It is well above `slowMs`, so that a service
+ * that gets a little slower does not seem to hang.
+ */
 export const overdueMs = 5000
 
 /** Routes with a larger share of errors come first in lists. */

@@ -1,11 +1,11 @@
-// Changes that are to be taken back, and the effect, as the Admin API and the command line report them.
-// Members are only ever added.
+// The request to undo configuration changes, and the report of its effect, for the Admin API and the command
+// line. For compatibility, fields may only be added.
 import { z } from 'zod'
 import { isStorable } from '../base/text.ts'
 import { configurationReport, configurationRequest, moment } from './configuration-change.ts'
 import { count, flag, text, textOrNull } from './member-types.ts'
 
-/** An empty one would choose all changes. */
+/** A filter must not be empty, since that would select all changes. */
 const filter = text.min(1).refine(isStorable, 'contains a character that cannot be stored')
 
 export const undoRequest = z
@@ -68,13 +68,15 @@ export const undoRequest = z
   })
 export type UndoRequest = z.infer<typeof undoRequest>
 
-/** Both ends belong to it. */
+/** A range of log positions (change numbers) to undo. Both ends are inclusive. */
 export interface UndoRange {
   readonly position: number
   readonly until?: number
-  /** Of the log at `position`, if the caller knows it. */
+  /** The log's digest at `position`, if the caller knows it. */
   readonly digest?: string
-  /** The positions of the changes that a filter has chosen. The other changes of the range stay. */
+  /**
+   * The positions of the changes that a filter has selected. The other changes in the range are not undone.
+   */
   readonly only?: readonly number[]
 }
 
@@ -91,7 +93,7 @@ const undoneChange = z.object({
 })
 export type UndoneChange = z.infer<typeof undoneChange>
 
-/** A part of an undo that can let requests pass that are refused now. */
+/** An "opening": a part of an undo that can let through requests that are rejected now. */
 const opening = z.object({
   kind: text.describe(
     '`guard` for a plugin, route or service; `credential` for an entity that a security plugin may read',

@@ -1,4 +1,4 @@
-// The administrators of a gateway, as the Admin API shows them. Members are only ever added.
+// The administrators of a gateway, as the Admin API shows them. For compatibility, fields may only be added.
 import { z } from 'zod'
 import { count, countOrNull, flag, listOf, text, textOrNull } from './member-types.ts'
 import { roleNames } from './users.ts'

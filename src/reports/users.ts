@@ -1,6 +1,6 @@
 // The roles, rights and names of administrators. Workers and the Admin UI use this file, so it loads no zod.
 
-/** In rising order: each right includes those before it. */
+/** In ascending order: each right includes those before it. */
 export const rights = ['none', 'read', 'consumers', 'admin', 'users'] as const
 
 export type Right = (typeof rights)[number]
@@ -24,13 +24,19 @@ export const roleNames = Object.keys(roles) as readonly Role[]
 /** The name of a sign-in is this prefix and the person's `admin_claim`. No other user has a colon. */
 export const signInPrefix = 'oidc:'
 
-/** Writes the users of sign-ins and sign-outs. The blank keeps a token from having this name. */
+/**
+ * The author that is recorded when a sign-in or sign-out writes a user. The space ensures that no token can
+ * have this name.
+ */
 export const signInActor = 'single sign-on'
 
 /** The first two are the actors of node/workers/row-writer.ts and features/upkeep/sweeper.ts. */
 export const automaticActors = ['plugins', 'expiry', signInActor]
 
-/** Returns the name that events record. It has a prefix, since some bare names have a meaning: `plugins`. */
+/**
+ * Returns the name that events record. It has a prefix, since some unprefixed names are reserved, such as
+ * `plugins`.
+ */
 export function actorOfUser(name: string): string {
   return name.startsWith(signInPrefix) ? name : `user:${name}`
 }

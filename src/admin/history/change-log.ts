@@ -10,7 +10,7 @@ import { lacksLogIndex } from '../../datastore/postgres/log-indexes.ts'
 import { type LogEvent, transactionsOf } from '../../event-log/event.ts'
 import { type LoggedChange, toLoggedChange } from '../../event-log/event-pages.ts'
 import type { Retention } from '../../event-log/log-pruner.ts'
-import type { Reach } from '../../reports/reach.ts'
+import type { LogReach } from '../../reports/log-reach.ts'
 import { LogNotIndexed } from './errors.ts'
 
 export interface ChangeHead {
@@ -60,7 +60,7 @@ export class ChangeLog {
    * age, unless the log was quiet. A log that shows neither was cut by hand, or by a limit that has been
    * raised since.
    */
-  async reach(): Promise<Reach> {
+  async reach(): Promise<LogReach> {
     const { oldest, oldestAtMs, head } = await this.ends()
     if (oldest === 0 || !this.#retention) return { oldestAtMs, limit: null }
     const { keepEvents, keepDays } = this.#retention

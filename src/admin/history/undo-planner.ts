@@ -11,7 +11,7 @@ import type { GatewayModel } from '../../model/model.ts'
 import type { Entity } from '../../model/schema.ts'
 import { configuredKinds, tableOf } from '../../model/stored.ts'
 import type { ReportedError } from '../../reports/configuration-change.ts'
-import { describeReach } from '../../reports/reach.ts'
+import { describeLogReach } from '../../reports/log-reach.ts'
 import { nameOfRange, type UndoRange } from '../../reports/undo.ts'
 import { fileActor } from '../declarative/applied-file.ts'
 import { errorOf, type UndoPlanning } from '../declarative/configuration.ts'
@@ -116,7 +116,7 @@ export class UndoPlanner implements UndoPlanning {
     const [{ oldest }, reach] = await Promise.all([changeLog.ends(), changeLog.reach()])
     const message = `the log no longer contains change ${position}: its oldest change starts at ${oldest + 1}`
     const counted = reach.limit === 'log.keep_events' ? ' Tokens and sessions also count as events.' : ''
-    return impossible(message, `The log reaches ${describeReach(reach)}.${counted}`)
+    return impossible(message, `The log reaches ${describeLogReach(reach)}.${counted}`)
   }
 
   /**

@@ -1,10 +1,10 @@
 // Whether all nodes serve the newest configuration, in one sentence.
 
 import { shortNames } from '../../base/node-name.ts'
-import { findNodes, type ListedNode, withoutLeft } from '../../reports/node-lookup.ts'
-import { findUnable, type MemberPosition } from '../../reports/node-reports.ts'
-import { describeUnable, namedMax } from '../../reports/node-words.ts'
-import { failedZones } from '../../reports/zone-words.ts'
+import { findNodes, type ListedNode, preferPresentNodes } from '../../reports/node-lookup.ts'
+import { describeDegradedNodes, namedMax } from '../../reports/node-messages.ts'
+import { findDegradedNodes, type MemberPosition } from '../../reports/node-reports.ts'
+import { failedZones } from '../../reports/zone-messages.ts'
 import { agoCell } from '../cells.ts'
 import { describeFreshness } from '../copy-words.ts'
 
@@ -32,7 +32,10 @@ export function agreementOf(members: readonly MemberPosition[]): Agreement {
     .map((member) => `${names.get(member.name)} ${stateOf(member, isBeyondLog(member))}`)
   if (single.length > namedMax) states.push(`and ${single.length - namedMax} more`)
   const count = `${present.length - others.length} of ${present.length} nodes agree.`
-  const warnings = [...warningsOf(present, [...unconfirmed], names), ...describeUnable(findUnable(members))]
+  const warnings = [
+    ...warningsOf(present, [...unconfirmed], names),
+    ...describeDegradedNodes(findDegradedNodes(members)),
+  ]
   const sentences = [
     count,
     ...[...zones].map(describeFailedZone),
@@ -89,6 +92,7 @@ function stateOf({ status, lag, silentMs }: MemberPosition, isBeyondLog: boolean
 /** Like `findNodes`. A person may also type only the beginning of a host. */
 export function findNames(members: readonly ListedNode[], text: string): string[] {
   const found = findNodes(members, text)
-  const meant = found.length > 0 ? found : withoutLeft(members.filter(({ name }) => name.startsWith(text)))
+  const meant =
+    found.length > 0 ? found : preferPresentNodes(members.filter(({ name }) => name.startsWith(text)))
   return meant.map(({ name }) => name)
 }

@@ -1,9 +1,9 @@
 // Formats the member list, and finds changes in it.
 
 import { shortNames } from '../../base/node-name.ts'
+import { namedMax } from '../../reports/node-messages.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
-import { namedMax } from '../../reports/node-words.ts'
-import { failedZones } from '../../reports/zone-words.ts'
+import { failedZones } from '../../reports/zone-messages.ts'
 import { agoCell, countCell, spanCell, tookCell } from '../cells.ts'
 import type { Paint } from '../printer.ts'
 import { type Column, fittingLines, tableLines, unknownCell } from '../table.ts'

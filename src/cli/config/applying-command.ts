@@ -10,7 +10,7 @@ import {
   configurationReport,
   type ReportedError,
 } from '../../reports/configuration-change.ts'
-import { shadowLines } from '../../reports/shadow-words.ts'
+import { shadowLines } from '../../reports/shadow-messages.ts'
 import { type AdminAccess, askAdmin, failureOf } from '../admin-client.ts'
 import { shellWord } from '../dev/shell.ts'
 import { AdminFailed } from '../errors.ts'

@@ -4,7 +4,7 @@ import { CleanupStack } from '../../base/cleanup-stack.ts'
 import { systemClock } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
 import { configurationReport } from '../../reports/configuration-change.ts'
-import { shadowLines } from '../../reports/shadow-words.ts'
+import { shadowLines } from '../../reports/shadow-messages.ts'
 import type { DemoCluster } from './demo.ts'
 import { startEcho } from './echo.ts'
 

@@ -2,7 +2,7 @@
 // and `fetch` waits only five minutes for one. So the outcome is then read from `GET /keyring`.
 import { systemClock as clock } from '../../base/clock.ts'
 import { describeError, TroopError } from '../../base/errors.ts'
-import type { Activated, KeyringReport } from '../../reports/keyring.ts'
+import type { ActivationResponse, KeyringReport } from '../../reports/keyring.ts'
 import type { MemberPosition } from '../../reports/node-reports.ts'
 import { type AdminAccess, askAdmin, failureOf, type Reply } from '../admin-client.ts'
 import { type Delivery, deliveryOf } from '../admin-command.ts'
@@ -46,7 +46,7 @@ export async function activate(admin: AdminAccess, options: ActivationOptions): 
   if (reply.status !== 200) throw failureOf(admin.url, reply)
   return {
     position: Number(reply.headers.get('X-Troop-Position')),
-    cluster_key_replaced: (reply.body as Activated).cluster_key_replaced,
+    cluster_key_replaced: (reply.body as ActivationResponse).cluster_key_replaced,
     delivery: deliveryOf(reply),
   }
 }

@@ -9,8 +9,8 @@ import { Question } from '../../cluster/question.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { databaseOf } from '../../node/steps/node-datastore.ts'
-import type { UnableNode } from '../../reports/node-reports.ts'
-import { findUnable, nodeLoad } from '../../reports/node-reports.ts'
+import type { DegradedNode } from '../../reports/node-reports.ts'
+import { findDegradedNodes, nodeLoad } from '../../reports/node-reports.ts'
 import { takesTraffic } from '../../settings/roles.ts'
 import { announcementOf, ClusterAbilities, referenceAnswers } from './cluster-abilities.ts'
 
@@ -36,11 +36,11 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
   }
 })
 
-async function findOthersUnable(cluster: Cluster): Promise<UnableNode[]> {
+async function findOthersUnable(cluster: Cluster): Promise<DegradedNode[]> {
   const reports = await loadQuestion.ask(cluster, undefined, {
     limitMs: statusLimitMs,
     isReport: true,
     only: ({ name }) => name !== cluster.name,
   })
-  return findUnable([...reports].map(([name, report]) => ({ name, ...report })))
+  return findDegradedNodes([...reports].map(([name, report]) => ({ name, ...report })))
 }

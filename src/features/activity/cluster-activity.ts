@@ -25,7 +25,7 @@ import type {
   TargetList,
   TargetState,
   Traffic,
-  Unanswered,
+  UnansweredNodes,
   UpstreamList,
 } from '../../reports/cluster-activity.ts'
 import { describeProblem } from '../../reports/row-problem.ts'
@@ -48,11 +48,11 @@ export interface ClusterActivityDeps {
   readonly clock: Clock
 }
 
-interface ChangePage extends Unanswered, Pick<TransactionPage, 'before'> {
+interface ChangePage extends UnansweredNodes, Pick<TransactionPage, 'before'> {
   readonly data: readonly (Transaction & Pick<Change, 'writer' | 'nodes'>)[]
 }
 
-interface Replies<Reply> extends Unanswered {
+interface Replies<Reply> extends UnansweredNodes {
   /** This node's comes first. */
   readonly replies: readonly (readonly [node: string, reply: Reply])[]
 }

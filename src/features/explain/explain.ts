@@ -14,8 +14,12 @@ import { isUuid } from '../../model/tables/uuid.ts'
 import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import type { ExplainedRequest } from '../../proxy/forecast/request-explainer.ts'
-import type { Asker, RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
-import { requestExplanation, requestQuestion } from '../../reports/request-explanation.ts'
+import type {
+  ExplainCaller,
+  RequestExplanation,
+  RequestToExplain,
+} from '../../reports/request-explanation.ts'
+import { requestExplanation, requestToExplain } from '../../reports/request-explanation.ts'
 import { takesTraffic } from '../../settings/roles.ts'
 import type { Explain } from './routes.ts'
 import { explainRoute } from './routes.ts'
@@ -23,7 +27,7 @@ import { explainRoute } from './routes.ts'
 /** A node without a proxy does not know this question. */
 const question = new Question(
   'explain',
-  requestQuestion.extend({ isReader: z.boolean().exactOptional() }),
+  requestToExplain.extend({ isReader: z.boolean().exactOptional() }),
   requestExplanation,
 )
 
@@ -47,7 +51,7 @@ export const explain = defineFeature((node) => {
 /** @throws {DoesNotExist} for an unknown consumer, {WorkerFailed} */
 async function explainHere(
   { agent, workers }: FeatureNode,
-  { consumer, ...request }: RequestQuestion & Asker,
+  { consumer, ...request }: RequestToExplain & ExplainCaller,
 ): Promise<RequestExplanation> {
   const consumers = consumer === undefined ? undefined : await findConsumers(agent.store, consumer)
   const ports = { plain: workers.portFor('http') ?? 80, tls: workers.portFor('https') ?? 443 }

@@ -6,15 +6,15 @@ import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { isReader } from '../../admin/server/rights.ts'
 import {
-  type Asker,
+  type ExplainCaller,
   type RequestExplanation,
-  type RequestQuestion,
+  type RequestToExplain,
   requestExplanation,
-  requestQuestion,
+  requestToExplain,
 } from '../../reports/request-explanation.ts'
 
 /** @throws {DoesNotExist} for an unknown consumer */
-export type Explain = (question: RequestQuestion & Asker) => Promise<RequestExplanation>
+export type Explain = (question: RequestToExplain & ExplainCaller) => Promise<RequestExplanation>
 
 export function explainRoute(explain: Explain): AdminOperation {
   return {
@@ -22,7 +22,7 @@ export function explainRoute(explain: Explain): AdminOperation {
     path: '/explain',
     summary: 'Explains which route a request matches and why, without sending or counting it',
     right: 'read',
-    body: requestQuestion,
+    body: requestToExplain,
     responses: {
       200: jsonResponse('How the request would be handled', requestExplanation),
       400: 'The request is invalid',
@@ -30,7 +30,7 @@ export function explainRoute(explain: Explain): AdminOperation {
     },
     async handle(ctx) {
       const { input } = await readInput(ctx)
-      const { data, error } = requestQuestion.safeParse(input)
+      const { data, error } = requestToExplain.safeParse(input)
       if (!data)
         throw badRequest(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '))
       send(ctx, 200, await explain({ ...data, isReader: isReader(ctx) }))

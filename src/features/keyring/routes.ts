@@ -8,7 +8,7 @@ import { type DeliveryOptions, deliver } from '../../admin/server/delivery.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { actorOf } from '../../admin/server/request.ts'
-import { type Activated, activated, keyringReport } from '../../reports/keyring.ts'
+import { type ActivationResponse, activationResponse, keyringReport } from '../../reports/keyring.ts'
 import { text } from '../../reports/member-types.ts'
 import type { KeyringOperator } from './keyring-operator.ts'
 
@@ -36,7 +36,7 @@ export function keyringRoutes(keyring: KeyringOperator, options: DeliveryOptions
         'Seals all secrets with a key, or reverts them to plaintext; other writes wait until it finishes',
       body: z.object({ key: text.describe('a key id, or `none`') }),
       responses: {
-        200: jsonResponse('The key is active', activated, writeHeaders),
+        200: jsonResponse('The key is active', activationResponse, writeHeaders),
         400: 'No id was specified',
         409: 'A node is missing the key, or an entity blocks the activation; nothing was changed',
         503: 'The database is unreachable or busy',
@@ -48,7 +48,11 @@ export function keyringRoutes(keyring: KeyringOperator, options: DeliveryOptions
           ...options,
           ackTimeoutMs: Math.max(options.ackTimeoutMs, reloadLimitMs),
         })
-        const body: Activated = { active, rows, cluster_key_replaced: await keyring.replaceClusterKey() }
+        const body: ActivationResponse = {
+          active,
+          rows,
+          cluster_key_replaced: await keyring.replaceClusterKey(),
+        }
         send(ctx, 200, body)
       },
     },

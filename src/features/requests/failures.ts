@@ -6,9 +6,9 @@ import type { AskingCluster } from '../../cluster/question.ts'
 import { deliveryOf, Question } from '../../cluster/question.ts'
 import type { WorkerPool } from '../../node/workers/worker-pool.ts'
 import { keepRecent } from '../../proxy/stats/recent-refusals.ts'
-import type { RefusalList } from '../../reports/cluster-activity.ts'
+import type { RejectionList } from '../../reports/cluster-activity.ts'
 import type { RequestFilter } from '../../reports/request-filter.ts'
-import { fitsFilter } from '../../reports/request-filter.ts'
+import { matchesFilter } from '../../reports/request-filter.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { listedMax, serviceError } from '../../reports/request-record.ts'
 import { requestFilter, requestRecord } from '../../reports/request-schemas.ts'
@@ -30,12 +30,12 @@ export async function findFailures(
   cluster: AskingCluster,
   { filter, node: selected }: RequestSelection,
   withServiceErrors: boolean,
-): Promise<RefusalList> {
+): Promise<RejectionList> {
   const only = ({ name }: { readonly name: string }) => name === (selected ?? name)
   const answers = await question.ask(cluster, { withServiceErrors, filter }, { isReport: true, only })
   // Nodes before 0.5.0 do not filter.
   const data = [...answers].flatMap(([node, records = []]) =>
-    records.filter((record) => fitsFilter(filter, record)).map((record) => ({ ...record, node })),
+    records.filter((record) => matchesFilter(filter, record)).map((record) => ({ ...record, node })),
   )
   return {
     data: data.reverse().sort((one, other) => other.at - one.at),
@@ -80,7 +80,7 @@ export class NodeFailures {
   /** Returns the records that fit the filter, oldest first. */
   #find(filter: RequestFilter, withServiceErrors: boolean): RequestRecord[] {
     const found = this.#records.filter(
-      (record) => (withServiceErrors || record.reason !== serviceError) && fitsFilter(filter, record),
+      (record) => (withServiceErrors || record.reason !== serviceError) && matchesFilter(filter, record),
     )
     // If the message is too small, the failures and then the newest requests get its room.
     const isFailure = ({ status }: RequestRecord) => Number(status >= 500)

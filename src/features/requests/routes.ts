@@ -6,7 +6,7 @@ import type { EventStreams } from '../../admin/server/event-streams.ts'
 import { actorOf, knownParametersOf } from '../../admin/server/request.ts'
 import { nameOfActor } from '../../base/actor.ts'
 import type { Logger } from '../../base/logs/logger.ts'
-import { type RefusalList, refusalList } from '../../reports/cluster-activity.ts'
+import { type RejectionList, rejectionList } from '../../reports/cluster-activity.ts'
 import { flag, text } from '../../reports/member-types.ts'
 import { report } from '../activity/routes.ts'
 import { filterParameters, readSelection, type SelectionSources } from './request-query.ts'
@@ -59,14 +59,14 @@ export function requestsRoute(options: RequestsOptions): AdminOperation {
 
 export function refusalsRoute(
   sources: SelectionSources,
-  find: (selection: RequestSelection, withServiceErrors: boolean) => Promise<RefusalList>,
+  find: (selection: RequestSelection, withServiceErrors: boolean) => Promise<RejectionList>,
 ): AdminOperation {
   return report('/cluster/refusals', "Lists each node's recent failed and rejected requests, newest first", {
     parameters: [
       queryParameter('service_errors', 'include service responses with a status of 500 or higher', flag),
       ...filterParameters,
     ],
-    schema: refusalList,
+    schema: rejectionList,
     refusals: { 404: 'A name is unknown' },
     async read(given, ctx) {
       const withServiceErrors = parseFlag('service_errors', given.service_errors)

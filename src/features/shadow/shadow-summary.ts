@@ -2,7 +2,7 @@
 import type { ShadowPlan } from '../../admin/declarative/planning/shadow-plan.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import { ShadowTally } from '../../proxy/forecast/shadow-tally.ts'
-import type { MissingNode, ShadowChoices, ShadowFindings, ShadowReport } from '../../reports/shadow-report.ts'
+import type { MissingNode, ShadowFindings, ShadowOptions, ShadowReport } from '../../reports/shadow-report.ts'
 import type { ShadowAnswer } from './node-shadow.ts'
 import { findUnjudged, reasonsToStop, verdictOf } from './shadow-verdict.ts'
 import { changedValidators, validatorGaps } from './validator-gaps.ts'
@@ -18,7 +18,7 @@ export interface ShadowedNode {
 
 export interface SummaryOptions {
   readonly plan: ShadowPlan
-  readonly choices: ShadowChoices
+  readonly choices: ShadowOptions
   readonly plugins: readonly ShippedPlugin[]
 }
 
@@ -97,7 +97,7 @@ function uncheckedThresholds({ underThreshold }: ShadowPlan, nodes: readonly Sha
 }
 
 /** The groups that stop the change come first, and then the larger ones. */
-function groupsOf({ groups, represented }: ShadowFindings, choices: ShadowChoices): ShadowReport['groups'] {
+function groupsOf({ groups, represented }: ShadowFindings, choices: ShadowOptions): ShadowReport['groups'] {
   return groups
     .map((group) => ({
       ...group,

@@ -3,9 +3,9 @@
 import type { Risk } from '../../admin/declarative/planning/shadow-plan.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 import {
-  type ShadowChoices,
   type ShadowFindings,
   type ShadowGroup,
+  type ShadowOptions,
   type ShadowReport,
   stoppingKinds,
 } from '../../reports/shadow-report.ts'
@@ -50,7 +50,7 @@ export function verdictOf(found: readonly (Reason | false)[]): Pick<ShadowReport
 
 export function reasonsToStop(
   { kind, before, after, without }: ShadowGroup,
-  choices: ShadowChoices,
+  choices: ShadowOptions,
 ): Reason[] {
   const losesService = before.status === null && after.status !== null
   if (losesService || stoppingKinds.some((one) => one === kind)) return ['requests']

@@ -13,7 +13,7 @@ import { routePlugins } from '../../node/host/plugins.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { bodyWaitMs } from '../../proxy/forecast/body-samples.ts'
 import type { ConfigurationRequest } from '../../reports/configuration-change.ts'
-import { type ShadowReport, shadowChoices } from '../../reports/shadow-report.ts'
+import { type ShadowReport, shadowOptions } from '../../reports/shadow-report.ts'
 import { takesTraffic } from '../../settings/roles.ts'
 import { ClusterShadow } from './cluster-shadow.ts'
 import { NodeShadow, patchCharactersMax, shadowMethod } from './node-shadow.ts'
@@ -28,7 +28,7 @@ export const shadow = defineFeature(({ agent, workers, setup, services: { clock,
   const sendShadowed: SendShadowed = (ctx, streams, result, durationMs, request) => {
     const { report } = result
     const plan = result.shadow as ShadowPlan
-    const judged = { plan, choices: shadowChoices.parse(request), plugins: routePlugins(setup.plugins) }
+    const judged = { plan, choices: shadowOptions.parse(request), plugins: routePlugins(setup.plugins) }
     const withShadow = (shadow: ShadowReport) => ({
       ...result,
       report: { ...report, shadow: withoutVariables(shadow, request) },

@@ -12,12 +12,12 @@ import type { Answers } from '../../cluster/cluster-query.ts'
 import { type AskingCluster, isUnknownMethod } from '../../cluster/question.ts'
 import type { Table } from '../../model/tables/define.ts'
 import {
+  type CopyComparisonResult,
   type CopyCursor,
   type CopyStep,
   type CopyStepRequest,
-  type CopyVerdict,
+  copyComparisonResult,
   copyCursor,
-  copyVerdict,
   notCompared,
 } from '../../reports/copy-comparison.ts'
 import type { NodeReply } from '../../reports/node-reports.ts'
@@ -93,10 +93,10 @@ export class CopyVerifier {
     return ranges
   }
 
-  async #answer({ ranges, tables, limitMs }: z.infer<typeof question>): Promise<CopyVerdict> {
+  async #answer({ ranges, tables, limitMs }: z.infer<typeof question>): Promise<CopyComparisonResult> {
     const { source, copy, waitForPosition } = this.#deps
     if (!copy) return notCompared('the node keeps none')
-    const verdict: CopyVerdict = { rows: 0, wrong: {} }
+    const verdict: CopyComparisonResult = { rows: 0, wrong: {} }
     await waitForPosition(Math.max(0, ...ranges.map(({ position }) => position)), limitMs)
     const own = loggedOf(source.entities()).map(({ name }) => name)
     for (const range of ranges.filter(({ entity }) => own.includes(entity))) {
@@ -128,6 +128,10 @@ function cursorAfter(range: RowRange | undefined, tables: readonly Table[]): Cop
 
 function verdictOf(reply: NodeReply): CopyStep['verdicts'][string] {
   if ('value' in reply)
-    return copyVerdict.safeParse(reply.value).data ?? { error: 'this version cannot understand its response' }
+    return (
+      copyComparisonResult.safeParse(reply.value).data ?? {
+        error: 'this version cannot understand its response',
+      }
+    )
   return isUnknownMethod(reply.error) ? notCompared('the node is older than 0.9.0') : reply
 }

@@ -7,19 +7,19 @@ import { parseAddress } from '../../base/net/address.ts'
 import { RpcConnection } from '../../base/rpc/rpc.ts'
 import { copyStep, copyStepRequest } from '../../reports/copy-comparison.ts'
 import { copyState } from '../../reports/copy-state.ts'
+import { logReach } from '../../reports/log-reach.ts'
 import {
   accessDifference,
   type ConsistencyReport,
   clusterPositions,
   consistencyReport,
+  degradedNode,
   failedNodes,
   keyHolders,
   nodeReachability,
-  unableNode,
   verifyRequest,
 } from '../../reports/node-reports.ts'
-import { reach } from '../../reports/reach.ts'
-import { requestExplanation, requestQuestion } from '../../reports/request-explanation.ts'
+import { requestExplanation, requestToExplain } from '../../reports/request-explanation.ts'
 import { rowProblem } from '../../reports/row-problem.ts'
 import { ControlAway } from './errors.ts'
 import { readControlAccess } from './token.ts'
@@ -62,7 +62,7 @@ const nodeStatus = z.object({
   freshnessMs: z.number().nullable().exactOptional(),
   copy: copyState.exactOptional(),
   /** Missing until the datastore has told it. */
-  history: reach.exactOptional(),
+  history: logReach.exactOptional(),
   /** Stored rows that the node can't run, and certificates that end. */
   problems: z.array(rowProblem).readonly().exactOptional(),
   /** Missing unless it was asked for by `comparesAccess`. */
@@ -70,7 +70,7 @@ const nodeStatus = z.object({
   /** Other running nodes that advertise the address of this one. Asked for by `comparesAccess`, too. */
   sameAddress: z.array(z.string()).exactOptional(),
   /** Other nodes that cannot run a row. Asked for by `comparesAccess`, too. */
-  unableNodes: z.array(unableNode).exactOptional(),
+  unableNodes: z.array(degradedNode).exactOptional(),
   /** True if a supervisor or a container may own the process. */
   foreground: z.boolean().exactOptional(),
   /** The id of the active key of the keyring, without which the node cannot start again. */
@@ -160,7 +160,7 @@ export const controlCommands = {
   /** Measures each pair of nodes in both directions. */
   reachability: { reply: z.array(nodeReachability).readonly(), timeoutMs: clusterTimeoutMs },
   /** Says what would happen to a request. */
-  explain: { params: requestQuestion, reply: requestExplanation, timeoutMs: clusterTimeoutMs },
+  explain: { params: requestToExplain, reply: requestExplanation, timeoutMs: clusterTimeoutMs },
   /** Compares the cached data of every node with the datastore. */
   verify: { params: verifyRequest, reply: nodeReplies.transform(parseReports), timeoutMs: clusterTimeoutMs },
   /** Compares the next rows in the local copy of every node with the datastore. */

@@ -1,6 +1,6 @@
 // Lists the problems in a node's status. `troop status` prints this list and `troop_problems` counts it, so
 // the two cannot differ.
-import { describeDifference, describeUnable } from '../../reports/node-words.ts'
+import { describeDegradedNodes, describeDifference } from '../../reports/node-messages.ts'
 import { describeProblem, type RowProblem } from '../../reports/row-problem.ts'
 import type { NodeStatus } from '../control/control.ts'
 
@@ -53,7 +53,7 @@ function clusterProblems(status: NodeStatus): StatusProblem[] {
     hint: 'give each node its own address in cluster.advertise',
   }
   return [
-    ...describeUnable(unableNodes).map((message) => ({ subject: 'unable-nodes', message })),
+    ...describeDegradedNodes(unableNodes).map((message) => ({ subject: 'unable-nodes', message })),
     ...accessDifferences.map((one) => ({ subject: one.setting, message: describeDifference(one) })),
     ...(shared ? [shared] : []),
   ].map((problem) => ({ kind: 'cluster', severity: 'warning', ...problem }))

@@ -14,7 +14,7 @@ import type { Kong08RouteContext } from '../../kong08/admin/admin.ts'
 import type { NodeAbilities } from '../../model/row-needs.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import type { NodeLoad } from '../../reports/node-reports.ts'
-import type { RequestExplanation, RequestQuestion } from '../../reports/request-explanation.ts'
+import type { RequestExplanation, RequestToExplain } from '../../reports/request-explanation.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 import type { NodeStatus } from '../control/control.ts'
 
@@ -62,7 +62,7 @@ export interface NamedParts {
     readonly invalidator: { receiveFromDataPlane(batch: Invalidations): Promise<void> }
   }
   readonly configFiles: { readonly runApart: RunApart }
-  readonly explain: { explain(question: RequestQuestion): Promise<RequestExplanation> }
+  readonly explain: { explain(question: RequestToExplain): Promise<RequestExplanation> }
   readonly metrics: { text(): Promise<string> }
   readonly plugins: { routesOf(plugins: readonly Plugin[]): readonly PluginRoute[] }
   readonly problems: {

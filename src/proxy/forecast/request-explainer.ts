@@ -10,10 +10,10 @@ import type { NamedRow, PluginRow, Unchecked } from '../../model/entity-rows.ts'
 import { mask, maskStraySecrets, maskUrl } from '../../model/tables/masks.ts'
 import { referenceTo } from '../../reports/reference.ts'
 import type {
-  Asker,
+  ExplainCaller,
   ExplainedPlugin,
   RequestExplanation,
-  RequestQuestion,
+  RequestToExplain,
 } from '../../reports/request-explanation.ts'
 import { SecretParameters } from '../access-log/secret-parameters.ts'
 import { unusableRowOf } from '../http/errors.ts'
@@ -32,7 +32,7 @@ import { type ForecastDeps, Forecasts } from './forecasts.ts'
 import { maskedConfig } from './masked-config.ts'
 
 /** A request, with what this thread can't find out about it. */
-export interface ExplainedRequest extends Omit<RequestQuestion, 'consumer'>, Asker {
+export interface ExplainedRequest extends Omit<RequestToExplain, 'consumer'>, ExplainCaller {
   /** The consumer as services and as APIs know it; null for no consumer of that model. */
   readonly consumers: { readonly service: Row | null; readonly api: Row | null } | undefined
   /** Ports of the listeners. */

@@ -1,6 +1,6 @@
 // A worker's part of `troop tail`: it counts the requests that fit each viewer's filter, and holds a few of
 // them until the agent takes them. The agent also ends the watches, so a worker needs no timer.
-import { fitsFilter, type RequestFilter } from '../../reports/request-filter.ts'
+import { matchesFilter, type RequestFilter } from '../../reports/request-filter.ts'
 import type { RequestRecord } from '../../reports/request-record.ts'
 import { type EndedRequest, filteredOf, recordOf } from './ended-request.ts'
 
@@ -46,7 +46,7 @@ export class RequestWatches {
   offer(request: EndedRequest): void {
     const filtered = filteredOf(request)
     for (const watch of this.#watches.values())
-      if (fitsFilter(watch.order.filter, filtered) && watch.matched++ < watch.order.recordsMax)
+      if (matchesFilter(watch.order.filter, filtered) && watch.matched++ < watch.order.recordsMax)
         watch.requests.push(request)
   }
 }

@@ -15,8 +15,8 @@ import { tableOf } from '../../../src/model/stored.ts'
 import { pluginTypes, routePlugins } from '../../../src/node/host/plugins.ts'
 import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import { configurationRequest } from '../../../src/reports/configuration-change.ts'
-import { requestQuestion } from '../../../src/reports/request-explanation.ts'
-import { shadowLines } from '../../../src/reports/shadow-words.ts'
+import { requestToExplain } from '../../../src/reports/request-explanation.ts'
+import { shadowLines } from '../../../src/reports/shadow-messages.ts'
 import { Upstream } from '../../../src/testing/upstream.ts'
 import { patientDatabase } from '../../support/admin/gateway-admin.ts'
 import { type TestDatabase, testDatabase } from '../../support/datastore/postgres.ts'
@@ -528,7 +528,7 @@ describe('a shadow run in a worker @slow', () => {
     )
     const routeOf = async (line: string) => {
       const [method, path] = line.split(' ')
-      const question = requestQuestion.parse({ method, url: `http://shop${path}` })
+      const question = requestToExplain.parse({ method, url: `http://shop${path}` })
       return (
         await gateway.gateway.explain({
           ...question,

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import type { Row } from '../../../src/base/json.ts'
 import { explanationLines } from '../../../src/cli/explain-report.ts'
 import { definePlugin, Refusal } from '../../../src/plugins/api/plugin.ts'
-import { type RequestExplanation, requestQuestion } from '../../../src/reports/request-explanation.ts'
+import { type RequestExplanation, requestToExplain } from '../../../src/reports/request-explanation.ts'
 import { TestGateway } from '../../support/proxy/gateway.ts'
 
 const badge = definePlugin({
@@ -46,7 +46,7 @@ describe('explain', () => {
   afterEach(() => gateway.stop())
 
   function explain(url: string, more: object = {}): Promise<RequestExplanation> {
-    const question = requestQuestion.parse({ url, ...more })
+    const question = requestToExplain.parse({ url, ...more })
     return gateway.gateway.explain({
       ...question,
       consumers: undefined,

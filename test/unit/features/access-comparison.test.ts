@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { systemRandom } from '../../../src/base/random.ts'
 import { accessAnswers, compareAccess } from '../../../src/features/users/access-comparison.ts'
+import { describeDifference } from '../../../src/reports/node-messages.ts'
 import type { NodeReply } from '../../../src/reports/node-reports.ts'
-import { describeDifference } from '../../../src/reports/node-words.ts'
 import { loadConfig } from '../../../src/settings/config.ts'
 
 type Variables = Readonly<Record<string, string>>

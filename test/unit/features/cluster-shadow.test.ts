@@ -7,8 +7,8 @@ import { ClusterShadow } from '../../../src/features/shadow/cluster-shadow.ts'
 import { NodeShadow } from '../../../src/features/shadow/node-shadow.ts'
 import type { WorkerPool } from '../../../src/node/workers/worker-pool.ts'
 import type { ShadowOrder } from '../../../src/proxy/forecast/shadow-run.ts'
+import { shadowLines } from '../../../src/reports/shadow-messages.ts'
 import type { ShadowGroup, ShadowReport } from '../../../src/reports/shadow-report.ts'
-import { shadowLines } from '../../../src/reports/shadow-words.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 
 /** A node whose worker compares one request between two polls. */

@@ -1,7 +1,7 @@
 // The requests that were refused or have failed last, a row for each kind. A row opens to its requests, and
 // each leads to its explanation.
 import { useState } from 'preact/hooks'
-import type { RefusalList, Traffic } from '../../../reports/cluster-activity.ts'
+import type { RejectionList, Traffic } from '../../../reports/cluster-activity.ts'
 import { causeOf, violationOf } from '../../../reports/request-failure.ts'
 import { loggedRequestOf, type RequestRecord } from '../../../reports/request-record.ts'
 import { read } from '../state/admin-client.ts'
@@ -13,7 +13,7 @@ import { Failure, Section, Time } from './reading.tsx'
 import { type RequestLine, RequestTable } from './request-table.tsx'
 import { TableHead } from './table-head.tsx'
 
-type Refusal = RefusalList['data'][number]
+type Refusal = RejectionList['data'][number]
 
 /** The requests of a kind have the same route, cause and violation, and the newest comes first. */
 type Kind = readonly [key: string, alike: readonly Refusal[]]
@@ -21,8 +21,8 @@ type Kind = readonly [key: string, alike: readonly Refusal[]]
 /** Failures, refusals and URLs without a route have their own limits, so that no flood hides the others. */
 const kindsMax = { failed: 20, refused: 20, unrouted: 10 }
 
-export function readRefusals(filter: Query): Promise<RefusalList> {
-  return read<RefusalList>('/cluster/refusals', { service_errors: true, ...filter })
+export function readRefusals(filter: Query): Promise<RejectionList> {
+  return read<RejectionList>('/cluster/refusals', { service_errors: true, ...filter })
 }
 
 /**

@@ -1,7 +1,7 @@
 // Whether the nodes agree, and what to do if not; and what else is wrong.
 
 import type { ChangeList, MemberDetails, Traffic } from '../../../reports/cluster-activity.ts'
-import { failedZones } from '../../../reports/zone-words.ts'
+import { failedZones } from '../../../reports/zone-messages.ts'
 import { isOnItsWay, lagOf } from '../parts/arrivals.tsx'
 import { EndButton } from '../parts/buttons.tsx'
 import { Charts } from '../parts/charts.tsx'

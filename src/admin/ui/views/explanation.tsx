@@ -11,7 +11,7 @@ import type {
 } from '../../../reports/request-explanation.ts'
 import { adviceFor, causeOf } from '../../../reports/request-failure.ts'
 import { hasManyErrors } from '../../../reports/traffic-terms.ts'
-import { describeTargetZones } from '../../../reports/zone-words.ts'
+import { describeTargetZones } from '../../../reports/zone-messages.ts'
 import { consumers } from '../kinds.ts'
 import { ForWriters } from '../parts/for-writers.tsx'
 import { Reading, Section, Time } from '../parts/reading.tsx'

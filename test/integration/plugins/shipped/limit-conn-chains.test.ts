@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http'
 import { expect } from 'chai'
 import type { Row } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
-import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
+import { requestToExplain } from '../../../../src/reports/request-explanation.ts'
 import { Upstream } from '../../../../src/testing/upstream.ts'
 import { TestGateway } from '../../../support/proxy/gateway.ts'
 import { route as model } from '../../../support/proxy/models.ts'
@@ -142,7 +142,7 @@ describe('limit-conn among other plugins', () => {
       await add('limit-conn', { conn: 3, limit_by: 'consumer', rejected_code: 429 }, gold)
       for (const key of ['ann', 'ann', 'ann', 'bob']) await hold(key)
       expect([await call('ann'), await call('bob'), await call('outsider')]).deep.equal([429, 503, 503])
-      const question = requestQuestion.parse({ url: 'http://test/?apikey=ann' })
+      const question = requestToExplain.parse({ url: 'http://test/?apikey=ann' })
       const told = await gateway.gateway.explain({ ...question, ports: { plain: 80, tls: 443 } } as never)
       expect(JSON.stringify(told)).match(/3 slots for its consumer.*4 slots for its service/)
     })

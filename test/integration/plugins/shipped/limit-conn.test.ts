@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { definePlugin } from '../../../../src/plugins/api/plugin.ts'
-import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
+import { requestToExplain } from '../../../../src/reports/request-explanation.ts'
 import { lookUpAnyRow } from '../../../support/plugins/late-lookup.ts'
 import { RoutePlugin } from '../../../support/plugins/route-plugin.ts'
 import { connect } from '../../../support/proxy/raw-http.ts'
@@ -153,7 +153,7 @@ describe('limit-conn', () => {
 
   it('shows in an explanation, and takes no place', async () => {
     await plugin.configure({ conn: 1 })
-    const question = { ...requestQuestion.parse({ url: 'http://test/' }), ports: { plain: 80, tls: 443 } }
+    const question = { ...requestToExplain.parse({ url: 'http://test/' }), ports: { plain: 80, tls: 443 } }
     const told = await plugin.gateway.gateway.explain(question as never)
     expect(JSON.stringify(told)).include('needs one of 1 slots for its service on this node')
     expect(await statusOf()).equal(200)

@@ -9,7 +9,7 @@ import { tableOf } from '../../../../src/model/stored.ts'
 import { sessionEntity } from '../../../../src/plugins/kit/auth/session-entity.ts'
 import { openidConnect } from '../../../../src/plugins/shipped/openid-connect/openid-connect.ts'
 import { openidFields } from '../../../../src/plugins/shipped/openid-connect/openid-fields.ts'
-import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
+import { requestToExplain } from '../../../../src/reports/request-explanation.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { certificate, certificateKey } from '../../../support/network/certificate.ts'
 import { pluginWarnings } from '../../../support/plugins/plugin-warnings.ts'
@@ -660,7 +660,7 @@ describe('sign-in by OpenID Connect', () => {
       await configure({ authenticated_groups_claim: ['groups'] })
       const [, cookie] = await signIn({ hasgroups: true })
       const { gateway, port, lines } = plugin.gateway
-      const question = requestQuestion.parse({ url: 'http://test/', headers: { cookie } })
+      const question = requestToExplain.parse({ url: 'http://test/', headers: { cookie } })
       const { status } = await gateway.explain({
         ...question,
         consumers: undefined,

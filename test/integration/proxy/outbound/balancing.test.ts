@@ -22,7 +22,7 @@ import type { TargetAddress } from '../../../../src/proxy/balancing/target-addre
 import { HostResolver } from '../../../../src/proxy/outbound/host-resolver.ts'
 import { UpstreamTlsContext } from '../../../../src/proxy/outbound/upstream-tls-context.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
-import { requestQuestion } from '../../../../src/reports/request-explanation.ts'
+import { requestToExplain } from '../../../../src/reports/request-explanation.ts'
 import { fairClock } from '../../../support/base/fair-clock.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { ScriptedMemory } from '../../../support/base/scripted-memory.ts'
@@ -901,7 +901,7 @@ describe('balancing', () => {
     const [first, second] = targets.map(({ port }) => `127.0.0.1:${port}`) as [string, string]
     const explain = () =>
       gateway.gateway.explain({
-        ...requestQuestion.parse({ url: 'http://test/' }),
+        ...requestToExplain.parse({ url: 'http://test/' }),
         consumers: undefined,
         ports: { plain: 80, tls: 443 },
       })

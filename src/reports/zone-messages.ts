@@ -8,7 +8,7 @@ interface ZonedNode {
 
 /**
  * Returns the zones whose nodes have all failed, each with those nodes. A list of only failed nodes was
- * filtered, so it says nothing about whole zones.
+ * filtered, so it yields no result.
  */
 export function failedZones<Node extends ZonedNode>(nodes: readonly Node[]): Map<string, Node[]> {
   const present = nodes.filter(({ status }) => status !== 'left')

@@ -1,4 +1,4 @@
-// The report of a shadow run in words.
+// Formats the report of a shadow run (a planned change, tested against live requests) as readable lines.
 import { joinWithAnd } from '../base/list.ts'
 import { escapeControls } from '../base/text.ts'
 import type { Reference } from './request-explanation.ts'
@@ -6,11 +6,11 @@ import type { MessageDifference, MissingNode, ShadowReport, ShadowSide } from '.
 
 type Group = ShadowReport['groups'][number]
 
-/** The JSON has all groups and names, and longer paths. */
+/** The maximum number of groups or names to print. The JSON output has all of them, and longer paths. */
 const shownMax = 10
 const pathCharactersMax = 60
 
-const absences: Readonly<Record<MissingNode['state'], string>> = {
+const missingNodeLabels: Readonly<Record<MissingNode['state'], string>> = {
   silent: 'No answer',
   old: 'Older than 0.6.0',
   busy: 'Busy with another shadow run',
@@ -32,7 +32,9 @@ export function shadowLines(report: ShadowReport, nameNode: (name: string) => st
       : []),
     ...listLine('Guards change', guard_changes, markOf('guard-changes')),
     ...listLine('May refuse requests, and could not be tried', unjudged, markOf('unjudged')),
-    ...(groups.length + guard_changes.length + unjudged.length === 0 ? [`  ${sameness(report)}`] : []),
+    ...(groups.length + guard_changes.length + unjudged.length === 0
+      ? [`  ${describeNoDifference(report)}`]
+      : []),
     ...(report.reasons ? [] : ['  The node is too old to compare guards, targets and headers.']),
     ...listLine('Not asked, and assumed to let requests pass', assumed),
     ...listLine(
@@ -45,7 +47,7 @@ export function shadowLines(report: ShadowReport, nameNode: (name: string) => st
     ),
     ...[...Map.groupBy(report.unanswered, ({ state }) => state)].flatMap(([state, missing]) =>
       listLine(
-        absences[state],
+        missingNodeLabels[state],
         missing.map(({ node }) => nameNode(node)),
       ),
     ),
@@ -53,7 +55,7 @@ export function shadowLines(report: ShadowReport, nameNode: (name: string) => st
   ].map((line) => escapeControls(line))
 }
 
-function sameness({ compared, reasons, assumed = [] }: ShadowReport): string {
+function describeNoDifference({ compared, reasons, assumed = [] }: ShadowReport): string {
   if (compared === 0) return 'Nothing is known about this change.'
   if (!reasons) return 'These requests keep their routes.'
   const limit = assumed.length > 0 ? ', as far as their plugins could be asked' : ''
@@ -77,7 +79,7 @@ function groupLines(group: Group): string[] {
   ]
 }
 
-/** True if a validator only notifies of these requests. */
+/** True if a validator only reports these requests as invalid, without rejecting them. */
 function isFlagged({ validation, before, after }: Group): boolean {
   return validation !== undefined && ![before.plugin, after.plugin].includes(validation.plugin)
 }
@@ -98,37 +100,37 @@ function changedParts({ parts, headers, response_headers }: MessageDifference): 
 function effectOf({ kind, before, after, differs }: Group): string {
   const [from, to] = [nameOf(before.route), nameOf(after.route)]
   const isRerouted = before.route && from !== to
-  const place = after.route ? `route ${to}${isRerouted ? ` (now ${from})` : ''}` : 'no route'
+  const routeLabel = after.route ? `route ${to}${isRerouted ? ` (now ${from})` : ''}` : 'no route'
   const services = `from service ${nameOf(before.service)} to ${nameOf(after.service)}`
   switch (kind) {
     case 'slow':
-      return `block a worker for more than 100 ms, probably by a pattern, and reach ${place}`
+      return `block a worker for more than 100 ms, probably by a pattern, and reach ${routeLabel}`
     case 'unrouted':
-      return `lose route ${from} and get ${answerOf(after)}`
+      return `lose route ${from} and get ${describeResponse(after)}`
     case 'moved': {
-      const way = isRerouted ? `from route ${from} to ${to} and ${services}` : `${services} on ${place}`
-      const now = before.status === null ? '' : ` (now ${answerOf(before)})`
-      return `go ${way}${now}${after.status === null ? '' : `, and get ${answerOf(after)}`}`
+      const way = isRerouted ? `from route ${from} to ${to} and ${services}` : `${services} on ${routeLabel}`
+      const now = before.status === null ? '' : ` (now ${describeResponse(before)})`
+      return `go ${way}${now}${after.status === null ? '' : `, and get ${describeResponse(after)}`}`
     }
     case 'refused':
     case 'admitted':
     case 'status': {
-      const now = before.status === null || differs ? '' : ` instead of getting ${answerOf(before)}`
-      return `${after.status === null ? 'pass' : `get ${answerOf(after)}`} on ${place}${now}`
+      const now = before.status === null || differs ? '' : ` instead of getting ${describeResponse(before)}`
+      return `${after.status === null ? 'pass' : `get ${describeResponse(after)}`} on ${routeLabel}${now}`
     }
     case 'unauthenticated':
     case 'unguarded':
-      return `pass on ${place}`
+      return `pass on ${routeLabel}`
     case 'address':
-      return `reach service ${nameOf(after.service)} ${differs?.parts.includes('targets') ? 'on' : 'at another URL, on'} ${place}`
+      return `reach service ${nameOf(after.service)} ${differs?.parts.includes('targets') ? 'on' : 'at another URL, on'} ${routeLabel}`
     case 'path':
-      return `reach service ${nameOf(after.service)}${differs ? '' : ' with another path or Host,'} on ${place}`
+      return `reach service ${nameOf(after.service)}${differs ? '' : ' with another path or Host,'} on ${routeLabel}`
     case 'rerouted':
       return `go from route ${from} to ${to}`
   }
 }
 
-function answerOf({ status, plugin, lacks_target }: ShadowSide): string {
+function describeResponse({ status, plugin, lacks_target }: ShadowSide): string {
   if (lacks_target) return `${status} for lack of healthy targets`
   return plugin ? `${status} from ${plugin}` : String(status)
 }
