@@ -1,20 +1,20 @@
 // A command that only talks to a running node needs only the settings that find it. So a mistake that was
 // made since the start does not keep a supervisor from stopping the node.
 import { NodeClient } from '../node/host/node-client.ts'
-import { type LoadedConfig, loadDespiteFaults } from '../settings/config.ts'
-import { type ConfigIssue, ConfigurationInvalid, describeFaults } from '../settings/errors.ts'
+import { type LoadedConfig, loadConfigWithErrors } from '../settings/config.ts'
+import { type ConfigIssue, ConfigurationInvalid, describeIssues } from '../settings/errors.ts'
 import { Printer } from './printer.ts'
 
 /** @throws {ConfigurationInvalid} if the settings have faults, and do not lead to a running node */
 export async function loadForRunningNode(options: { path?: string | undefined } = {}): Promise<LoadedConfig> {
-  const { faults, ...loaded } = await loadDespiteFaults(options)
+  const { faults, ...loaded } = await loadConfigWithErrors(options)
   if (faults.length === 0) return loaded
   const mayMeanOther =
     faults.some(concernsWorkingDir) || (!loaded.origins.has('working_dir') && faults.some(namesFolder))
   if (mayMeanOther || !(await NodeClient.find(loaded.config.working_dir)))
     throw new ConfigurationInvalid(faults)
   const printer = new Printer(process.stderr)
-  for (const { cause, remedies } of describeFaults(faults)) printer.line('warn', cause, remedies)
+  for (const { cause, remedies } of describeIssues(faults)) printer.line('warn', cause, remedies)
   return loaded
 }
 

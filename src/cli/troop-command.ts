@@ -10,7 +10,7 @@ import { launch } from '../node/host/background-launch.ts'
 import { CouldNotStart, FilesRefused, type TakenPort } from '../node/host/errors.ts'
 import { NodeClient } from '../node/host/node-client.ts'
 import { appliedNames, configurationPath, type LoadedConfig, loadConfig } from '../settings/config.ts'
-import { ConfigurationInvalid, describeFaults } from '../settings/errors.ts'
+import { ConfigurationInvalid, describeIssues } from '../settings/errors.ts'
 import { type AdminAccess, adminOf, namedAdmin } from './admin-client.ts'
 import { printErrors, withRemedy } from './config/error-list.ts'
 import { shellWord } from './dev/shell.ts'
@@ -204,7 +204,7 @@ export abstract class TroopCommand extends Command {
   /** Prints settings without effect and probable mistakes. */
   protected printNotices({ path, notices, warnings }: LoadedConfig): void {
     this.warnOfUnreadFile(path)
-    for (const { cause, remedies } of describeFaults(warnings)) this.printer.line('warn', cause, remedies)
+    for (const { cause, remedies } of describeIssues(warnings)) this.printer.line('warn', cause, remedies)
     for (const { property, place, reason } of notices) {
       this.printer.line('warn', `${property}: has no effect: ${reason} (${place})`)
     }
@@ -235,7 +235,7 @@ export abstract class TroopCommand extends Command {
 
   protected printError(error: unknown, start = ''): void {
     if (error instanceof ConfigurationInvalid) {
-      for (const { cause, remedies } of describeFaults(error.faults))
+      for (const { cause, remedies } of describeIssues(error.faults))
         this.printer.line(error.isOfFile ? 'warn' : 'error', cause, remedies)
     }
     const hint = error instanceof TroopError ? error.hint : undefined

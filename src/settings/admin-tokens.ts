@@ -1,5 +1,6 @@
-// The settings and files with admin tokens. A mistake in a file is a warning, and its line admits nobody:
-// refusing the whole file would keep the tokens valid that the same edit has removed.
+// Parses the settings and files that contain admin tokens. An invalid line in a file causes a warning and
+// grants no access. Rejecting the entire file instead would leave tokens valid that the same edit has
+// removed.
 import { parseAdminToken } from '../base/admin-token.ts'
 import { splitList } from '../base/list.ts'
 import type { ConfigIssue } from './errors.ts'
@@ -13,18 +14,21 @@ type TokenSetting = (typeof tokenSettings)[number]
 
 export interface TokenFile {
   readonly value: Values[TokenSetting]
-  /** They quote nothing from the file, since any part of a bad line can be a secret. */
+  /** The warnings quote nothing from the file, since any part of a bad line can be a secret. */
   readonly warnings: readonly string[]
 }
 
-/** That many random hex digits have 64 bits, which nobody guesses over a network. */
+/**
+ * The recommended minimum token length. That many random hex digits have 64 bits, which nobody guesses over a
+ * network.
+ */
 const advisedLength = 16
 
 export function isTokenSetting(name: SettingName): name is TokenSetting {
   return tokenSettings.some((setting) => setting === name)
 }
 
-/** Returns the tokens of all settings, those that can write first. */
+/** Returns the tokens of all settings, starting with the tokens that can write. */
 export function allTokens(values: Values): string[] {
   return tokenSettings.flatMap((name) => values[name] ?? [])
 }
@@ -34,8 +38,11 @@ export function requiresToken(values: Values): boolean {
   return allTokens(values).length > 0 || tokenSettings.some((name) => values[`${name}_file`] !== undefined)
 }
 
-/** Users need a token that can add the first of them. Its file may be empty, so that it can be taken away. */
-export function userFaults(values: Values): ConfigIssue[] {
+/**
+ * `enforce_rbac` requires a token with which the first user can be added. The token file may be empty, so
+ * that the token can be revoked later.
+ */
+export function rbacIssues(values: Values): ConfigIssue[] {
   const isSet = (name: TokenSetting) => [values[name] ?? [], values[`${name}_file`] ?? []].flat().length > 0
   if (!values.enforce_rbac || isSet('admin_api_token') || isSet('admin_api_tokens')) return []
   return [
@@ -49,15 +56,15 @@ export function userFaults(values: Values): ConfigIssue[] {
   ]
 }
 
-/** Warns of doubtful tokens that are not from a file. */
+/** Returns warnings about weak or malformed tokens that are not from a file. */
 export function tokenWarnings(values: Values): ConfigIssue[] {
   const direct = tokenSettings.filter((name) => values[`${name}_file`] === undefined)
   return direct.flatMap((property) =>
-    doubtsAbout([values[property] ?? []].flat()).map((reason) => ({ property, reason })),
+    findWeaknesses([values[property] ?? []].flat()).map((reason) => ({ property, reason })),
   )
 }
 
-/** Returns the value of `setting` that admits nobody. */
+/** Returns the value of `setting` that grants no access. */
 export function withoutTokens(setting: TokenSetting, reason: string): TokenFile {
   const value = settings[setting].type === 'list' ? [] : undefined
   return { value, warnings: [`the file grants no access: ${reason}`] }
@@ -78,13 +85,13 @@ export function parseTokenFile(setting: TokenSetting, bytes: Buffer): TokenFile 
       warnings.push(`line ${number} grants no access: ${mistake}`)
     } else {
       tokens.push(...entries)
-      warnings.push(...doubtsAbout(entries).map((doubt) => `line ${number} ${doubt}`))
+      warnings.push(...findWeaknesses(entries).map((weakness) => `line ${number} ${weakness}`))
     }
   }
   return { value: isList ? tokens : tokens[0], warnings }
 }
 
-/** Removes the blanks around the colon after a name. */
+/** Removes the whitespace around the colon after a name. */
 function joinName(entry: string): string {
   const joined = entry.replace(/\s*:\s*/, ':')
   return parseAdminToken(joined).name === undefined ? entry : joined
@@ -106,12 +113,12 @@ function findMistake(entry: string): string | undefined {
   return mistake ?? (isEmptyToken(entry) ? 'its token is empty' : undefined)
 }
 
-function doubtsAbout(entries: readonly string[]): string[] {
+function findWeaknesses(entries: readonly string[]): string[] {
   const tokens = entries.map(parseAdminToken)
-  const doubts: string[] = []
+  const weaknesses: string[] = []
   if (tokens.some(({ secret }) => secret.length < advisedLength))
-    doubts.push(`has a token of fewer than ${advisedLength} characters, which can be guessed`)
+    weaknesses.push(`has a token of fewer than ${advisedLength} characters, which can be guessed`)
   if (tokens.some(({ name, secret }) => name === undefined && secret.includes(':')))
-    doubts.push('has no word or email address before the colon, so the whole string is the token')
-  return doubts
+    weaknesses.push('has no word or email address before the colon, so the whole string is the token')
+  return weaknesses
 }

@@ -10,15 +10,15 @@ import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import { memoryLimit, usableMemory } from '../base/os/container-memory.ts'
 import { homeDir } from '../base/os/home.ts'
 import { openFilesMax } from '../base/os/open-files.ts'
-import { isTokenSetting, requiresToken, tokenWarnings, userFaults } from './admin-tokens.ts'
-import { judgeEmptyValues } from './empty-values.ts'
+import { isTokenSetting, rbacIssues, requiresToken, tokenWarnings } from './admin-tokens.ts'
+import { checkEmptyValues } from './empty-values.ts'
 import { type ConfigIssue, ConfigurationInvalid } from './errors.ts'
-import { pairFaults, settingOf } from './key-pairs.ts'
+import { keyPairIssues, settingOf } from './key-pairs.ts'
 import {
   adminSettings,
+  findPortConflicts,
   listenersOf,
   listenerWarnings,
-  sharedPorts,
   withDefaultListeners,
 } from './listeners.ts'
 import { type Loaded, type LoadOptions, load } from './load.ts'
@@ -29,15 +29,15 @@ import {
   memoryWarnings,
   workersWithin,
 } from './memory-plan.ts'
-import { connectionsFew, connectionsMost, roomForConnections } from './open-files.ts'
-import { roleFaults, roleWarnings, takesTraffic } from './roles.ts'
+import { connectionCapacityFor, defaultConnectionsMax, lowConnectionsThreshold } from './open-files.ts'
+import { roleIssues, roleWarnings, servesTraffic } from './roles.ts'
 import { readSecretFiles } from './secret-files.ts'
 import type { Setting } from './setting.ts'
 import { type SettingName, settings, settingsList, type Values } from './settings.ts'
 import { defaultWorkers } from './worker-count.ts'
 import { zoneWarnings } from './zone-ranges.ts'
 
-/** Defaults of the server's settings. They don't apply to the embedded server. */
+/** The defaults for an external Postgres server. They don't apply to the embedded Postgres. */
 const serverDefaults = {
   database: 'postgres',
   'postgres.host': '127.0.0.1',
@@ -46,14 +46,14 @@ const serverDefaults = {
   'postgres.database': 'troop',
 } as const satisfies Partial<Values>
 
-/** Without `database`, the node runs the embedded server, or is a data plane. */
-type Server =
+/** Without `database`, the node runs the embedded Postgres, or is a data plane. */
+type PostgresServerConfig =
   | { readonly database: undefined }
   | { readonly [Name in keyof typeof serverDefaults]: NonNullable<Values[Name]> }
 
 /** Every setting under its own name, defaults included. Durations are in ms, paths are absolute. */
 export type Config = Values &
-  Server & {
+  PostgresServerConfig & {
     readonly workers: number
     readonly 'proxy.connections_max': number
     readonly 'proxy.body_budget': number
@@ -61,12 +61,13 @@ export type Config = Values &
     readonly memory_cache_size: number
     /** Settings that are not set and whose default depends on other settings. */
     readonly derived: readonly SettingName[]
-    /** Settings that have their value from a variable or a default of Kong. */
+    /** Settings whose value comes from a `KONG_` variable or from Kong's default. */
     readonly fromKong: readonly SettingName[]
     /** The names in `KONG_PLUGINS` that have no Lua folder, and so must come from a plugin server. */
     readonly expectedPlugins?: readonly string[]
     /**
-     * Set if only an empty value has chosen the embedded Postgres. It stops the start if that has no routes.
+     * Set if the embedded Postgres was only chosen because a server setting is empty. This error prevents
+     * startup if the embedded database has no routes.
      */
     readonly emptyServer?: ConfigIssue
   }
@@ -92,7 +93,7 @@ export interface LoadedConfig {
   readonly warnings: readonly ConfigIssue[]
 }
 
-/** Optional: it may be missing if no other file is named. */
+/** Used if no other file is specified. It does not have to exist. */
 const defaultPath = '/etc/troop/troop.yml'
 
 /** The file that `loadConfig` would read, absolute; undefined without one. */
@@ -108,18 +109,21 @@ export async function configurationPath(options: LoadOptions = {}): Promise<stri
 
 /**
  * Reads the configuration.
- * @throws {ConfigurationInvalid} with all faults
- * @throws {ConfigurationMissing} if a named file can't be read
+ * @throws {ConfigurationInvalid} with all errors
+ * @throws {ConfigurationMissing} if a specified file can't be read
  * @throws {ConfigurationUnparsable} if the file is not YAML
  */
 export async function loadConfig(options: LoadOptions = {}): Promise<LoadedConfig> {
-  const { faults, ...loaded } = await loadDespiteFaults(options)
+  const { faults, ...loaded } = await loadConfigWithErrors(options)
   if (faults.length > 0) throw new ConfigurationInvalid(faults)
   return loaded
 }
 
-/** Settings with a fault have their defaults in the result, so no node may run with it. */
-export async function loadDespiteFaults(
+/**
+ * Like `loadConfig`, but returns the errors in `faults` instead of throwing. Invalid settings have their
+ * defaults in the result, so no node may run with it.
+ */
+export async function loadConfigWithErrors(
   options: LoadOptions,
 ): Promise<LoadedConfig & Pick<Loaded, 'faults'>> {
   const path = await configurationPath(options)
@@ -128,11 +132,12 @@ export async function loadDespiteFaults(
   const { memoryLimitBytes: limitBytes = memoryLimit() } = options
   const config = withDerivedDefaults(read, filesMax, limitBytes)
   const hasAdminApi = adminSettings.some((name) => config[name]?.length)
-  // Without an Admin API, a token that a template has left unfilled admits no caller.
-  const isIdle = ({ property }: ConfigIssue) =>
+  // Without an Admin API, a token with an unresolved template placeholder grants no access, so it is only a
+  // warning.
+  const isUnusedToken = ({ property }: ConfigIssue) =>
     !hasAdminApi && isTokenSetting(property.replace(/_file$/, '') as SettingName)
-  const loaded = { ...read, faults: read.faults.filter((fault) => !isIdle(fault)) }
-  const empty = judgeEmptyValues(loaded, {
+  const loaded = { ...read, faults: read.faults.filter((issue) => !isUnusedToken(issue)) }
+  const empty = checkEmptyValues(loaded, {
     hasAdminApi,
     isEmbedded: isEmbedded(loaded),
     home: options.home ?? homeDir(),
@@ -140,15 +145,15 @@ export async function loadDespiteFaults(
   return {
     config: empty.unlessInUse ? freeze({ ...config, emptyServer: empty.unlessInUse }) : config,
     path,
-    faults: [...loaded.faults, ...empty.faults, ...contradictions(loaded)],
+    faults: [...loaded.faults, ...empty.faults, ...findConflicts(loaded)],
     kongConfPath: loaded.kongConfPath,
     origins: loaded.origins,
-    notices: [...loaded.notices, ...withoutEffect(loaded)],
+    notices: [...loaded.notices, ...findIneffectiveSettings(loaded)],
     warnings: [
       ...loaded.warnings,
-      ...read.faults.filter(isIdle),
+      ...read.faults.filter(isUnusedToken),
       ...empty.warnings,
-      ...shortOfFiles(config, filesMax),
+      ...fileLimitWarnings(config, filesMax),
       ...dictionaryWarnings(config['lua.shared_dicts'], limitBytes),
       ...memoryWarnings(config, isEmbedded(loaded) && config.role !== 'data_plane', limitBytes),
       ...listenerWarnings(config),
@@ -171,12 +176,15 @@ export function maskConfiguration(config: Config): Readonly<Record<string, unkno
       table[step] ??= {}
       table = table[step] as Record<string, unknown>
     }
-    table[steps.at(-1) as string] = written(setting, value)
+    table[steps.at(-1) as string] = formatForFile(setting, value)
   }
   return masked
 }
 
-/** Names the files that the node applies, for messages. The list is empty if the node applies no file. */
+/**
+ * Returns the names of the declarative configuration files that the node applies, for messages. The list is
+ * empty if the node applies no file.
+ */
 export function appliedNames({ apply, apply_text }: Config): readonly string[] {
   return apply_text === undefined ? apply : [...apply, 'apply_text']
 }
@@ -185,7 +193,7 @@ export function runsEmbedded({ database, role }: Config): boolean {
   return database === undefined && role !== 'data_plane'
 }
 
-/** Nodes that share a Postgres server need one writer, so they never pass for Kongs without a database. */
+/** Nodes that share a Postgres server need one writer, so they never emulate Kong's DB-less mode. */
 export function isDbless({ kong_dbless, database }: Config): boolean {
   return kong_dbless && database === undefined
 }
@@ -221,8 +229,8 @@ export function reloadedConfig(before: Config, after: Config): Config {
 }
 
 /**
- * The configuration with the present content of its secret files. A file with a fault leaves its secret as it
- * is.
+ * Returns the configuration with the current contents of its secret files. If a file is invalid, its secret
+ * keeps its previous value.
  */
 export async function rotatedConfig(before: Config): Promise<{
   config: Config
@@ -231,7 +239,7 @@ export async function rotatedConfig(before: Config): Promise<{
   warnings: readonly ConfigIssue[]
 }> {
   const { values, faults, warnings } = await readSecretFiles(before, 'watch')
-  const after = { ...before, ...shownUser(before, values['postgres.url']), ...values } as Config
+  const after = { ...before, ...userFromUrl(before, values['postgres.url']), ...values } as Config
   const { applied, restart } = changedSettings(before, after)
   const reason = 'this change takes effect after a restart'
   return {
@@ -242,14 +250,14 @@ export async function rotatedConfig(before: Config): Promise<{
   }
 }
 
-/** If `postgres.user` only shows the user of the URL, it follows a new URL. */
-function shownUser(before: Config, url: string | undefined): Partial<Values> {
-  const [former, next] = [before['postgres.url'], url].map((text) => shownParts(text)['postgres.user'])
-  return next && former === before['postgres.user'] ? { 'postgres.user': next } : {}
+/** If `postgres.user` was only copied from `postgres.url` for display, it is updated along with the URL. */
+function userFromUrl(before: Config, url: string | undefined): Partial<Values> {
+  const [previous, next] = [before['postgres.url'], url].map((text) => settingsFromUrl(text)['postgres.user'])
+  return next && previous === before['postgres.user'] ? { 'postgres.user': next } : {}
 }
 
 function isReloadable(name: SettingName, before: Config, after: Config): boolean {
-  // The new role may drop settings that the running one needs, such as the tokens of the Admin API.
+  // The new role may drop settings that the running role needs, such as the tokens of the Admin API.
   if (before.role !== after.role) return false
   if (name === 'postgres.url' || name === 'postgres.read_url') {
     // Another address could mean another datastore.
@@ -257,17 +265,19 @@ function isReloadable(name: SettingName, before: Config, after: Config): boolean
     const withoutLogin = (url: string | undefined) => url && { ...parse(url), user: '', password: '' }
     return isDeepStrictEqual(withoutLogin(before[name]), withoutLogin(after[name]))
   }
-  // The user of a new server or database may not exist in the one that the node uses until its restart.
+  // The user of a new server or database may not exist in the database that the node uses until its restart.
   if (name === 'postgres.user' || name === 'postgres.user_file')
     return (
-      isReloadable('postgres.url', before, after) && placeSettings.every((one) => before[one] === after[one])
+      isReloadable('postgres.url', before, after) &&
+      databaseLocationSettings.every((one) => before[one] === after[one])
     )
-  // Keys can be replaced, but a node cannot switch between them and the key in Postgres.
+  // Keys can be replaced, but a node cannot switch between configured keys and the key that is stored in
+  // Postgres.
   if (name === 'cluster.encrypt') return before[name].length > 0 && after[name].length > 0
   return (settings[name] as Setting).reload ?? false
 }
 
-const placeSettings = ['database', 'postgres.host', 'postgres.port', 'postgres.database'] as const
+const databaseLocationSettings = ['database', 'postgres.host', 'postgres.port', 'postgres.database'] as const
 
 const connectionSettings: readonly SettingName[] = [
   'database',
@@ -299,16 +309,16 @@ const derivedNames = [
 function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined, limitBytes: number): Config {
   const { values } = loaded
   const listening = withDefaultListeners(loaded)
-  const workersMax = takesTraffic(listening) ? workersWithin(limitBytes) : 1
+  const workersMax = servesTraffic(listening) ? workersWithin(limitBytes) : 1
   const workers = values.workers ?? Math.min(defaultWorkers(values.workers_without_cpu_limit), workersMax)
-  const room = roomForConnections(filesMax, workers, values['postgres.pool_size'])
+  const connectionCapacity = connectionCapacityFor(filesMax, workers, values['postgres.pool_size'])
   const defaults: Partial<Values> = {
     workers,
-    'proxy.connections_max': Math.min(room, connectionsMost),
+    'proxy.connections_max': Math.min(connectionCapacity, defaultConnectionsMax),
     'proxy.body_budget': defaultBodyBudget(workers, usableMemory(limitBytes)),
     'proxy.response_cache_size': defaultCacheMb(limitBytes),
     memory_cache_size: defaultCacheMb(limitBytes),
-    ...(!isEmbedded(loaded) && { ...serverDefaults, ...shownParts(values['postgres.url']) }),
+    ...(!isEmbedded(loaded) && { ...serverDefaults, ...settingsFromUrl(values['postgres.url']) }),
   }
   const missing = Object.entries(defaults).filter(([name]) => values[name as SettingName] === undefined)
   const derived = derivedNames.filter((name) => values[name] === undefined)
@@ -321,16 +331,17 @@ function withDerivedDefaults(loaded: Loaded, filesMax: number | undefined, limit
   } as unknown as Config)
 }
 
-/** Settings that are valid alone but not together. */
-function contradictions(loaded: Loaded): ConfigIssue[] {
+/** Finds settings that are valid individually, but conflict with each other. */
+function findConflicts(loaded: Loaded): ConfigIssue[] {
   const { values } = loaded
-  const faults: ConfigIssue[] = []
+  const errors: ConfigIssue[] = []
   for (const property of adminSettings) {
     const address = values[property]?.find(({ host }) => !isLoopback(host))
     if (!address || requiresToken(values) || values.admin_api_insecure) continue
-    // Compose files of Kong do this. The gateway starts, and its Admin API serves only this machine.
+    // Docker Compose files for Kong commonly do this. The gateway then starts, and its Admin API serves only
+    // this machine.
     if (loaded.fromKong.includes(property)) continue
-    faults.push({
+    errors.push({
       property,
       reason: 'other machines can reach this address, and no token is required',
       value: formatAddress(address),
@@ -338,22 +349,22 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
     })
   }
   if (!isLoopback(values.cluster_listen_rpc.host)) {
-    faults.push({
+    errors.push({
       property: 'cluster_listen_rpc',
       reason: 'must be a loopback address, because commands are sent to it unencrypted',
       value: formatAddress(values.cluster_listen_rpc),
       remedy: `use 127.0.0.1:${values.cluster_listen_rpc.port}`,
     })
   }
-  faults.push(
-    ...pairFaults(values),
-    ...userFaults(values),
-    ...signInFaults(loaded),
-    ...roleFaults(values, loaded.faults),
+  errors.push(
+    ...keyPairIssues(values),
+    ...rbacIssues(values),
+    ...signInIssues(loaded),
+    ...roleIssues(values, loaded.faults),
   )
   const timeout = values.worker_timeout
   if (timeout > 0 && timeout < 1000) {
-    faults.push({
+    errors.push({
       property: 'worker_timeout',
       reason: 'must be at least 1s, because garbage collection can briefly block a worker',
       value: formatDuration(timeout),
@@ -361,7 +372,7 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
     })
   }
   if (values['cluster.on_stale'] === 'refuse' && values['cluster.max_staleness'] === undefined) {
-    faults.push({
+    errors.push({
       property: 'cluster.max_staleness',
       reason: 'is required when cluster.on_stale is refuse',
       remedy: 'set cluster.max_staleness, e.g. to 10s',
@@ -369,7 +380,7 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
   }
   const [maxStaleness, interval] = [values['cluster.max_staleness'], values['cluster.heartbeat_interval']]
   if (maxStaleness !== undefined && maxStaleness <= interval) {
-    faults.push({
+    errors.push({
       property: 'cluster.max_staleness',
       reason:
         `must be longer than cluster.heartbeat_interval (${formatDuration(interval)}), the interval at ` +
@@ -378,10 +389,10 @@ function contradictions(loaded: Loaded): ConfigIssue[] {
       remedy: `set it to ${formatDuration(3 * interval)} or more`,
     })
   }
-  return [...faults, ...sharedPorts(withDefaultListeners(loaded))]
+  return [...errors, ...findPortConflicts(withDefaultListeners(loaded))]
 }
 
-function signInFaults({ values, faults }: Loaded): ConfigIssue[] {
+function signInIssues({ values, faults }: Loaded): ConfigIssue[] {
   if (values.admin_gui_auth === undefined) return []
   const isReported = (name: string) => faults.some(({ property }) => property.startsWith(name))
   const needed = ['enforce_rbac', 'admin_gui_auth_conf'] as const
@@ -390,37 +401,42 @@ function signInFaults({ values, faults }: Loaded): ConfigIssue[] {
   return missing.map((name) => ({ property: 'admin_gui_auth', reason: `requires ${name}`, remedy }))
 }
 
-/** Settings without effect next to the others. */
-function withoutEffect(loaded: Loaded): ConfigIssue[] {
+/** Finds settings that have no effect because of other settings. */
+function findIneffectiveSettings(loaded: Loaded): ConfigIssue[] {
   const { origins, values } = loaded
   const notices: ConfigIssue[] = []
-  const say = (property: SettingName, reason: string) =>
+  const addNotice = (property: SettingName, reason: string) =>
     notices.push({ property, place: 'configuration', reason })
   if (!isEmbedded(loaded) && origins.has('postgres.embedded_dir')) {
-    say('postgres.embedded_dir', 'the server configured in `postgres` is used instead of the embedded one')
+    addNotice(
+      'postgres.embedded_dir',
+      'the server configured in `postgres` is used instead of the embedded one',
+    )
   }
   for (const name of replacedByUrl(values['postgres.url'])) {
-    if (origins.has(name)) say(name, '`postgres.url` also sets this and takes precedence')
+    if (origins.has(name)) addNotice(name, '`postgres.url` also sets this and takes precedence')
   }
   if (values.admin_gui_auth_conf && !signInOf(values)) {
-    say('admin_gui_auth_conf', 'sign-in is disabled without `admin_gui_auth`')
+    addNotice('admin_gui_auth_conf', 'sign-in is disabled without `admin_gui_auth`')
   }
-  const takesHttps = listenersOf(values, [...adminSettings, 'status_listen']).some(({ ssl }) => ssl)
+  const acceptsHttps = listenersOf(values, [...adminSettings, 'status_listen']).some(({ ssl }) => ssl)
   const adminCertificate = settingOf('admin_api_ssl_cert', values)
-  if (adminCertificate && !takesHttps) {
-    say(adminCertificate, 'the Admin API does not accept HTTPS without `admin_api_ssl_listen`')
+  if (adminCertificate && !acceptsHttps) {
+    addNotice(adminCertificate, 'the Admin API does not accept HTTPS without `admin_api_ssl_listen`')
   }
   return notices
 }
 
 /**
- * The URL is masked as a whole, so reports show its first server and its login under the separate settings.
+ * Returns the parts of `postgres.url` as separate settings. The entire URL is masked as a secret, so reports
+ * show its first server, user and database that way.
  */
-function shownParts(text: string | undefined): Partial<Values> {
+function settingsFromUrl(text: string | undefined): Partial<Values> {
   if (text === undefined) return {}
   const { servers, user, dbname } = parsePostgresUrl(text)
   const parts = {
-    // A server without a part of its own takes that of the setting, which must not become the first server's.
+    // A server in the URL without its own host or port falls back to the setting, so the setting must not be
+    // overwritten with the first server's value.
     'postgres.host': servers.every(({ host }) => host) && servers[0]?.host,
     'postgres.port': servers.every(({ port }) => port) && servers[0]?.port,
     'postgres.user': user,
@@ -433,7 +449,7 @@ function replacedByUrl(text: string | undefined): SettingName[] {
   if (text === undefined) return []
   const url = parsePostgresUrl(text)
   const parts: Partial<Record<SettingName, unknown>> = {
-    ...shownParts(text),
+    ...settingsFromUrl(text),
     'postgres.password': url.password,
     'postgres.ssl.enabled': url.sslmode,
     'postgres.ssl.verify': url.sslmode,
@@ -446,19 +462,19 @@ function replacedByUrl(text: string | undefined): SettingName[] {
 /**
  * Warns if there are not enough file descriptors for `proxy.connections_max`, or if their limit makes it low.
  */
-function shortOfFiles(config: Config, filesMax: number | undefined): ConfigIssue[] {
+function fileLimitWarnings(config: Config, filesMax: number | undefined): ConfigIssue[] {
   const { workers, 'proxy.connections_max': connectionsMax } = config
-  const room = roomForConnections(filesMax, workers, config['postgres.pool_size'])
-  const tooMany = connectionsMax > room
-  const few = connectionsMax === room && workers * room < connectionsFew
+  const connectionCapacity = connectionCapacityFor(filesMax, workers, config['postgres.pool_size'])
+  const tooMany = connectionsMax > connectionCapacity
+  const few = connectionsMax === connectionCapacity && workers * connectionCapacity < lowConnectionsThreshold
   if (!tooMany && !few) return []
-  const has = `the open file limit (ulimit -n: ${filesMax}) leaves room for ${room} in each of ${workers} workers`
+  const limitNote = `the open file limit (ulimit -n: ${filesMax}) leaves room for ${connectionCapacity} in each of ${workers} workers`
   const raise = 'raise the limit (`ulimit -n`; systemd: LimitNOFILE; Docker: --ulimit nofile)'
   return [
     {
       property: 'proxy.connections_max',
-      reason: tooMany ? `${connectionsMax} may be more than the node can open: ${has}` : has,
-      remedy: tooMany ? `${raise}, or set proxy.connections_max to ${room}` : raise,
+      reason: tooMany ? `${connectionsMax} may be more than the node can open: ${limitNote}` : limitNote,
+      remedy: tooMany ? `${raise}, or set proxy.connections_max to ${connectionCapacity}` : raise,
     },
   ]
 }
@@ -469,7 +485,7 @@ function freeze<T extends object>(value: T): T {
 }
 
 /** Formats a value as in a file. */
-function written(setting: Setting, value: unknown): unknown {
+function formatForFile(setting: Setting, value: unknown): unknown {
   if (setting.secret) return Array.isArray(value) ? value.map(() => '******') : '******'
   // The arguments of a command may be secrets.
   if (setting.type === 'servers') return (value as Config['plugin_servers'])?.map(({ name }) => name)
@@ -480,8 +496,8 @@ function written(setting: Setting, value: unknown): unknown {
 }
 
 /**
- * Returns the place in the manual's site that explains a property.
- * @param property  a setting, a variable of Kong, or an unknown name
+ * Returns the URL path in the manual that explains a property.
+ * @param property  a setting, a Kong variable, or an unknown name
  */
 export function manualPathOf(property: string): string {
   if (property.startsWith('KONG_')) return 'reference/kong-variables.html'

@@ -1,5 +1,5 @@
-// An empty value is the usual way to leave a setting out. It is refused only if the default would open the
-// Admin API, or would make the node serve from another database.
+// An empty value normally means that a setting is not set. It is rejected only if the default would leave the
+// Admin API unprotected, or would make the node serve from a different database.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { embeddedDirs } from '../base/os/home.ts'
@@ -11,7 +11,7 @@ import type { SettingName } from './settings.ts'
 export interface EmptyValues {
   readonly faults: ConfigIssue[]
   readonly warnings: ConfigIssue[]
-  /** The fault that stops the start if the embedded database has no routes. */
+  /** The error that prevents startup if the embedded database has no routes. */
   readonly unlessInUse: ConfigIssue | undefined
 }
 
@@ -21,29 +21,30 @@ interface NodeParts {
   readonly home: string
 }
 
-export function judgeEmptyValues(loaded: Loaded, { hasAdminApi, isEmbedded, home }: NodeParts): EmptyValues {
+export function checkEmptyValues(loaded: Loaded, { hasAdminApi, isEmbedded, home }: NodeParts): EmptyValues {
   const { values, faults, namesDatabase } = loaded
-  const blanks = values.role === 'data_plane' || faults.length > 0 ? [] : loaded.blanks
-  const issuesOf = (isMeant: (name: string) => boolean, effect: string, otherWay: string) =>
-    blanks
-      .filter(({ name }) => isMeant(name.replace(/_file$/, '')))
+  const emptySettings = values.role === 'data_plane' || faults.length > 0 ? [] : loaded.blanks
+  const issuesOf = (isSelected: (name: string) => boolean, effect: string, alternative: string) =>
+    emptySettings
+      .filter(({ name }) => isSelected(name.replace(/_file$/, '')))
       .map(({ name, origin }) => {
         const quotes = /:\d+$/.test(origin) ? ', in quotes if that begins with #, & or !' : ''
         return {
           property: name,
           place: origin,
           reason: `is empty, so ${effect}`,
-          remedy: `give it a value${quotes}; ${otherWay}`,
+          remedy: `give it a value${quotes}; ${alternative}`,
         }
       })
-  const isOpen = hasAdminApi && !requiresToken(values) && !values.admin_api_insecure
+  const isUnprotected = hasAdminApi && !requiresToken(values) && !values.admin_api_insecure
   // Read tokens do not protect against writes.
-  const isOfReaders = (name: string) => isOpen && name === 'admin_api_read_tokens'
-  const isOfWriters = (name: string) => isOpen && isTokenSetting(name as SettingName) && !isOfReaders(name)
+  const isReadToken = (name: string) => isUnprotected && name === 'admin_api_read_tokens'
+  const isWriteToken = (name: string) =>
+    isUnprotected && isTokenSetting(name as SettingName) && !isReadToken(name)
   const isServer = (name: string) =>
     isEmbedded && !namesDatabase && ['postgres.url', 'postgres.host'].includes(name)
-  const tokens = issuesOf(isOfWriters, 'the Admin API would not require a token', withoutToken)
-  const readers = issuesOf(isOfReaders, 'the Admin API does not require a token', withoutToken)
+  const tokens = issuesOf(isWriteToken, 'the Admin API would not require a token', withoutToken)
+  const readers = issuesOf(isReadToken, 'the Admin API does not require a token', withoutToken)
   const servers = issuesOf(
     isServer,
     'the node would use an embedded Postgres that has no routes',
@@ -51,12 +52,12 @@ export function judgeEmptyValues(loaded: Loaded, { hasAdminApi, isEmbedded, home
   )
   if (servers.length === 0 || !hasEmbeddedData(loaded, home))
     return { faults: [...tokens, ...servers], warnings: readers, unlessInUse: undefined }
-  const doubts = issuesOf(
+  const serverWarnings = issuesOf(
     isServer,
     'the node uses its embedded Postgres, and starts only if that has routes',
     withEmbedded,
   )
-  return { faults: tokens, warnings: [...readers, ...doubts], unlessInUse: servers[0] }
+  return { faults: tokens, warnings: [...readers, ...serverWarnings], unlessInUse: servers[0] }
 }
 
 const withoutToken =
@@ -64,9 +65,9 @@ const withoutToken =
 const withEmbedded = 'to use the embedded Postgres, remove it, or set database: off (TROOP_DATABASE=off)'
 
 function hasEmbeddedData({ values }: Loaded, home: string): boolean {
-  const own =
+  const configuredDir =
     values['postgres.embedded_dir'] ?? (values.kong_env ? join(values.working_dir, 'postgres') : undefined)
-  return (own === undefined ? Object.values(embeddedDirs(home)) : [own]).some((dir) =>
+  return (configuredDir === undefined ? Object.values(embeddedDirs(home)) : [configuredDir]).some((dir) =>
     existsSync(join(dir, 'data')),
   )
 }

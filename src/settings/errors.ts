@@ -9,8 +9,8 @@ export interface ConfigIssue {
   /** The given value; masked if it is secret. Undefined if `reason` contains it, or nothing was given. */
   readonly value?: string | undefined
   /**
-   * Names the origin of the value: `/etc/troop/troop.yml:12` or `TROOP_WORKERS`. `troop check --json` prints
-   * this member, so its name must stay.
+   * The origin of the value: `/etc/troop/troop.yml:12` or `TROOP_WORKERS`. `troop check --json` prints
+   * this field, so its name must stay.
    */
   readonly place?: string | undefined
   /** Omitted if `reason` implies it. */
@@ -35,7 +35,10 @@ export class ConfigurationUnparsable extends TroopError {
 
 export class ConfigurationInvalid extends TroopError {
   readonly faults: readonly ConfigIssue[]
-  /** True unless a fault is in a variable. The faults then have the form of Kong 0.8, which scripts read. */
+  /**
+   * True unless an error comes from an environment variable. If true, the errors are printed in Kong 0.8's
+   * format, which scripts parse.
+   */
   readonly isOfFile: boolean
 
   constructor(faults: readonly ConfigIssue[]) {
@@ -53,7 +56,7 @@ export class ConfigurationInvalid extends TroopError {
 }
 
 /** An issue as printed by commands. */
-export interface FaultReport {
+export interface IssueReport {
   /**
    * For example `workers: must be a number (got "two", troop.yml:3)`. Several reasons are joined by a comma.
    */
@@ -61,15 +64,15 @@ export interface FaultReport {
   readonly remedies: readonly string[]
 }
 
-export function describeFaults(faults: readonly ConfigIssue[]): FaultReport[] {
-  const byProperty = Map.groupBy(faults, (fault) => fault.property)
-  return [...byProperty].map(([property, own]) => ({
-    cause: `${property}: ${own.map(describeFault).join(', ')}`,
-    remedies: own.flatMap(({ remedy }) => (remedy === undefined ? [] : [remedy])),
+export function describeIssues(faults: readonly ConfigIssue[]): IssueReport[] {
+  const byProperty = Map.groupBy(faults, (issue) => issue.property)
+  return [...byProperty].map(([property, propertyIssues]) => ({
+    cause: `${property}: ${propertyIssues.map(describeIssue).join(', ')}`,
+    remedies: propertyIssues.flatMap(({ remedy }) => (remedy === undefined ? [] : [remedy])),
   }))
 }
 
-export function describeFault({ reason, value, place }: ConfigIssue): string {
+export function describeIssue({ reason, value, place }: ConfigIssue): string {
   const got = value === undefined ? [] : [`got ${value}`]
   const details = place === undefined ? got : [...got, place]
   return details.length === 0 ? reason : `${reason} (${details.join(', ')})`

@@ -1,4 +1,5 @@
-// The settings that give a certificate and its key. Each of the two is a path or a text.
+// The settings that provide a certificate and its key. Each of the two is either a file path or inline PEM
+// text.
 import type { ConfigIssue } from './errors.ts'
 import type { Values } from './settings.ts'
 
@@ -10,24 +11,27 @@ export type CertificateOwner = (typeof certificateOwners)[number]
 /** The certificate or the key of an owner. */
 export type PairPart = `${CertificateOwner}_${'cert' | 'key'}`
 
-/** The files of a link. Each is given as a path, or as a text in `<name>_text`. */
+/**
+ * The TLS files for the link between a control plane and its data planes. Each is given as a path, or as
+ * inline text in `<name>_text`.
+ */
 export const linkFiles = ['cluster_cert', 'cluster_cert_key', 'cluster_ca_cert'] as const
 export type LinkFile = (typeof linkFiles)[number]
 
-/** Returns the setting that gives the part, or undefined if it is not given. */
+/** Returns the setting that provides the certificate or key, or undefined if it is not given. */
 export function settingOf(part: PairPart, values: Values): `${PairPart}_${'path' | 'text'}` | undefined {
   return ([`${part}_path`, `${part}_text`] as const).find((name) => values[name] !== undefined)
 }
 
 /** Finds the parts that are given twice, or without the other part. */
-export function pairFaults(values: Values): ConfigIssue[] {
+export function keyPairIssues(values: Values): ConfigIssue[] {
   return certificateOwners.flatMap((owner) => [
-    ...partFaults(`${owner}_cert`, `${owner}_key`, values),
-    ...partFaults(`${owner}_key`, `${owner}_cert`, values),
+    ...pairPartIssues(`${owner}_cert`, `${owner}_key`, values),
+    ...pairPartIssues(`${owner}_key`, `${owner}_cert`, values),
   ])
 }
 
-function partFaults(part: PairPart, other: PairPart, values: Values): ConfigIssue[] {
+function pairPartIssues(part: PairPart, other: PairPart, values: Values): ConfigIssue[] {
   const [property, text] = [`${part}_path`, `${part}_text`] as const
   if (values[property] !== undefined && values[text] !== undefined)
     return [{ property, reason: `${text} is also set`, remedy: 'keep one of them' }]

@@ -2,14 +2,14 @@
 import { decodeText } from '../base/text.ts'
 
 export interface ListLine {
-  /** The first line has 1. */
+  /** The line number, starting at 1. */
   readonly number: number
   readonly text: string
 }
 
-/** Returns the lines that have more than a comment. A `#` within a word begins no comment. */
+/** Returns the lines that are not empty or only a comment. A `#` inside a word does not start a comment. */
 export function parseListFile(bytes: Buffer): ListLine[] {
-  // Tokens and keys are ASCII, so a comment in a legacy encoding must not spoil the file.
+  // Tokens and keys are ASCII, so a comment in a legacy encoding must not make the file invalid.
   const content = decodeText(bytes) ?? bytes.toString('utf8')
   return content
     .split(/\r\n|\r|\n/)

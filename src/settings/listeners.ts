@@ -1,5 +1,5 @@
-// The listeners of a node: the defaults that depend on other listeners, and the ports that two settings
-// share.
+// A node's listeners: computes the defaults that depend on other listeners, and detects port conflicts
+// between settings.
 import { isIPv4, isIPv6 } from 'node:net'
 import { formatAddress } from '../base/net/address.ts'
 import { type Listener, overlap } from '../base/net/listener.ts'
@@ -34,10 +34,10 @@ export function listenersOf<Name extends SettingName>(
 /** Returns the values in which the listeners that are not set have their defaults. */
 export function withDefaultListeners({ values, origins }: Loaded): Values {
   const { proxy_listen: proxy, cluster_listen: cluster } = values
-  const isComplete = proxy.length === 0 || proxy.some(({ ssl }) => ssl)
+  const needsNoDefaultTls = proxy.length === 0 || proxy.some(({ ssl }) => ssl)
   return withAdminListeners({
     ...values,
-    ...(isComplete && !origins.has('proxy_listen_ssl') && { proxy_listen_ssl: [] }),
+    ...(needsNoDefaultTls && !origins.has('proxy_listen_ssl') && { proxy_listen_ssl: [] }),
     ...(advertisesIpv6(values) &&
       !origins.has('cluster_listen') && { cluster_listen: { ...cluster, host: '::' } }),
   })
@@ -47,18 +47,25 @@ function advertisesIpv6(values: Values): boolean {
   return isIPv6(values['cluster.advertise']?.host ?? '')
 }
 
-/** The Admin API that is not named gives way: to other listeners, or to the other API on its port. */
+/**
+ * Adds the default addresses of the two Admin APIs (Kong 3 and Kong 0.8). A default is dropped if a
+ * configured listener, or the other API, already uses its port.
+ */
 function withAdminListeners(values: Values): Values {
   const [admin, api] = [8002, 8001].map((port) => ({ host: '127.0.0.1', port })) as [Listener, Listener]
-  const { admin_listen: named } = values
-  const leavesApi = !named || (named.length > 0 && !named.some((one) => overlap(one, api)))
-  const withApi = { ...values, admin_api_listen: values.admin_api_listen ?? (leavesApi ? [api] : undefined) }
+  const { admin_listen: configured } = values
+  const keepsKong08Default =
+    !configured || (configured.length > 0 && !configured.some((one) => overlap(one, api)))
+  const withApi = {
+    ...values,
+    admin_api_listen: values.admin_api_listen ?? (keepsKong08Default ? [api] : undefined),
+  }
   const isTaken = openListeners(withApi).some(([, other]) => overlap(admin, other))
-  return { ...withApi, admin_listen: named ?? (isTaken ? undefined : [admin]) }
+  return { ...withApi, admin_listen: configured ?? (isTaken ? undefined : [admin]) }
 }
 
-/** Only one of two listeners on the same port could start. */
-export function sharedPorts(values: Values): ConfigIssue[] {
+/** Reports listeners that use the same port, of which only one could start. */
+export function findPortConflicts(values: Values): ConfigIssue[] {
   const open = openListeners(values)
   return open.flatMap(([property, listener], i) =>
     open
@@ -75,11 +82,11 @@ export function sharedPorts(values: Values): ConfigIssue[] {
 
 /** Warns of listeners that work, but probably not as intended. */
 export function listenerWarnings(values: Values): ConfigIssue[] {
-  return [...untrustedBalancers(values), ...otherFamily(values)]
+  return [...untrustedBalancers(values), ...addressFamilyWarnings(values)]
 }
 
-/** This is no fault, because a translator between the families may stand in front of the node. */
-function otherFamily(values: Values): ConfigIssue[] {
+/** This is only a warning, because there may be an IPv6-to-IPv4 translator in front of the node. */
+function addressFamilyWarnings(values: Values): ConfigIssue[] {
   const { host, port } = values.cluster_listen
   if (!advertisesIpv6(values) || !isIPv4(host)) return []
   const reason = 'accepts only IPv4, but other nodes connect to the IPv6 address in cluster.advertise'

@@ -11,14 +11,14 @@ import { pathBelow } from '../base/vault-files.ts'
 import { type ConfigIssue, ConfigurationMissing, ConfigurationUnparsable } from './errors.ts'
 import { ignoreVariables, kongVariables, translateVariables } from './kong-env/kong-env.ts'
 import { readKongSources } from './kong-env/sources.ts'
-import { parseEnvironment, parseFile, shown, withoutLogin } from './parse.ts'
+import { formatForMessage, maskCredentials, parseEnvironment, parseFile } from './parse.ts'
 import { defaultsOf, forRole } from './roles.ts'
 import { listSecretFiles, readSecretFiles } from './secret-files.ts'
 import type { Setting } from './setting.ts'
 import { type SettingName, settings, settingsList, type Values } from './settings.ts'
-import type { BlankSetting, ParsedSource, RawSetting } from './source.ts'
+import type { EmptySetting, ParsedSource, RawSetting } from './source.ts'
 import { readTemplateFiles } from './template-files.ts'
-import { doubtfulSecrets, fillSource } from './unfilled.ts'
+import { fillSource, suspiciousSecretWarnings } from './unfilled.ts'
 import { type BaseDirs, isDefaultWord, type ParseResult, parseSetting } from './value.ts'
 
 /** By default, the values of this process. */
@@ -39,51 +39,53 @@ export interface Loaded {
   readonly values: Values
   /** Sources of settings that are not defaults. */
   readonly origins: ReadonlyMap<SettingName, string>
+  /** The errors that prevent startup. */
   readonly faults: readonly ConfigIssue[]
   readonly notices: readonly ConfigIssue[]
   readonly warnings: readonly ConfigIssue[]
-  /** Settings that have their value from a variable or a default of Kong. */
+  /** Settings whose value comes from a `KONG_` variable or from Kong's default. */
   readonly fromKong: readonly SettingName[]
   readonly expectedPlugins: readonly string[] | undefined
   readonly kongConfPath: string | undefined
-  readonly blanks: readonly BlankSetting[]
-  /** True also if `database` is `off`, which leaves it without a value. */
+  /** The settings that were given with an empty value. */
+  readonly blanks: readonly EmptySetting[]
+  /** True if `database` was set explicitly, even to `off`, which leaves it without a value. */
   readonly namesDatabase: boolean
 }
 
 type Merged = Pick<Loaded, 'values' | 'origins' | 'faults' | 'notices'>
 
 /**
- * @param path  of the file, absolute; undefined without one
+ * @param path  the absolute path of the settings file, or undefined if there is none
  * @throws {ConfigurationMissing} if it can't be read
  * @throws {ConfigurationUnparsable} if it is not YAML
  */
 export async function load(path: string | undefined, options: LoadOptions): Promise<Loaded> {
   const { env = process.env, home = homeDir(), cwd = process.cwd() } = options
-  const fromFile = path === undefined ? nothing : parseFile(await read(path), path)
-  const written = [fromFile, parseEnvironment(env)]
-  const { kong_env: readsKong, working_dir: workingDir } = merge(written, { home, cwd }).values
+  const fromFile = path === undefined ? emptySource : parseFile(await read(path), path)
+  const troopSources = [fromFile, parseEnvironment(env)]
+  const { kong_env: readsKong, working_dir: workingDir } = merge(troopSources, { home, cwd }).values
   const { variables, faults, confPath } = readsKong
     ? await readKongSources(env, cwd)
     : { variables: kongVariables(env), faults: [], confPath: undefined }
-  const around = { own: written.flatMap(({ given }) => given), workingDir, env, exists: existsSync }
-  let ofKong = readsKong ? translateVariables(variables, around) : ignoreVariables(variables)
+  const inputs = { own: troopSources.flatMap(({ given }) => given), workingDir, env, exists: existsSync }
+  let kongSource = readsKong ? translateVariables(variables, inputs) : ignoreVariables(variables)
   // Kong's variables can set up the vaults, so the vaults' settings are known only now.
-  const { vault_fs_prefix: folder, vault_env_prefix: envPrefix = '' } = merge([ofKong, ...written], {
+  const { vault_fs_prefix: folder, vault_env_prefix: envPrefix = '' } = merge([kongSource, ...troopSources], {
     home,
     cwd,
   }).values
-  const refersToFiles = JSON.stringify([around.own, variables]).includes('{vault://fs/')
+  const refersToFiles = JSON.stringify([inputs.own, variables]).includes('{vault://fs/')
   const files = refersToFiles && folder !== undefined ? await readVaultFolder(folder) : undefined
-  if (readsKong && files) ofKong = translateVariables(variables, { ...around, vaultFiles: files })
-  const { role } = merge([ofKong, ...written], { home, cwd }).values
-  const filled = [ofKong, ...written.map((source) => forRole(role, source))].map((source) =>
+  if (readsKong && files) kongSource = translateVariables(variables, { ...inputs, vaultFiles: files })
+  const { role } = merge([kongSource, ...troopSources], { home, cwd }).values
+  const filled = [kongSource, ...troopSources.map((source) => forRole(role, source))].map((source) =>
     fillSource(source, { env, envPrefix, files }),
   )
   const sources = [defaultsOf(role), ...filled]
   const merged = await withSecretFiles(merge(sources, { home, cwd }))
-  const hidden = ofKong.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
-  const fromKong = ofKong.given.map(({ name }) => name)
+  const hidden = kongSource.given.filter(({ isSecret }) => isSecret).map(({ name }) => name)
+  const fromKong = kongSource.given.map(({ name }) => name)
   const templates = await checkTemplates(merged, fromKong)
   return {
     ...merged,
@@ -95,22 +97,22 @@ export async function load(path: string | undefined, options: LoadOptions): Prom
       ...templates.faults,
     ],
     warnings: [
-      ...ofKong.warnings,
+      ...kongSource.warnings,
       ...merged.warnings,
       ...templates.warnings,
-      ...doubtfulSecrets(merged.values),
+      ...suspiciousSecretWarnings(merged.values),
     ],
-    blanks: [ofKong, ...written].flatMap(({ blanks = [] }) => blanks),
+    blanks: [kongSource, ...troopSources].flatMap(({ blanks = [] }) => blanks),
     namesDatabase:
-      around.own.some(({ name }) => name === 'database') ||
+      inputs.own.some(({ name }) => name === 'database') ||
       (readsKong && variables.some(({ variable, text }) => variable === 'KONG_DATABASE' && text !== '')),
     fromKong,
-    expectedPlugins: ofKong.expectedPlugins,
+    expectedPlugins: kongSource.expectedPlugins,
     kongConfPath: confPath,
   }
 }
 
-const nothing: ParsedSource = { given: [], faults: [], notices: [] }
+const emptySource: ParsedSource = { given: [], faults: [], notices: [] }
 
 async function read(path: string): Promise<string> {
   const bytes = await readFile(path).catch((error) => {
@@ -130,11 +132,11 @@ function merge(sources: readonly ParsedSource[], bases: BaseDirs): Merged {
   for (const [name, setting] of settingsList) values[name] = defaultValue(setting, bases)
   const all = sources.flatMap((source) => source.given)
   for (const given of all) {
-    const { name, raw, origin, refusal } = given
-    // A placeholder in the file does no harm if a variable gives the value.
-    if (refusal && all.findLast((other) => other.name === name) !== given) continue
+    const { name, raw, origin, refusal: rejection } = given
+    // A placeholder in the file does no harm if a variable overrides it.
+    if (rejection && all.findLast((other) => other.name === name) !== given) continue
     const setting: Setting = settings[name]
-    const outcome = refusal ?? parseSetting(setting, raw, bases)
+    const outcome = rejection ?? parseSetting(setting, raw, bases)
     if (isDefaultWord(setting, raw)) {
       values[name] = defaultValue(setting, bases)
       origins.delete(name)
@@ -155,20 +157,20 @@ function toConfigIssue(
   outcome: ParseResult & { reason: string },
 ): ConfigIssue {
   const setting: Setting = settings[name]
-  const about = { property: name, place: origin }
-  // The reason for a secret setting repeats nothing of the value, and may have an example.
-  if (setting.secret) return { ...about, ...outcome, value: '******' }
-  if (isSecret) return { ...about, reason: 'is not valid', value: '******' }
+  const subject = { property: name, place: origin }
+  // The reason for a secret setting never quotes the value, so it is safe to show.
+  if (setting.secret) return { ...subject, ...outcome, value: '******' }
+  if (isSecret) return { ...subject, reason: 'is not valid', value: '******' }
   const isQuoted = typeof raw === 'string' && outcome.reason.includes(raw)
   return {
-    ...about,
+    ...subject,
     ...outcome,
-    reason: withoutLogin(outcome.reason),
-    value: isQuoted ? undefined : shown(raw),
+    reason: maskCredentials(outcome.reason),
+    value: isQuoted ? undefined : formatForMessage(raw),
   }
 }
 
-/** A secret that is given twice is refused, since a rotation of the unused one would go unnoticed. */
+/** A secret that is given twice is rejected, since a rotation of the unused copy would go unnoticed. */
 async function withSecretFiles(loaded: Merged): Promise<Merged & Pick<Loaded, 'warnings'>> {
   const read = await readSecretFiles(loaded.values, 'load')
   const faults = [...read.faults]
@@ -179,13 +181,13 @@ async function withSecretFiles(loaded: Merged): Promise<Merged & Pick<Loaded, 'w
       faults.push({ property, reason: `${holds} is also set (${other})`, remedy: 'keep one of them' })
     origins.set(holds, origins.get(property) as string)
   }
-  const located = faults.map((fault) => ({ ...fault, place: origins.get(fault.property as SettingName) }))
+  const located = faults.map((issue) => ({ ...issue, place: origins.get(issue.property as SettingName) }))
   const values = { ...loaded.values, ...read.values }
   return { ...loaded, values, origins, faults: [...loaded.faults, ...located], warnings: read.warnings }
 }
 
 /**
- * Kong starts with a template that it cannot use, so a file that one of its variables names gets only a
+ * Kong starts with a template that it cannot use, so an unusable file from a Kong variable only causes a
  * warning.
  */
 async function checkTemplates(
@@ -194,9 +196,9 @@ async function checkTemplates(
 ): Promise<Pick<Loaded, 'faults' | 'warnings'>> {
   const [faults, warnings]: [ConfigIssue[], ConfigIssue[]] = [[], []]
   for (const { property, reason } of (await readTemplateFiles(values)).faults) {
-    const about = { property, place: origins.get(property) }
-    if (fromKong.includes(property)) warnings.push({ ...about, reason: `is not used: ${reason}` })
-    else faults.push({ ...about, reason, value: values[property] })
+    const subject = { property, place: origins.get(property) }
+    if (fromKong.includes(property)) warnings.push({ ...subject, reason: `is not used: ${reason}` })
+    else faults.push({ ...subject, reason, value: values[property] })
   }
   return { faults, warnings }
 }
@@ -208,8 +210,10 @@ function defaultValue(setting: Setting, bases: BaseDirs): unknown {
   return outcome.value
 }
 
-/** The folders that may not hold the keyring's file, each with the end of the message. */
-const openFolders = [
+/**
+ * The directories that must not contain the keyring's key file, each with the reason for the error message.
+ */
+const unsafeKeyDirs = [
   ['vault_fs_prefix', 'where references can read it'],
   ['working_dir', 'next to the local copy that it protects'],
 ] as const
@@ -219,7 +223,7 @@ async function misplacedKeyring({ values, origins }: Merged): Promise<ConfigIssu
   const file = values[property]
   if (file === undefined) return []
   const real = (path: string) => realpath(path).catch(() => path)
-  for (const [name, danger] of openFolders) {
+  for (const [name, danger] of unsafeKeyDirs) {
     const folder = values[name]
     if (folder === undefined) continue
     if ((pathBelow(folder, file) ?? pathBelow(await real(folder), await real(file))) === undefined) continue
@@ -231,7 +235,7 @@ async function misplacedKeyring({ values, origins }: Merged): Promise<ConfigIssu
   return []
 }
 
-/** @param hidden  settings that hold a value from a secret */
+/** @param hidden  the settings whose value comes from a secret, and must be masked */
 async function unreadableFiles(
   { values, origins }: Merged,
   hidden: readonly SettingName[],

@@ -1,6 +1,6 @@
 import { loadYaml } from '../base/packages.ts'
 
-/** Parses a mapping that a variable has in YAML. The result is undefined for invalid text. */
+/** Parses a YAML mapping from an environment variable. The result is undefined for invalid text. */
 export function parseMapping(text: string): unknown {
   const document = loadYaml().parseDocument(text, { schema: 'failsafe' })
   // An alias needs an anchor, and neither belongs in a variable.

@@ -1,5 +1,6 @@
-// Divides the memory that a node may use. The sizes here are the defaults of the settings, and the bounds
-// that have no setting. What a guard remembers is not among them: counts of limits and Lua keep their sizes.
+// Divides the memory that a node may use. The sizes here are the defaults of the settings, and the limits
+// that have no setting. State that enforces something is not scaled here: rate limit counters and Lua state
+// keep their sizes.
 
 import { memoryLimit, usableMemory } from '../base/os/container-memory.ts'
 import type { PressureThresholds } from '../base/threads/memory-pressure.ts'
@@ -8,21 +9,30 @@ import { dictionarySizes, grantedShare } from './shared-dicts.ts'
 
 const mb = 2 ** 20
 
-/** The pages of the program that are in use, and room for growth between two measurements. */
+/** The resident pages of the executable, plus headroom for growth between two measurements. */
 const programBytes = 40 * mb
-/** The main thread and that of the local copy, with the program. */
+/**
+ * The main thread and the thread that writes the local copy (the on-disk replica of the configuration), plus
+ * the executable.
+ */
 const nodeBytes = 80 * mb + programBytes
 /** A busy worker, without cached entries and bodies. */
 const workerBytes = 55 * mb
 const embeddedPostgresBytes = 40 * mb
 
-/** With its part of the caches and bodies, each worker then fits. */
+/**
+ * By default, a node starts one worker for this much memory. That covers the worker's share of the caches and
+ * buffered bodies.
+ */
 const bytesPerDefaultWorker = 170 * mb
 
-/** As Kong's `mem_cache_size`. */
+/** The same as the default of Kong's `mem_cache_size`. */
 const cacheMbMax = 128
 const cacheMbMin = 8
-/** The caches share the memory beyond this, which a busy node with some connections takes without them. */
+/**
+ * The memory that a busy node with some connections needs without caches. The caches are sized from the
+ * memory above this.
+ */
 const uncachedMb = 192
 
 /**
@@ -31,7 +41,8 @@ const uncachedMb = 192
  */
 export function pressureThresholds(limitBytes: number, otherBytes = 0): PressureThresholds {
   const usableBytes = usableMemory(limitBytes)
-  // The margins suit the size of the node. It can be a small part of a group that it shares, such as a slice.
+  // The margins scale with the memory available to this node, which can be a small part of a shared cgroup,
+  // such as a systemd slice.
   const scaleBytes = Math.min(usableBytes, 2 * (usableBytes - otherBytes))
   const marginBytes = Math.max(programBytes, scaleBytes / 32)
   const critical = usableBytes - marginBytes
@@ -57,15 +68,15 @@ export function defaultCacheMb(limitBytes: number): number {
   return Math.max(cacheMbMin, Math.min(cacheMbMax, Math.floor((limitBytes / mb - uncachedMb) / 6)))
 }
 
-/** Returns the part of their full size that caches without a setting have, from 1/16 to 1. */
+/** Returns the scale factor for caches that have no size setting, from 1/16 to 1. */
 export function cacheShare(limitBytes = memoryLimit()): number {
   return defaultCacheMb(limitBytes) / cacheMbMax
 }
 
 /**
- * Returns the bytes for each worker: a quarter of the memory beyond that of a node under load, since a body
- * that is joined, changed and collected late takes up to three times its size. The minimum holds one body of
- * the default `proxy.held_body_max`, and its changed copy.
+ * Returns each worker's budget for buffered bodies, in bytes: a quarter of the memory beyond that of a node
+ * under load, since a body that is concatenated, transformed and garbage collected late takes up to three
+ * times its size. The minimum holds one body of the default `proxy.held_body_max`, and its changed copy.
  */
 export function defaultBodyBudget(workers: number, memoryBytes: number): number {
   return Math.max(16, Math.floor((memoryBytes - 384 * mb) / 4 / workers / mb)) * mb
@@ -73,13 +84,14 @@ export function defaultBodyBudget(workers: number, memoryBytes: number): number 
 
 /**
  * Returns the size in MB of each of a thread's two semi-spaces. V8's own choice is 1 MB in a small container,
- * where collections then take half of the CPU time, and 64 MB on a large machine, which hold mostly garbage.
+ * where collections then take half of the CPU time, and 64 MB on a large machine, where they hold mostly
+ * garbage.
  */
 export function semiSpaceMb(limitBytes = memoryLimit()): number {
   return limitBytes < 2 * bytesPerDefaultWorker ? 4 : 8
 }
 
-/** Returns the bytes of changes that may wait for the disk of the local copy. */
+/** Returns the bytes of changes that may be queued for writing to the local copy. */
 export function copyQueueBytes(limitBytes = memoryLimit()): number {
   return Math.min(256 * mb, limitBytes / 4)
 }
@@ -92,7 +104,7 @@ interface Sizes {
   readonly 'lua.shared_dicts'?: readonly string[]
 }
 
-/** Warns if the dictionaries of Lua get less than they have asked for. */
+/** Warns if the Lua shared dictionaries get less than their declared size. */
 export function dictionaryWarnings(entries: readonly string[], limitBytes: number): ConfigIssue[] {
   const share = grantedShare(entries, limitBytes)
   const reason = `the sizes are too large, so each dictionary gets ${Math.floor(100 * share)}% of its size`
@@ -101,7 +113,7 @@ export function dictionaryWarnings(entries: readonly string[], limitBytes: numbe
     : []
 }
 
-/** Warns if the threads cannot fit beside full caches and bodies. */
+/** Warns if the threads do not fit into memory together with full caches and body buffers. */
 export function memoryWarnings(sizes: Sizes, isEmbedded: boolean, limitBytes: number): ConfigIssue[] {
   const { workers } = sizes
   const parts = Object.entries({

@@ -6,7 +6,7 @@ import { nearest } from '../base/text.ts'
 import { type ConfigIssue, ConfigurationUnparsable } from './errors.ts'
 import { rowOf } from './kong-env/table.ts'
 import { environmentName, type SettingName, settings, settingsList } from './settings.ts'
-import type { BlankSetting, ParsedSource, RawSetting } from './source.ts'
+import type { EmptySetting, ParsedSource, RawSetting } from './source.ts'
 
 /** By name and alias. */
 const settingsByProperty: ReadonlyMap<string, SettingName> = new Map(
@@ -24,8 +24,9 @@ const settingsByVariable: ReadonlyMap<string, SettingName> = new Map(
 export function parseFile(text: string, path: string): ParsedSource {
   const { isAlias, isMap, LineCounter, parseDocument } = loadYaml()
   const lines = new LineCounter()
-  const source = withPlainBlanks(text)
-  // A group may stand twice, as the guides add to it one by one. `repeated` finds settings that do.
+  const source = normalizeWhitespace(text)
+  // A group key may appear twice, since the guides add settings to it one by one. `findDuplicates` reports
+  // settings that appear twice.
   const uniqueKeys = (one: unknown, other: unknown) =>
     String(one) === String(other) && !isKnownKey(String(one))
   const document = parseDocument(source, { lineCounter: lines, uniqueKeys })
@@ -48,7 +49,7 @@ export function parseFile(text: string, path: string): ParsedSource {
   }
 
   const given: RawSetting[] = []
-  const blanks: BlankSetting[] = []
+  const emptySettings: EmptySetting[] = []
   const faults: ConfigIssue[] = []
   const notices: ConfigIssue[] = []
   const walk = (map: YAMLMap, prefix: string) => {
@@ -57,23 +58,30 @@ export function parseFile(text: string, path: string): ParsedSource {
       const origin = `${path}:${lineOf(pair, lines)}`
       const name = settingsByProperty.get(property)
       const value = isAlias(pair.value) ? pair.value.resolve(document) : pair.value
-      if (name !== undefined && isBlank(value)) blanks.push({ name, origin })
+      if (name !== undefined && isEmptyValue(value)) emptySettings.push({ name, origin })
       const isWalked = name === undefined && isMap(value)
-      if (!isWalked && hasForeignTag(value)) {
-        const refusal = { reason: 'has a YAML tag meant for another tool', remedy: 'use the value itself' }
-        if (name !== undefined) given.push({ name, raw: plain(value), origin, refusal })
-        else faults.push({ property, place: origin, ...refusal })
+      if (!isWalked && hasCustomTag(value)) {
+        const tagError = { reason: 'has a YAML tag meant for another tool', remedy: 'use the value itself' }
+        if (name !== undefined) given.push({ name, raw: toPlainValue(value), origin, refusal: tagError })
+        else faults.push({ property, place: origin, ...tagError })
       } else if (isMissing(value)) {
         const reason = 'it has no value; quote values that begin with #, & or !'
         if (name !== undefined) notices.push({ property, place: origin, reason })
-      } else if (name !== undefined) given.push({ name, raw: typed(value, name), origin })
-      else if (!isGroup(property)) faults.push(unknown(property, origin, [...settingsByProperty.keys()]))
+      } else if (name !== undefined) given.push({ name, raw: rawValueOf(value, name), origin })
+      else if (!isGroup(property))
+        faults.push(unknownSettingIssue(property, origin, [...settingsByProperty.keys()]))
       else if (isMap(value)) walk(value, `${property}.`)
-      else faults.push({ property, reason: 'must be a table', value: shown(plain(value)), place: origin })
+      else
+        faults.push({
+          property,
+          reason: 'must be a table',
+          value: formatForMessage(toPlainValue(value)),
+          place: origin,
+        })
     }
   }
   walk(document.contents, '')
-  return { given, blanks, faults: [...faults, ...repeated(given)], notices }
+  return { given, blanks: emptySettings, faults: [...faults, ...findDuplicates(given)], notices }
 }
 
 /** The parser's messages quote the file, and a secret that begins with `|`, `>` or `!` is a syntax error. */
@@ -88,7 +96,7 @@ function isKnownKey(key: string): boolean {
   return settingsList.some(([name]) => `.${name}.`.includes(`.${key}.`))
 }
 
-/** Without quotes, YAML takes `{{ token }}` and `{vault://env/token}` for maps whose key has no value. */
+/** Without quotes, YAML parses `{{ token }}` and `{vault://env/token}` as maps whose key has no value. */
 function keepTemplatesAsText(document: Document, source: string): void {
   const { Scalar, visit } = loadYaml()
   visit(document, {
@@ -101,25 +109,33 @@ function keepTemplatesAsText(document: Document, source: string): void {
   })
 }
 
-/** `null` and `~` ask for the default on purpose. */
-function isBlank(node: unknown): boolean {
-  return !node || (loadYaml().isScalar(node) && node.source !== undefined && isBlankText(node.source))
+/**
+ * True for a value that was left empty. `null` and `~` do not count, since they select the default on
+ * purpose.
+ */
+function isEmptyValue(node: unknown): boolean {
+  return !node || (loadYaml().isScalar(node) && node.source !== undefined && isEmptyText(node.source))
 }
 
-/** A template leaves only the commas of a list whose variables are not set. */
-function isBlankText(text: string): boolean {
+/**
+ * Only commas count as empty too, since that is what a template leaves of a list whose variables are not set.
+ */
+function isEmptyText(text: string): boolean {
   return splitList(text).length === 0
 }
 
-/** Examples are Ansible's `!vault` and `!ENV ${TOKEN}`. */
-function hasForeignTag(node: unknown): boolean {
+/** True for a YAML tag of another tool, such as Ansible's `!vault`, or `!ENV ${TOKEN}`. */
+function hasCustomTag(node: unknown): boolean {
   const { isCollection, isPair, isScalar } = loadYaml()
-  if (isPair(node)) return hasForeignTag(node.value)
-  if (isCollection(node)) return node.tag?.startsWith('!') || node.items.some(hasForeignTag)
+  if (isPair(node)) return hasCustomTag(node.value)
+  if (isCollection(node)) return node.tag?.startsWith('!') || node.items.some(hasCustomTag)
   return isScalar(node) && node.tag?.startsWith('!') === true && Boolean(node.value)
 }
 
-/** YAML takes a word after `#` for a comment, after `&` for an anchor, and after `!` for a tag. */
+/**
+ * True if YAML has consumed the value: it parses a word after `#` as a comment, after `&` as an anchor, and
+ * after `!` as a tag.
+ */
 function isMissing(node: unknown): boolean {
   return !node || (loadYaml().isScalar(node) && (node.value === null || node.tag?.startsWith('!') === true))
 }
@@ -128,40 +144,45 @@ function isMissing(node: unknown): boolean {
  * Normalizes white space outside of quotes: copied text has no-break spaces, and some editors indent with
  * tabs.
  */
-function withPlainBlanks(text: string): string {
-  const quotesAndBlanks = /"[^"\n]*"|'[^'\n]*'|(?<=^|[:,[{-])[^\S\n]+|[^\S\n]+(?=#|$)/gm
+function normalizeWhitespace(text: string): string {
+  const quotesAndSpaces = /"[^"\n]*"|'[^'\n]*'|(?<=^|[:,[{-])[^\S\n]+|[^\S\n]+(?=#|$)/gm
   return text
     .replace(/\r\n?/g, '\n')
     .replace(/^[^\S\n]+/gm, (indent) => indent.replaceAll('\t', '  '))
-    .replace(quotesAndBlanks, (part) => (/^["']/.test(part) ? part : part.replace(/\s/g, ' ')))
+    .replace(quotesAndSpaces, (part) => (/^["']/.test(part) ? part : part.replace(/\s/g, ' ')))
 }
 
-/** Keeps numbers as typed if the setting is text: YAML would drop the leading zero of a password. */
-function typed(node: unknown, name: SettingName): unknown {
+/**
+ * Keeps numbers exactly as written if the setting is a string: YAML would drop the leading zero of a
+ * password.
+ */
+function rawValueOf(node: unknown, name: SettingName): unknown {
   const { isMap, isScalar, isSeq } = loadYaml()
   const { type } = settings[name]
-  if (type === 'number' || type === 'boolean' || type === 'duration') return plain(node)
-  if (isSeq(node)) return node.items.map((item) => typed(item, name))
+  if (type === 'number' || type === 'boolean' || type === 'duration') return toPlainValue(node)
+  if (isSeq(node)) return node.items.map((item) => rawValueOf(item, name))
   if (type === 'sign-in' && isMap(node))
-    return Object.fromEntries(node.items.map((pair) => [keyOf(pair), typed(pair.value, name)]))
-  return isScalar(node) && typeof node.value !== 'string' ? node.source : plain(node)
+    return Object.fromEntries(node.items.map((pair) => [keyOf(pair), rawValueOf(pair.value, name)]))
+  return isScalar(node) && typeof node.value !== 'string' ? node.source : toPlainValue(node)
 }
 
 /** Reads `TROOP_…` variables. Empty ones count as not given. */
 export function parseEnvironment(env: Readonly<Record<string, string | undefined>>): ParsedSource {
   const given: RawSetting[] = []
   const faults: ConfigIssue[] = []
-  const blanks: BlankSetting[] = []
+  const emptySettings: EmptySetting[] = []
   const variables = [...settingsByVariable.keys(), ...Object.keys(otherVariables)]
   for (const [variable, text] of Object.entries(env)) {
     if (!variable.startsWith('TROOP_') || text === undefined || isServiceLink(variable, text)) continue
     const name = settingsByVariable.get(variable)
-    if (name !== undefined && isBlankText(unquoted(text, name))) blanks.push({ name, origin: variable })
+    if (name !== undefined && isEmptyText(unquoted(text, name)))
+      emptySettings.push({ name, origin: variable })
     if (text === '') continue
     if (name !== undefined) given.push({ name, raw: unquoted(text, name), origin: variable })
-    else if (!(variable in otherVariables)) faults.push(unknown(variable, 'environment', variables))
+    else if (!(variable in otherVariables))
+      faults.push(unknownSettingIssue(variable, 'environment', variables))
   }
-  return { given, blanks, faults: [...faults, ...repeated(given)], notices: [] }
+  return { given, blanks: emptySettings, faults: [...faults, ...findDuplicates(given)], notices: [] }
 }
 
 /** `docker run --env-file` keeps the quotes around a value. In a secret they may belong to the value. */
@@ -177,13 +198,13 @@ export const otherVariables: Readonly<Record<string, string>> = {
 }
 
 /** Masks the password of a URL, which may be given for any setting. */
-export function withoutLogin(text: string): string {
+export function maskCredentials(text: string): string {
   return text.replace(/:\/\/.*@/, '://******@').replace(/(password\s*=).*/i, '$1******')
 }
 
 /** The value as JSON, shortened for messages. */
-export function shown(raw: unknown): string {
-  const text = withoutLogin(JSON.stringify(raw) ?? String(raw))
+export function formatForMessage(raw: unknown): string {
+  const text = maskCredentials(JSON.stringify(raw) ?? String(raw))
   return text.length > 60 ? `${text.slice(0, 59)}…` : text
 }
 
@@ -196,7 +217,7 @@ function lineOf(pair: Pair, lines: LineCounter): number {
   return lines.linePos(start ?? 0).line
 }
 
-function plain(node: unknown): unknown {
+function toPlainValue(node: unknown): unknown {
   return node !== null && typeof node === 'object' && 'toJSON' in node
     ? (node as { toJSON(): unknown }).toJSON()
     : node
@@ -207,7 +228,7 @@ function isGroup(property: string): boolean {
 }
 
 /** Reports settings that are given twice, by name and alias or in two spellings. */
-function repeated(given: readonly RawSetting[]): ConfigIssue[] {
+function findDuplicates(given: readonly RawSetting[]): ConfigIssue[] {
   const byName = Map.groupBy(given, ({ name }) => name)
   return [...byName]
     .filter(([, all]) => all.length > 1)
@@ -230,7 +251,7 @@ export function isServiceLink(variable: string, text: string): boolean {
   )
 }
 
-function unknown(property: string, origin: string, names: readonly string[]): ConfigIssue {
+function unknownSettingIssue(property: string, origin: string, names: readonly string[]): ConfigIssue {
   const name = byOtherName(property) ?? withOneMoreWord(property, names) ?? nearest(property, names)
   const remedy =
     name === undefined ? 'see docs/reference/configuration.md for the full list' : `did you mean ${name}?`
@@ -245,7 +266,9 @@ function byOtherName(property: string): string | undefined {
   return (property.startsWith('TROOP_') ? names.map(environmentName) : names).join(' or ') || undefined
 }
 
-/** Finds `admin_api_token` for `admin_token`, which is as few edits away from `admin_listen`. */
+/**
+ * Finds `admin_api_token` for `admin_token`, which by edit distance alone is just as close to `admin_listen`.
+ */
 function withOneMoreWord(property: string, names: readonly string[]): string | undefined {
   return names.find((name) => {
     const words = name.split('_')

@@ -9,12 +9,12 @@ export interface ServerSetting {
   readonly start: readonly string[] | undefined
   /** This command prints the server's plugins as JSON. */
   readonly query: readonly string[]
-  /** Undefined if the query tells it. */
+  /** Undefined if the output of `query` provides the path. */
   readonly socket: string | undefined
   readonly timeoutMs: number
 }
 
-const members = ['start', 'query', 'socket', 'timeout']
+const optionNames = ['start', 'query', 'socket', 'timeout']
 const timeoutMsMax = 3_600_000
 const remedy = 'use the form {my-plugin: {start: /usr/local/bin/my-plugin}}'
 
@@ -36,8 +36,9 @@ function parseServer(name: string, given: Json): ServerSetting {
   if (!/^[\w.-]+$/.test(name))
     throw new SyntaxError('a name can only contain letters, digits, ".", "_" and "-"')
   if (!isObject(given)) throw new SyntaxError(`${name} must be a mapping with start or query`)
-  const unknown = Object.keys(given).find((member) => !members.includes(member))
-  if (unknown !== undefined) throw new SyntaxError(`${name}.${unknown} is not one of ${members.join(', ')}`)
+  const unknown = Object.keys(given).find((member) => !optionNames.includes(member))
+  if (unknown !== undefined)
+    throw new SyntaxError(`${name}.${unknown} is not one of ${optionNames.join(', ')}`)
 
   const start = parseCommand(given.start, `${name}.start`)
   const query = parseCommand(given.query, `${name}.query`) ?? start?.concat('-dump')
@@ -51,19 +52,24 @@ function parseServer(name: string, given: Json): ServerSetting {
   return { name, start, query, socket, timeoutMs }
 }
 
-function parseCommand(given: Json | undefined, place: string): string[] | undefined {
+function parseCommand(given: Json | undefined, property: string): string[] | undefined {
   if (given === undefined) return undefined
-  const words = typeof given === 'string' ? splitWords(given, place) : given
+  const words = typeof given === 'string' ? splitWords(given, property) : given
   if (!Array.isArray(words) || !words[0] || words.some((word) => typeof word === 'object'))
-    throw new SyntaxError(`${place} must be a command, as a string or a list of arguments`)
+    throw new SyntaxError(`${property} must be a command, as a string or a list of arguments`)
   return words.map(String)
 }
 
-/** Quotes keep blanks. All other syntax of a shell is refused, since the program would get it as text. */
-function splitWords(command: string, place: string): string[] {
+/**
+ * Quotes preserve spaces. All other shell syntax is rejected, since no shell runs and the program would
+ * receive it literally.
+ */
+function splitWords(command: string, property: string): string[] {
   const quoted = /'([^']*)'|"([^"$`\\]*)"/g
   if (/['"$`\\|&;<>]/.test(command.replace(quoted, '')))
-    throw new SyntaxError(`${place} has an unclosed quote or requires a shell, but commands run without one`)
+    throw new SyntaxError(
+      `${property} has an unclosed quote or requires a shell, but commands run without one`,
+    )
   const words = command.match(/(?:'[^']*'|"[^"]*"|\S)+/g) ?? []
   return words.map((word) => word.replace(quoted, '$1$2'))
 }

@@ -1,7 +1,7 @@
 // Resolves `{vault://env/name}`, `{vault://env/name/key}` and `{vault://fs/path}` in the values of settings.
 import { splitList } from '../base/list.ts'
 import { findFileValue, memberOf, type VaultFiles } from '../base/vault-files.ts'
-import type { Refusal } from './source.ts'
+import type { SettingRejection } from './source.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
@@ -26,19 +26,17 @@ export function allowsFileVault(vaults: string | undefined): boolean {
   return splitList(vaults || 'bundled').some((name) => name === 'bundled' || name === 'fs')
 }
 
-function resolveFileReference(reference: string, files: VaultFiles | undefined): string | Refusal {
+function resolveFileReference(reference: string, files: VaultFiles | undefined): string | SettingRejection {
   const found = findFileValue(files, reference)
   if (found.value !== undefined) return found.value.trim()
   return { reason: `refers to a file, but ${found.cause}`, remedy: 'see docs/reference/vaults.md' }
 }
 
-/**
- * Returns the text that a reference stands for. A reference that cannot be resolved is never used as a value.
- */
+/** Returns the value of a reference. A reference that cannot be resolved is never used as a value. */
 export function resolveReference(
   reference: string,
   { env, envPrefix, files }: ReferenceSources,
-): string | Refusal {
+): string | SettingRejection {
   if (isFileReference(reference)) return resolveFileReference(reference, files)
   const [, name, key] = /^\{vault:\/\/env\/([\w-]+)(?:\/([^/?#{}]+))?\}$/.exec(reference) ?? []
   if (name === undefined) {
@@ -49,6 +47,6 @@ export function resolveReference(
   }
   const variable = `${envPrefix}${name}`.replaceAll('-', '_').toUpperCase()
   const text = key === undefined ? env[variable] : memberOf(env[variable] ?? '', key)
-  const lack = key === undefined ? 'is not set' : `is not a JSON object with the string ${key}`
-  return text?.trim() || { reason: `refers to ${variable}, which ${lack}`, remedy: `set ${variable}` }
+  const problem = key === undefined ? 'is not set' : `is not a JSON object with the string ${key}`
+  return text?.trim() || { reason: `refers to ${variable}, which ${problem}`, remedy: `set ${variable}` }
 }

@@ -1,5 +1,5 @@
 // What the role of a node means for its other settings. Several roles can share one file, so a setting that a
-// role does not use gets a notice, and is no fault.
+// role does not use causes a notice instead of an error.
 import type { ConfigIssue } from './errors.ts'
 import { type LinkFile, linkFiles } from './key-pairs.ts'
 import type { SettingName, Values } from './settings.ts'
@@ -8,14 +8,18 @@ import { hybridSettings } from './topics/hybrid.ts'
 
 export type Role = Values['role']
 
-const ofPostgres = /^(database$|postgres\.|kong_(dbless|import)$|apply|log\.keep_)/
-const ofAdminApi = /^(admin_(api_)?(ssl_)?listen$|admin_api_(read_)?token|admin_gui_auth|enforce_rbac$)/
-const ofMesh = /^(cluster_listen$|cluster\.encrypt)/
-const ofCarrier = /^(cluster\.data_plane_listen|cluster_allowed_common_names)$/
-const ofUplink = /^cluster_(control_plane|server_name|use_proxy)$/
-const ofProxy = /^(proxy_listen(_ssl)?|stream_listen)$/
+const postgresSettingNames = /^(database$|postgres\.|kong_(dbless|import)$|apply|log\.keep_)/
+const adminApiSettingNames =
+  /^(admin_(api_)?(ssl_)?listen$|admin_api_(read_)?token|admin_gui_auth|enforce_rbac$)/
+const meshSettingNames = /^(cluster_listen$|cluster\.encrypt)/
+const controlPlaneSettingNames = /^(cluster\.data_plane_listen|cluster_allowed_common_names)$/
+const dataPlaneSettingNames = /^cluster_(control_plane|server_name|use_proxy)$/
+const proxySettingNames = /^(proxy_listen(_ssl)?|stream_listen)$/
 
-/** A later source can give a control plane a proxy, but no source gives a data plane an Admin API. */
+/**
+ * The defaults of each role. Explicit settings can enable a control plane's proxy, but nothing can enable a
+ * data plane's Admin API.
+ */
 const defaults: Readonly<Record<Role, Partial<Record<SettingName, string>>>> = {
   traditional: {},
   control_plane: { proxy_listen: 'off' },
@@ -23,7 +27,7 @@ const defaults: Readonly<Record<Role, Partial<Record<SettingName, string>>>> = {
   data_plane: { admin_listen: 'off', admin_api_listen: 'off', 'cluster.purge_on_join': 'self' },
 }
 
-/** Returns the source that all others override. */
+/** Returns the role's defaults, as the settings source with the lowest precedence. */
 export function defaultsOf(role: Role): ParsedSource {
   const given = Object.entries(defaults[role]).map(([name, raw]) => ({
     name: name as SettingName,
@@ -33,7 +37,7 @@ export function defaultsOf(role: Role): ParsedSource {
   return { given, faults: [], notices: [] }
 }
 
-/** Replaces each setting that the role does not use by a notice. The value `off` needs none. */
+/** Replaces each setting that the role does not use by a notice. The value `off` needs no notice. */
 export function forRole(role: Role, source: ParsedSource): ParsedSource {
   const notices = source.given.flatMap(({ name: property, raw, origin: place }) => {
     const reason = whyUnused(role, property)
@@ -43,47 +47,51 @@ export function forRole(role: Role, source: ParsedSource): ParsedSource {
   return { ...source, given, notices: [...source.notices, ...notices] }
 }
 
-/** Kong's control planes ignore their listeners for traffic, and its chart sets some. */
+/** Kong's control planes ignore their proxy listeners, and Kong's Helm chart sets some. */
 export function whyUnusedFromKong(role: Role, name: SettingName): string | undefined {
-  return role === 'control_plane' && ofProxy.test(name)
+  return role === 'control_plane' && proxySettingNames.test(name)
     ? "a control plane only proxies traffic if Troop's own proxy_listen is set"
     : whyUnused(role, name)
 }
 
-/** False for a control plane that only manages. It does not check the health of targets either. */
-export function takesTraffic(values: Values): boolean {
+/** False for a control plane without proxy listeners. It does not check the health of targets either. */
+export function servesTraffic(values: Values): boolean {
   const listeners = [values.proxy_listen, values.proxy_listen_ssl, values.stream_listen]
   return values.role !== 'control_plane' || listeners.some((list) => list?.length)
 }
 
-/** @param reported  faults of single settings, which are not repeated */
-export function roleFaults(values: Values, reported: readonly ConfigIssue[]): ConfigIssue[] {
+/** @param reported  the errors already found for individual settings, which are not reported again */
+export function roleIssues(values: Values, reported: readonly ConfigIssue[]): ConfigIssue[] {
   const { role, cluster_mtls: mtls } = values
   if (role === 'traditional') return []
-  const faults: ConfigIssue[] = []
-  const need = (property: SettingName, reason: string, remedy: string) => {
-    if (!reported.some((fault) => fault.property === property)) faults.push({ property, reason, remedy })
+  const errors: ConfigIssue[] = []
+  const addError = (property: SettingName, reason: string, remedy: string) => {
+    if (!reported.some((issue) => issue.property === property)) errors.push({ property, reason, remedy })
   }
   const has = (name: LinkFile) => values[name] !== undefined || values[`${name}_text`] !== undefined
   for (const name of linkFiles)
     if (values[name] !== undefined && values[`${name}_text`] !== undefined)
-      need(name, `${name}_text is also set`, 'keep one of them')
+      addError(name, `${name}_text is also set`, 'keep one of them')
   for (const name of ['cluster_cert', 'cluster_cert_key'] as const)
-    if (!has(name)) need(name, `is required when role is ${role}`, 'troop hybrid gen-cert generates a pair')
+    if (!has(name))
+      addError(name, `is required when role is ${role}`, 'troop hybrid gen-cert generates a pair')
   if (role === 'control_plane' && mtls !== 'shared' && !has('cluster_ca_cert'))
-    need(
+    addError(
       'cluster_ca_cert',
       `is required when cluster_mtls is ${mtls}`,
       'specify the CA that issues data plane certificates',
     )
   if (role === 'data_plane' && values.cluster_control_plane.length === 0)
-    need('cluster_control_plane', 'is required when role is data_plane', 'use the form host:8005')
+    addError('cluster_control_plane', 'is required when role is data_plane', 'use the form host:8005')
   if (values.cluster_use_proxy && values.outgoing_proxy === undefined)
-    need('outgoing_proxy', 'is required when cluster_use_proxy is on', 'use the form http://host:port')
-  return faults
+    addError('outgoing_proxy', 'is required when cluster_use_proxy is on', 'use the form http://host:port')
+  return errors
 }
 
-/** An empty list admits nobody, so that removing the last name cannot admit more. */
+/**
+ * An empty `cluster_allowed_common_names` accepts no data plane, so that removing the last name cannot widen
+ * access.
+ */
 export function roleWarnings(values: Values): ConfigIssue[] {
   const { role, cluster_mtls: mtls, cluster_allowed_common_names: names } = values
   const property = 'cluster_allowed_common_names'
@@ -102,11 +110,11 @@ function whyUnused(role: Role, name: SettingName): string | undefined {
         ? 'it only applies to control planes and data planes'
         : undefined
     case 'control_plane':
-      return ofUplink.test(name) ? 'only a data plane connects to a control plane' : undefined
+      return dataPlaneSettingNames.test(name) ? 'only a data plane connects to a control plane' : undefined
     case 'data_plane':
-      if (ofPostgres.test(name)) return 'a data plane gets its configuration from a control plane'
-      if (ofAdminApi.test(name)) return 'a data plane has no Admin API'
-      return ofMesh.test(name) || ofCarrier.test(name)
+      if (postgresSettingNames.test(name)) return 'a data plane gets its configuration from a control plane'
+      if (adminApiSettingNames.test(name)) return 'a data plane has no Admin API'
+      return meshSettingNames.test(name) || controlPlaneSettingNames.test(name)
         ? 'a data plane has no port for other nodes'
         : undefined
   }

@@ -1,4 +1,4 @@
-// Reads secrets from the files that settings such as `postgres.password_file` name.
+// Reads secrets from the files that settings such as `postgres.password_file` point to.
 import { readFile } from 'node:fs/promises'
 import { codeOf, describeError } from '../base/errors.ts'
 import { decodeText } from '../base/text.ts'
@@ -13,17 +13,20 @@ import { type ParseResult, parseSetting } from './value.ts'
 export interface SecretFiles {
   /** By the name of the secret's own setting. */
   readonly values: Partial<Values>
-  /** About files that gave no value. */
+  /** Errors for the files that yielded no value. */
   readonly faults: readonly ConfigIssue[]
-  /** About files of admin tokens, which give a value despite their mistakes. */
+  /** Warnings for admin token files, which yield a value despite invalid lines. */
   readonly warnings: readonly ConfigIssue[]
 }
 
-/** A node that starts or reloads can refuse a file. The watcher of a running node has to go on without it. */
-type Occasion = 'load' | 'watch'
+/**
+ * A node that starts or reloads can reject a file (`load`). The file watcher of a running node has to
+ * continue without it (`watch`).
+ */
+type ReadMode = 'load' | 'watch'
 
-/** These errors come from an overloaded node, and say nothing about the file. */
-const shortages: readonly string[] = ['EMFILE', 'ENFILE', 'ENOMEM']
+/** These errors come from an overloaded node, and do not mean that the file is bad. */
+const resourceErrorCodes: readonly string[] = ['EMFILE', 'ENFILE', 'ENOMEM']
 
 const noDirs = { home: '', cwd: '' }
 
@@ -41,15 +44,15 @@ export function listSecretFiles(
   })
 }
 
-/** Opens each file by its path, so a link that Kubernetes has swapped leads to the new content. */
-export async function readSecretFiles(settingValues: Values, occasion: Occasion): Promise<SecretFiles> {
+/** Opens each file by its path, so a symlink that Kubernetes has swapped leads to the new content. */
+export async function readSecretFiles(settingValues: Values, mode: ReadMode): Promise<SecretFiles> {
   const values: Record<string, unknown> = {}
   const faults: ConfigIssue[] = []
   const warnings: ConfigIssue[] = []
   for (const { property, holds, path } of listSecretFiles(settingValues)) {
     const outcome = await readFile(path).then(
       (bytes) => parseSecretFile(holds, bytes),
-      (error) => outcomeOfUnreadable(holds, error, occasion),
+      (error) => outcomeOfUnreadable(holds, error, mode),
     )
     if ('reason' in outcome) faults.push({ property, ...outcome, value: path })
     else values[holds] = outcome.value
@@ -65,19 +68,18 @@ function parseSecretFile(holds: SettingName, bytes: Buffer): ParseResult | Token
   return setting.type === 'list' ? parseKeys(setting, bytes) : parseSecret(holds, decodeText(bytes))
 }
 
-/** Deleting a file of admin tokens takes its tokens away. */
-function outcomeOfUnreadable(
-  holds: SettingName,
-  error: unknown,
-  occasion: Occasion,
-): ParseResult | TokenFile {
+/** Deleting a file of admin tokens revokes its tokens. */
+function outcomeOfUnreadable(holds: SettingName, error: unknown, mode: ReadMode): ParseResult | TokenFile {
   const reason = `cannot be read: ${describeError(error)}`
-  if (occasion === 'watch' && isTokenSetting(holds) && !shortages.includes(codeOf(error) ?? ''))
+  if (mode === 'watch' && isTokenSetting(holds) && !resourceErrorCodes.includes(codeOf(error) ?? ''))
     return withoutTokens(holds, `it ${reason}`)
   return { reason: `the file ${reason}` }
 }
 
-/** One bad line refuses the file: a node that went on with a part of the keys could lose its cluster. */
+/**
+ * One invalid line rejects the entire file: a node that continued with only some of the keys could be cut off
+ * from its cluster.
+ */
 function parseKeys(setting: Setting, bytes: Buffer): ParseResult {
   const keys: string[] = []
   for (const { number, text } of parseListFile(bytes)) {

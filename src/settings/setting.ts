@@ -1,31 +1,31 @@
 // Describes how a setting is declared. The declarations are in topics/, and settings.ts joins them.
 
-export interface Common {
-  /** Complete sentences, with the effect of raising the value. */
+export interface CommonSettingFields {
+  /** The help text, in complete sentences, including the effect of raising the value. */
   readonly help: string
-  /** What holds without a value, if there is no `default`. */
+  /** Describes the behaviour without a value, if there is no `default`. */
   readonly defaultText?: string
   /** True if `troop reload` applies a change; else it needs a restart. */
   readonly reload?: boolean
   /** Masked as `******` in all output. */
   readonly secret?: true
   /**
-   * The setting decides which requests, peers or readers a running node refuses. Time-outs and capacities do
-   * not count. Each guard needs a case in test/system/everyday/guards.test.ts.
+   * Marks a security setting: it decides which requests, peers or readers a running node rejects. Timeouts
+   * and capacities do not count. Each such setting needs a case in test/system/everyday/guards.test.ts.
    */
   readonly guard?: true
   /** Name in older configurations. */
   readonly alias?: string
-  /** Kong's word for the default. In a list, this element is left out. */
+  /** Kong's keyword that selects the default. In a list, this element is left out. */
   readonly defaultWord?: string
-  /** Kong's words for the `choices`. */
+  /** Kong's names for the `choices`. */
   readonly synonyms?: Readonly<Record<string, string>>
 }
 
 /** A default is written and parsed as in a file. Without one, the setting is undefined until given. */
-export type Setting = Common &
+export type Setting = CommonSettingFields &
   (
-    | { type: 'text'; default?: string; choices?: readonly string[]; form?: Form }
+    | { type: 'text'; default?: string; choices?: readonly string[]; form?: ValueFormat }
     | {
         type: 'number'
         default?: number
@@ -39,8 +39,8 @@ export type Setting = Common &
     /** A number with its unit (`250ms`, `1s`, `2m`, `1h`), parsed to ms. */
     | { type: 'duration'; default?: string; minimum: string }
     /**
-     * A list of `host:port` with flags, or `off`. Port 0 lets the system choose. With `ssl`, all entries take
-     * HTTPS.
+     * A list of `host:port` with flags, or `off`. Port 0 lets the system choose. With `ssl`, all entries
+     * accept HTTPS.
      */
     | { type: 'listeners'; default?: string; ssl?: true }
     /** `IPv4:port` or `[IPv6]:port`. */
@@ -56,20 +56,20 @@ export type Setting = Common &
     | { type: 'file' }
     /** A path to a file with the value of the secret setting `holds`. A running node reads it again. */
     | { type: 'secret-file'; holds: string }
-    /** A list, or one text with commas. `items` is the format of each element. */
-    | { type: 'list'; default: readonly string[]; items?: Form }
-    /** A mapping, or its JSON, with the members of sign-in-conf.ts. */
+    /** A list, or one comma-separated string. `items` is the format of each element. */
+    | { type: 'list'; default: readonly string[]; items?: ValueFormat }
+    /** A mapping, or its JSON, with the fields defined in sign-in-conf.ts. */
     | { type: 'sign-in' }
     /** A mapping from the names of zones to lists of addresses and ranges. */
     | { type: 'zones' }
-    /** A mapping from the names of plugin servers to the members of plugin-servers.ts. */
+    /** A mapping from the names of plugin servers to the options defined in plugin-servers.ts. */
     | { type: 'servers' }
     /** Accepted without effect, and not parsed. */
     | { type: 'ignored'; noEffectReason: string }
   )
 
 /** Text formats, see value.ts. */
-export type Form =
+export type ValueFormat =
   | 'ip-or-cidr'
   | 'host'
   | 'address'

@@ -3,10 +3,13 @@ import { memoryLimit } from '../base/os/container-memory.ts'
 
 export const sharedDictForm = /^([^\s,]+)\s+(\d+)([km]?)$/i
 
-/** A full store is compacted under its lock, which takes longer the larger it is. */
+/**
+ * The limit for all dictionaries together. A full store is compacted under its lock, which takes longer the
+ * larger it is.
+ */
 const declaredBytesMax = 128 * 2 ** 20
 
-/** Returns the bytes that each dictionary has asked for. */
+/** Returns the declared size of each dictionary, in bytes. */
 function declaredSizes(entries: readonly string[]): Map<string, number> {
   return new Map(
     entries.map((entry) => {
@@ -16,7 +19,7 @@ function declaredSizes(entries: readonly string[]): Map<string, number> {
   )
 }
 
-/** Returns the part of its declared size that each dictionary gets. It is 1 if they all fit. */
+/** Returns the fraction of its declared size that each dictionary gets. It is 1 if they all fit. */
 export function grantedShare(entries: readonly string[], limitBytes = memoryLimit()): number {
   const declaredBytes = declaredSizes(entries)
     .values()

@@ -1,5 +1,5 @@
-// Parses `admin_gui_auth_conf`, also in the forms that Kong's users write. The value holds a secret, so
-// reasons quote only the names of members.
+// Parses `admin_gui_auth_conf`, the OpenID Connect settings for the Admin UI, also in the forms that Kong's
+// users write. The value contains a secret, so error messages only quote field names.
 import { isUrl } from '../base/http/url.ts'
 import { isObject, type Json, type JsonObject, tryParseJson } from '../base/json.ts'
 import { misspelt } from '../base/text.ts'
@@ -11,18 +11,18 @@ export interface SignInConf {
   readonly clientId: string
   /** Undefined for a public client. */
   readonly clientSecret: string | undefined
-  /** As it was written, since issuers compare texts. */
+  /** Kept exactly as written, since issuers compare it as a string. */
   readonly redirectUri: string
   readonly scopes: readonly string[]
   readonly adminClaim: string
-  /** The path of the claim, such as `realm_access`, `roles`. */
+  /** The path to the groups claim, such as `['realm_access', 'roles']`. */
   readonly groupsClaim: readonly string[]
   readonly roles: readonly (readonly [groupOrAddress: string, role: Role])[]
-  /** Set if Kong's groups, such as `default:admin`, give no role. */
+  /** If set, only `roles` grants roles, and Kong-style groups such as `default:admin` do not. */
   readonly onlyMappedRoles?: true
 }
 
-const members = [
+const fieldNames = [
   'issuer',
   'client_id',
   'client_secret',
@@ -34,7 +34,7 @@ const members = [
   'only_mapped_roles',
 ] as const
 
-type Member = (typeof members)[number]
+type FieldName = (typeof fieldNames)[number]
 
 const remedy = 'see docs/reference/admin-sign-in.md'
 
@@ -43,19 +43,19 @@ export function parseSignInConf(raw: unknown): { value: SignInConf } | { reason:
   const given = typeof raw === 'string' ? parseSignInJson(raw) : raw
   if (!isObject(given))
     return { reason: 'must be a mapping, or JSON with double quotes and no comma before }', remedy }
-  const reader = new MemberReader(given)
+  const reader = new FieldReader(given)
   const value: SignInConf = {
     issuer: reader.url('issuer'),
-    clientId: reader.text('client_id'),
-    clientSecret: 'client_secret' in given ? reader.text('client_secret') : undefined,
-    redirectUri: reader.pageUrl('redirect_uri'),
-    scopes: reader.texts('scopes', ['openid', 'email', 'profile']).flatMap((text) => text.split(/[\s,]+/)),
-    adminClaim: reader.text('admin_claim', 'email'),
-    groupsClaim: reader.texts('authenticated_groups_claim', ['groups']),
+    clientId: reader.string('client_id'),
+    clientSecret: 'client_secret' in given ? reader.string('client_secret') : undefined,
+    redirectUri: reader.adminUiUrl('redirect_uri'),
+    scopes: reader.strings('scopes', ['openid', 'email', 'profile']).flatMap((text) => text.split(/[\s,]+/)),
+    adminClaim: reader.string('admin_claim', 'email'),
+    groupsClaim: reader.strings('authenticated_groups_claim', ['groups']),
     roles: reader.roles(),
     ...(reader.flag('only_mapped_roles') && { onlyMappedRoles: true }),
   }
-  const reasons = [...unknownMembers(given), ...reader.faults.values()]
+  const reasons = [...unknownFieldErrors(given), ...reader.errors.values()]
   return reasons.length > 0 ? { reason: reasons.join('; '), remedy } : { value }
 }
 
@@ -64,29 +64,33 @@ export function parseSignInJson(text: string): unknown {
   return tryParseJson(text.trim().replace(/^'(.*)'$/s, '$1'))
 }
 
-function unknownMembers(given: JsonObject): string[] {
-  const unknown = Object.keys(given).filter((name) => !members.includes(name as Member))
-  // Without a blank after the colon, YAML takes `client_secret:value` for a name.
+function unknownFieldErrors(given: JsonObject): string[] {
+  const unknown = Object.keys(given).filter((name) => !fieldNames.includes(name as FieldName))
+  // Without a space after the colon, YAML parses `client_secret:value` as one name, so the name is truncated
+  // to hide the secret.
   const shown = unknown.map((name) => name.replace(/[^\w-].*/s, '…'))
   return shown.map((name) => {
-    const meant = misspelt(name, members)
-    return `has the unknown field ${name}${meant ? ` (did you mean ${meant}?)` : ''}`
+    const suggestion = misspelt(name, fieldNames)
+    return `has the unknown field ${name}${suggestion ? ` (did you mean ${suggestion}?)` : ''}`
   })
 }
 
-/** Goes on after a fault, so that all are reported at once. The results count only without faults. */
-class MemberReader {
-  /** Has the first fault of each member. */
-  readonly faults = new Map<Member, string>()
+/**
+ * Reads the fields. It continues after an error, so that all errors are reported at once. The results are
+ * only valid if there are no errors.
+ */
+class FieldReader {
+  /** The first error of each field. */
+  readonly errors = new Map<FieldName, string>()
   readonly #given: JsonObject
 
   constructor(given: JsonObject) {
     this.#given = given
   }
 
-  /** @param usual  default: the member is required */
-  texts(name: Member, usual?: readonly string[]): readonly string[] {
-    const value = this.#given[name] ?? usual
+  /** @param fallback  the default value; without one, the field is required */
+  strings(name: FieldName, fallback?: readonly string[]): readonly string[] {
+    const value = this.#given[name] ?? fallback
     if (value === undefined) this.#fail(name, 'is missing')
     const texts = [value].flat()
     if (texts.length > 0 && texts.every(isFilled)) return texts.map((text) => text.trim())
@@ -94,28 +98,31 @@ class MemberReader {
     return []
   }
 
-  /** Kong has lists for most members, so a list of one counts as its element. */
-  text(name: Member, usual?: string): string {
-    const [text = '', ...others] = this.texts(name, usual === undefined ? undefined : [usual])
+  /** Kong uses lists for most fields, so a list with one element is accepted too. */
+  string(name: FieldName, fallback?: string): string {
+    const [text = '', ...others] = this.strings(name, fallback === undefined ? undefined : [fallback])
     if (others.length > 0) this.#fail(name, 'accepts only one value')
     return text
   }
 
-  flag(name: Member): boolean {
+  flag(name: FieldName): boolean {
     const text = name in this.#given ? String(this.#given[name]) : 'false'
     if (!['true', 'false'].includes(text)) this.#fail(name, 'must be true or false')
     return text === 'true'
   }
 
-  url(name: Member): string {
-    const text = this.text(name)
+  url(name: FieldName): string {
+    const text = this.string(name)
     if (!isUrl(text) || !/^https?:[^#]*$/i.test(text))
       this.#fail(name, 'must be a URL that begins with https:// or http://, without #')
     return text
   }
 
-  /** Kong's manuals end this URL in `/auth` or in the workspace, where Troop has no page. */
-  pageUrl(name: Member): string {
+  /**
+   * In Kong's documentation, this URL ends in `/auth` or in the workspace name, but Troop has no page at
+   * those paths.
+   */
+  adminUiUrl(name: FieldName): string {
     const text = this.url(name)
     const [end] = /\/(auth|default)$/.exec(URL.parse(text)?.pathname ?? '') ?? []
     if (end) this.#fail(name, `must be the address of the Admin UI, without ${end}`)
@@ -136,8 +143,8 @@ class MemberReader {
     return []
   }
 
-  #fail(name: Member, reason: string): void {
-    if (!this.faults.has(name)) this.faults.set(name, `${name} ${reason}`)
+  #fail(name: FieldName, reason: string): void {
+    if (!this.errors.has(name)) this.errors.set(name, `${name} ${reason}`)
   }
 }
 

@@ -2,7 +2,8 @@
 import type { ConfigIssue } from './errors.ts'
 import type { SettingName } from './settings.ts'
 
-export interface Refusal {
+/** Why a value is rejected, and how to fix it. */
+export interface SettingRejection {
   readonly reason: string
   readonly remedy: string
 }
@@ -13,18 +14,19 @@ export interface RawSetting {
   readonly raw: unknown
   /** `/etc/troop/troop.yml:12` or `TROOP_WORKERS`. */
   readonly origin: string
-  /** True if messages must hide the value, although the setting is no secret. */
+  /** True if messages must hide the value, although the setting is not a secret. */
   readonly isSecret?: boolean
-  /** Set if a template or a vault has left the value unfilled. */
-  readonly refusal?: Refusal
+  /** Set if the value has an unresolved template placeholder or vault reference. */
+  readonly refusal?: SettingRejection
 }
 
-/** A setting that is named without a value, as a template leaves it if its variable is not set. */
-export type BlankSetting = Pick<RawSetting, 'name' | 'origin'>
+/** A setting that is given with an empty value, as happens when a template's variable is not set. */
+export type EmptySetting = Pick<RawSetting, 'name' | 'origin'>
 
 export interface ParsedSource {
   readonly given: readonly RawSetting[]
-  readonly blanks?: readonly BlankSetting[]
+  readonly blanks?: readonly EmptySetting[]
+  /** The errors that prevent startup. */
   readonly faults: readonly ConfigIssue[]
   readonly notices: readonly ConfigIssue[]
 }

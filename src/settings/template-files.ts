@@ -1,4 +1,4 @@
-// Reads the files that the settings `error_template_*` name.
+// Reads the error page templates that the `error_template_*` settings point to.
 import { readFile, stat } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import { findTemplateError } from '../base/http/error-templates.ts'
@@ -13,8 +13,8 @@ export const templateSettings = [
 ] as const
 
 /**
- * Each refused client gets a copy, also during an overload. This size leaves room for a page with an inline
- * logo.
+ * Limited because each rejected client gets a copy, even during an overload. This size is enough for a page
+ * with an inline logo.
  */
 const templateKibMax = 256
 

@@ -1,4 +1,4 @@
-// Parses the value of one setting. All unambiguous spellings are accepted; an error has an example.
+// Parses the value of one setting. All unambiguous spellings are accepted; error messages include an example.
 import { isIP, isIPv4 } from 'node:net'
 import { isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
@@ -20,7 +20,7 @@ import { type Listener, parseFlag } from '../base/net/listener.ts'
 import { parsePostgresUrl, parseReplicaUrl } from '../base/net/postgres-url.ts'
 import { zoneName } from '../base/net/zones.ts'
 import { parsePluginServers } from './plugin-servers.ts'
-import type { Form, Setting } from './setting.ts'
+import type { Setting, ValueFormat } from './setting.ts'
 import { sharedDictForm } from './shared-dicts.ts'
 import { parseSignInConf } from './sign-in-conf.ts'
 import { describeBadZoneName, parseZoneRanges } from './zone-ranges.ts'
@@ -45,7 +45,7 @@ export function parseSetting(setting: Setting, raw: unknown, bases: BaseDirs): P
     case 'boolean':
       return parseBoolean(raw)
     case 'duration':
-      return parseTime(raw, setting.minimum)
+      return parseDurationSetting(raw, setting.minimum)
     case 'listeners':
       return parseListeners(raw, setting)
     case 'ip-address':
@@ -75,14 +75,14 @@ export function isDefaultWord({ defaultWord }: Setting, raw: unknown): boolean {
   return typeof raw === 'string' && raw.trim().toLowerCase() === defaultWord
 }
 
-const notText = {
+const notAString = {
   reason: 'must be a string',
   remedy: 'use a string, quoted if it contains special characters',
 }
 
 function parseText(raw: unknown, setting: Extract<Setting, { type: 'text' }>): ParseResult {
   const { choices, synonyms, form, secret } = setting
-  if (typeof raw !== 'string') return notText
+  if (typeof raw !== 'string') return notAString
   if (form) return parseForm(raw, form)
   // Passwords may begin or end with a space.
   const value = secret ? raw : raw.trim()
@@ -98,7 +98,7 @@ function parseText(raw: unknown, setting: Extract<Setting, { type: 'text' }>): P
   return { reason: `must be one of: '${choices.join(', ')}'` }
 }
 
-/** Sizes in each setting's unit, as powers of two. */
+/** For each unit that a setting can have, the multiplier of each size suffix. */
 const unitSizes: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   bytes: { b: 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 },
   MB: { m: 1, g: 2 ** 10 },
@@ -107,7 +107,7 @@ const msPerUnit: Readonly<Record<string, number>> = { seconds: 1000, days: 86_40
 
 function parseNumber(raw: unknown, setting: Extract<Setting, { type: 'number' }>): ParseResult {
   const { unit = '', minimum, maximum } = setting
-  const value = typeof raw === 'string' ? numberIn(raw.trim(), unit) : raw
+  const value = typeof raw === 'string' ? parseNumberWithUnit(raw.trim(), unit) : raw
   if (typeof value !== 'number' || !Number.isFinite(value)) {
     return { reason: 'must be a number', remedy: `use digits, e.g. ${setting.default ?? minimum}` }
   }
@@ -118,7 +118,7 @@ function parseNumber(raw: unknown, setting: Extract<Setting, { type: 'number' }>
 }
 
 /** Accepts `5433`, `1_000_000`, and units such as `256MB`, `8 MiB`, `1h`. */
-function numberIn(text: string, unit: string): number | undefined {
+function parseNumberWithUnit(text: string, unit: string): number | undefined {
   const [, digits, given = ''] = /^(-?\d[\d_]*(?:\.\d+)?)\s*([a-z]*)$/i.exec(text) ?? []
   if (digits === undefined) return undefined
   const count = Number(digits.replaceAll('_', ''))
@@ -137,20 +137,20 @@ function parseBoolean(raw: unknown): ParseResult {
   return { reason: 'must be a boolean', remedy: 'use true or false' }
 }
 
-function parseTime(raw: unknown, minimum: string): ParseResult {
+function parseDurationSetting(raw: unknown, minimum: string): ParseResult {
   const ms = raw === 0 || raw === '0' ? 0 : typeof raw === 'string' ? parseDuration(raw) : undefined
   if (ms === undefined) return { reason: 'must be a duration with a unit, such as 250ms, 1s or 2m' }
   if (ms < (parseDuration(minimum) as number)) return { reason: `must be greater than ${minimum}` }
   if (ms > timerMsMax) return { reason: 'must be less than 596h' }
-  // Postgres and control planes take only integers, and 16.1 × 1000 is no integer in floating point.
+  // Postgres and control planes accept only integers, and 16.1 × 1000 is not an integer in floating point.
   return { value: Math.round(ms) }
 }
 
 type ListenersSetting = Extract<Setting, { type: 'listeners' }>
 
 export function parseListeners(raw: unknown, setting: ListenersSetting): ParseResult<Listener[]> {
-  if (typeof raw !== 'string' && !Array.isArray(raw)) return notText
-  if (Array.isArray(raw) && raw.some((entry) => entry instanceof Object)) return notText
+  if (typeof raw !== 'string' && !Array.isArray(raw)) return notAString
+  if (Array.isArray(raw) && raw.some((entry) => entry instanceof Object)) return notAString
   if (/^\s*off\s*$/i.test(String(raw))) return { value: [] }
   const entries = typeof raw === 'string' ? splitList(raw) : raw.map(String)
   const listeners: Listener[] = []
@@ -159,15 +159,15 @@ export function parseListeners(raw: unknown, setting: ListenersSetting): ParseRe
     if ('reason' in outcome) return outcome
     listeners.push(outcome.value as Listener)
   }
-  return { value: listeners.map((listener) => besideIpv4(listener, listeners)) }
+  return { value: listeners.map((listener) => withIpv6OnlyIfNeeded(listener, listeners)) }
 }
 
-/** An unknown flag is refused, because a misspelt `ssl` would open a port without TLS. */
-function parseListener(entry: string, { default: usual, ssl }: ListenersSetting): ParseResult {
+/** An unknown flag is rejected, because a misspelt `ssl` would open a port without TLS. */
+function parseListener(entry: string, { default: defaultAddress, ssl }: ListenersSetting): ParseResult {
   const [text = '', ...flags] = entry.trim().split(/\s+/)
-  const address = parseHostPort(text, usual)
+  const address = parseHostPort(text, defaultAddress)
   if (!address) {
-    const remedy = `use the form ${usual ?? '127.0.0.1:9000'}, or just off`
+    const remedy = `use the form ${defaultAddress ?? '127.0.0.1:9000'}, or just off`
     return { reason: `${text} is not a valid "host:port" value`, remedy }
   }
   const unknown = flags.find((flag) => !parseFlag(flag))
@@ -182,34 +182,34 @@ function parseListener(entry: string, { default: usual, ssl }: ListenersSetting)
   }
 }
 
-/** In `0.0.0.0:8000, [::]:8000`, the second entry has to leave IPv4 to the first. */
-function besideIpv4(listener: Listener, all: readonly Listener[]): Listener {
-  const isBeside =
+/** In `0.0.0.0:8000, [::]:8000`, the second entry must be IPv6-only, since the first one binds IPv4. */
+function withIpv6OnlyIfNeeded(listener: Listener, all: readonly Listener[]): Listener {
+  const sharesPortWithIpv4 =
     listener.host === '::' && all.some(({ host, port }) => isIPv4(host) && port === listener.port)
-  return isBeside ? { ipv6Only: true, ...listener } : listener
+  return sharesPortWithIpv4 ? { ipv6Only: true, ...listener } : listener
 }
 
-function parseIpAddress(raw: unknown, usual: string | undefined): ParseResult {
-  if (typeof raw !== 'string') return notText
+function parseIpAddress(raw: unknown, defaultAddress: string | undefined): ParseResult {
+  if (typeof raw !== 'string') return notAString
   if (raw.trim() === '') return { value: undefined }
-  const address = parseHostPort(raw, usual)
+  const address = parseHostPort(raw, defaultAddress)
   if (address && isIP(address.host) !== 0) return { value: address }
   return {
     reason: `${raw} is not a valid "ip:port" value`,
-    remedy: `use the form ${/:.*:/.test(raw) ? '[fd00::3]:7946' : (usual ?? '10.1.2.3:7946')}`,
+    remedy: `use the form ${/:.*:/.test(raw) ? '[fd00::3]:7946' : (defaultAddress ?? '10.1.2.3:7946')}`,
   }
 }
 
 /** A port alone gets the default's host; `:8000` and `*:8000` mean all addresses. */
-function parseHostPort(raw: string, usual: string | undefined): Address | undefined {
+function parseHostPort(raw: string, defaultAddress: string | undefined): Address | undefined {
   const [, all, port] = /^(\*?:)?(\d+)$/.exec(raw.trim()) ?? []
-  const host = all === undefined ? parseAddress(usual ?? '')?.host : '0.0.0.0'
-  const address = parseAddress(port === undefined || usual === undefined ? raw : `${host}:${port}`)
+  const host = all === undefined ? parseAddress(defaultAddress ?? '')?.host : '0.0.0.0'
+  const address = parseAddress(port === undefined || defaultAddress === undefined ? raw : `${host}:${port}`)
   return address && { host: canonicalHost(address.host), port: address.port }
 }
 
 function parsePath(raw: unknown, { home, cwd }: BaseDirs): ParseResult {
-  if (typeof raw !== 'string') return notText
+  if (typeof raw !== 'string') return notAString
   const path = raw.trim()
   if (path === '') return { value: undefined }
   if (path === '~' || path.startsWith('~/')) return { value: join(home, path.slice(1)) }
@@ -221,7 +221,7 @@ function parseOutput(raw: unknown, bases: BaseDirs): ParseResult {
   return isOff ? { value: 'off' } : parsePath(raw, bases)
 }
 
-/** Text is split at commas. */
+/** A string is split at commas. */
 function parseList(raw: unknown, parse: (text: string) => ParseResult, skipped?: string): ParseResult {
   const elements = typeof raw === 'string' ? splitList(raw) : raw
   if (!Array.isArray(elements) || !elements.every((element) => typeof element === 'string')) {
@@ -236,19 +236,19 @@ function parseList(raw: unknown, parse: (text: string) => ParseResult, skipped?:
   return { value: Object.freeze(outcomes.flatMap((outcome) => ('value' in outcome ? [outcome.value] : []))) }
 }
 
-function parseItem(text: string, form: Form | undefined): ParseResult {
+function parseItem(text: string, form: ValueFormat | undefined): ParseResult {
   return form === undefined ? { value: text.trim() } : parseForm(text, form)
 }
 
-function parseForm(text: string, form: Form): ParseResult {
+function parseForm(text: string, form: ValueFormat): ParseResult {
   const value = forms[form].parse(text.trim())
   return value === undefined ? { reason: forms[form].reason(text) } : { value }
 }
 
-/** Text formats. `parse` returns undefined for invalid text. Reasons don't repeat secrets. */
+/** Text formats. `parse` returns undefined for invalid text. Error messages never quote secrets. */
 const forms: Readonly<
   Record<
-    Form,
+    ValueFormat,
     { readonly parse: (text: string) => string | undefined; readonly reason: (text: string) => string }
   >
 > = {
@@ -286,7 +286,7 @@ const forms: Readonly<
     parse: (text) => (/^[\x21-\x7e]+$/.test(text) ? text : undefined),
     reason: () => 'must be visible ASCII characters without spaces',
   },
-  'response-header': wordForm([
+  'response-header': keywordForm([
     'off',
     'server_tokens',
     'latency_tokens',
@@ -300,7 +300,7 @@ const forms: Readonly<
     parse: (text) => (/^(?:\*|[^\s/;]+\/[^\s/;]+)$/.test(text) ? text : undefined),
     reason: (text) => `must be a media type such as application/json, or *, got "${text}"`,
   },
-  'gzip-condition': wordForm([
+  'gzip-condition': keywordForm([
     'off',
     'any',
     'auth',
@@ -311,7 +311,7 @@ const forms: Readonly<
     'no_last_modified',
     'no_etag',
   ]),
-  'retry-condition': wordForm([
+  'retry-condition': keywordForm([
     'error',
     'timeout',
     'invalid_header',
@@ -319,7 +319,7 @@ const forms: Readonly<
     'non_idempotent',
     'off',
   ]),
-  'upstream-header': wordForm(['off', 'X-Kong-Request-Id']),
+  'upstream-header': keywordForm(['off', 'X-Kong-Request-Id']),
   'shared-dict': {
     parse: (text) => (sharedDictForm.test(text) ? text : undefined),
     reason: (text) => `${text} is not a name and a size, such as "bans 50m"`,
@@ -340,32 +340,32 @@ const forms: Readonly<
     reason: (text) => `${text} is not an IP address, with or without a port`,
   },
   ciphers: {
-    parse: (text) => (namesCiphers(text) ? text : undefined),
+    parse: (text) => (matchesAnyCipher(text) ? text : undefined),
     reason: (text) => `${text} matches no OpenSSL cipher`,
   },
   'postgres-url': urlForm(requirePrimaryUrl),
   'replica-url': urlForm(parseReplicaUrl),
   zone: {
-    // An empty text is the same as no zone.
+    // An empty string is the same as no zone.
     parse: (text) => (text === '' || zoneName.test(text) ? text.toLowerCase() : undefined),
     reason: describeBadZoneName,
   },
   schema: {
-    // The channel of notifications, `troop_<schema>`, has 63 bytes at most.
+    // The name of the Postgres NOTIFY channel, `troop_<schema>`, is limited to 63 bytes.
     parse: (text) => (/^(?!pg_)[\w-]{1,57}$/.test(text) ? text : undefined),
     reason: () => 'must be at most 57 letters, digits, _ and -, and not begin with pg_',
   },
 }
 
 /** @param sizes  in bytes */
-function keyForm(sizes: readonly number[], reason: string): (typeof forms)[Form] {
+function keyForm(sizes: readonly number[], reason: string): (typeof forms)[ValueFormat] {
   const isKey = (text: string) =>
     /^[A-Za-z0-9+/]+={0,2}$/.test(text) && sizes.includes(Buffer.from(text, 'base64').length)
   return { parse: (text) => (isKey(text) ? text : undefined), reason: () => reason }
 }
 
 /** The value is one of `words`, in lower case. */
-function wordForm(words: readonly string[]): (typeof forms)[Form] {
+function keywordForm(words: readonly string[]): (typeof forms)[ValueFormat] {
   return {
     parse: (text) => words.map((word) => word.toLowerCase()).find((word) => word === text.toLowerCase()),
     reason: (text) => `${text} is not one of ${words.join(', ')}`,
@@ -377,19 +377,19 @@ function isPort(port: number): boolean {
 }
 
 function parseNameServer(text: string): string | undefined {
-  const alone = unbracketed(text)
-  if (isIP(alone) !== 0) return alone
+  const bareAddress = unbracketed(text)
+  if (isIP(bareAddress) !== 0) return bareAddress
   const address = parseAddress(text)
   return address && isIP(address.host) !== 0 && isPort(address.port) ? text : undefined
 }
 
-/** `NO_PROXY` of other programs has the spellings `.example.com` and `*.example.com`. */
+/** Also accepts the spellings that other programs use in `NO_PROXY`: `.example.com` and `*.example.com`. */
 function parseDomain(text: string): string | undefined {
   const host = parseHost(text.replace(/^\*?\.|\.$/g, ''))
   return host && (isIP(host) === 0 ? domainToASCII(host) || undefined : host)
 }
 
-function namesCiphers(ciphers: string): boolean {
+function matchesAnyCipher(ciphers: string): boolean {
   try {
     createSecureContext({ ciphers })
     return ciphers !== ''
@@ -399,7 +399,7 @@ function namesCiphers(ciphers: string): boolean {
 }
 
 /** @param check  throws a SyntaxError with the reason */
-function urlForm(check: (text: string) => unknown): (typeof forms)[Form] {
+function urlForm(check: (text: string) => unknown): (typeof forms)[ValueFormat] {
   const validateText = (text: string) => {
     try {
       check(text.trim())

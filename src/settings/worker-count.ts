@@ -10,7 +10,7 @@ export interface Processors {
 
 /**
  * Returns one worker for each whole core that the process may use, and at least one. A worker beyond the
- * limit would use up the quota early, and the kernel would then pause all workers.
+ * container's CPU limit would use up the quota early, and the kernel would then pause all workers.
  */
 export function defaultWorkers(
   maxWithoutLimit = Number.POSITIVE_INFINITY,

@@ -25,21 +25,21 @@ export function parseZoneRanges(raw: unknown): { value: ZoneRanges } | { reason:
     if (!zoneName.test(zone)) return { reason: describeBadZoneName(name), remedy }
     if (zones.has(zone)) return { reason: `lists the zone ${zone} twice` }
     if (ranges.length === 0) return { reason: `the zone ${zone} has no addresses`, remedy }
-    const reason = ranges.map((range) => findFault(range, zone, zones)).find((fault) => fault)
+    const reason = ranges.map((range) => findRangeProblem(range, zone, zones)).find((problem) => problem)
     if (reason) return { reason }
     zones.set(zone, ranges)
   }
   return { value: Object.fromEntries(zones) }
 }
 
-/** A misspelled zone would silently make all targets far. */
+/** A misspelled zone would silently make all targets count as remote. */
 export function zoneWarnings({ zone, zones }: Values): ConfigIssue[] {
   if (!zone || !zones || Object.hasOwn(zones, zone)) return []
   const reason = `${zone} is not in zones, so only targets with the tag zone:${zone} count as local`
   return [{ property: 'zone', reason, remedy: 'correct the name, or add its addresses to zones' }]
 }
 
-function findFault(
+function findRangeProblem(
   range: string,
   zone: string,
   earlier: ReadonlyMap<string, readonly string[]>,

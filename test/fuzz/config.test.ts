@@ -8,7 +8,7 @@ import fc from 'fast-check'
 import { stringify } from 'yaml'
 import { codeOf } from '../../src/base/errors.ts'
 import { loadConfig } from '../../src/settings/config.ts'
-import { ConfigurationInvalid, describeFaults } from '../../src/settings/errors.ts'
+import { ConfigurationInvalid, describeIssues } from '../../src/settings/errors.ts'
 import { settingsList } from '../../src/settings/settings.ts'
 import { anyJson, isUnpolluted, runs } from './runs.ts'
 
@@ -55,7 +55,7 @@ describe('random configuration', () => {
       expect(codeOf(error), String((error as Error).stack)).to.match(/^configuration-/)
       if (error instanceof ConfigurationInvalid) {
         expect(error.faults).not.to.have.length(0)
-        for (const { cause } of describeFaults(error.faults))
+        for (const { cause } of describeIssues(error.faults))
           expect(cause).to.be.a('string').and.not.equal('')
       }
       return undefined

@@ -11,7 +11,7 @@ import { defineFeature } from '../../node/steps/feature.ts'
 import { databaseOf } from '../../node/steps/node-datastore.ts'
 import type { DegradedNode } from '../../reports/node-reports.ts'
 import { findDegradedNodes, nodeLoad } from '../../reports/node-reports.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import { announcementOf, ClusterAbilities, referenceAnswers } from './cluster-abilities.ts'
 
 const loadQuestion = new Question('report', z.undefined(), z.object({ load: nodeLoad }))
@@ -26,7 +26,7 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
       plugins: () => setup.plugins,
       answerLimitMs: () => answerLimits(setup.config['cluster.ack_timeout']).warningMs,
     }),
-    answers: takesTraffic(setup.config) ? referenceAnswers(storedVaults, vaultSources) : {},
+    answers: servesTraffic(setup.config) ? referenceAnswers(storedVaults, vaultSources) : {},
     async compare() {
       const unableNodes = await findOthersUnable(cluster)
       return unableNodes.length > 0 ? { unableNodes } : {}

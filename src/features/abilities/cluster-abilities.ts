@@ -24,7 +24,7 @@ import type { Plugin } from '../../plugins/api/plugin.ts'
 import { serverOf } from '../../plugins/api/plugin-server.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
 import type { Config } from '../../settings/config.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 
 export interface ClusterAbilitiesDeps {
   readonly cluster: Pick<Cluster, 'ask'>
@@ -116,7 +116,7 @@ export class ClusterAbilities implements NodeAbilities {
 
 /** Shipped plugins are left out: a row of one is refused while a node is too old to have it. */
 export function announcementOf(setup: { config: Config; plugins: readonly Plugin[] }): Announcement {
-  return { proxies: takesTraffic(setup.config), plugins: customNames(setup.plugins) }
+  return { proxies: servesTraffic(setup.config), plugins: customNames(setup.plugins) }
 }
 
 export function referenceAnswers(storedVaults: () => readonly Row[], sources: () => VaultSources): Answers {

@@ -10,7 +10,7 @@ import type { FeatureNode } from '../../node/steps/feature.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { databaseOf } from '../../node/steps/node-datastore.ts'
 import { problemsMax } from '../../reports/row-problem.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import { ClusterActivity } from './cluster-activity.ts'
 import type { ActivityReply } from './node-activity.ts'
 import { activityAnswers, NodeActivity } from './node-activity.ts'
@@ -23,7 +23,7 @@ export const activity = defineFeature((node) => {
   const view = new ClusterActivity({
     cluster: agent.cluster,
     transactions: (request) => readTransactions(databaseOf(datastore), request),
-    upstreams: () => (own && takesTraffic(setup.config) ? own.upstreams() : storedUpstreams(agent.catalog)),
+    upstreams: () => (own && servesTraffic(setup.config) ? own.upstreams() : storedUpstreams(agent.catalog)),
     clock: services.clock,
   })
   const routes = ({ redaction }: Pick<RouteContext, 'redaction'>) => reserved(activityRoutes(view, redaction))
@@ -46,7 +46,7 @@ function createOwn(node: FeatureNode): NodeActivity {
   return new NodeActivity({
     workers,
     upstreams,
-    takesTraffic: takesTraffic(setup.config),
+    takesTraffic: servesTraffic(setup.config),
     clock: services.clock,
     arrivals: () => cluster.arrivals.all,
     problems: () => features.named('problems').all().slice(0, problemsMax),

@@ -20,7 +20,7 @@ import type {
   RequestToExplain,
 } from '../../reports/request-explanation.ts'
 import { requestExplanation, requestToExplain } from '../../reports/request-explanation.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import type { Explain } from './routes.ts'
 import { explainRoute } from './routes.ts'
 
@@ -35,7 +35,7 @@ const question = new Question(
 const workerCall = { limitMs: 10_000, act: 'explain the request' }
 
 export const explain = defineFeature((node) => {
-  const hasProxy = takesTraffic(node.setup.config)
+  const hasProxy = servesTraffic(node.setup.config)
   /** If no node with a proxy answers, the explanation has no targets. */
   const explain: Explain = async (asked) => {
     const told = hasProxy ? undefined : await askTrafficNode(node.agent.cluster, question, asked)

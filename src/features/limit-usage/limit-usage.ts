@@ -5,7 +5,7 @@ import { askTrafficNode } from '../../cluster/traffic-nodes.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import type { FeaturePart } from '../../node/steps/feature-part.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import { chooseCorrector, correctSharedUsage, hasCounts, type NodeUsages } from './correction.ts'
 import { type AskUsage, usageRoutes } from './routes.ts'
 import { periodUsages, usageCorrection } from './schemas.ts'
@@ -34,7 +34,7 @@ const workerCall = { limitMs: 20_000, act: 'reach the counters' }
 
 export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart => {
   const { cluster } = agent
-  const hasProxy = takesTraffic(setup.config)
+  const hasProxy = servesTraffic(setup.config)
   /** The plugins whose counts a node without a proxy has read itself, and so could restore. */
   const readHere = new Set<string>()
 

@@ -3,7 +3,7 @@ import { defineFeature, type FeatureNode } from '../../node/steps/feature.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { serversOf } from '../../plugins/api/plugin-server.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import { downPluginsQuestion } from '../abilities/cluster-abilities.ts'
 import type { ServerSet } from './server-set.ts'
 import type { Supervisor } from './supervisor.ts'
@@ -26,7 +26,7 @@ function createPluginServers({ setup, services, life }: FeatureNode) {
   const down = () => running().filter(({ failure }) => failure !== undefined)
 
   async function prepare(plugins: readonly Plugin[]): Promise<Error | undefined> {
-    const servers = takesTraffic(setup.config) ? serversOf(plugins) : []
+    const servers = servesTraffic(setup.config) ? serversOf(plugins) : []
     if (servers.length > 0) {
       const { ServerSet } = await import('./server-set.ts')
       set ??= new ServerSet({

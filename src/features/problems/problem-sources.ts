@@ -4,7 +4,7 @@ import { isServerEntry } from '../../plugins/api/plugin-server.ts'
 import { datastoreProblem, type RowProblem } from '../../reports/row-problem.ts'
 import type { Config } from '../../settings/config.ts'
 import { type CertificateOwner, settingOf } from '../../settings/key-pairs.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import type { ProblemSources } from './problem-monitor.ts'
 import { endOf, type Finding, rowChecks, withoutVaults } from './row-checks.ts'
 
@@ -26,7 +26,7 @@ export function problemSources({ config, plugins, pluginFailures, pairs }: NodeS
     reason: describeError(error),
   })
   return {
-    checks: takesTraffic(config) ? rowChecks(plugins) : withoutVaults(rowChecks(plugins)),
+    checks: servesTraffic(config) ? rowChecks(plugins) : withoutVaults(rowChecks(plugins)),
     settings: {
       ssl_cert_path: ofPair('ssl'),
       admin_api_ssl_cert_path: ofPair('admin_api_ssl'),

@@ -14,7 +14,7 @@ import { defineFeature } from '../../node/steps/feature.ts'
 import { bodyWaitMs } from '../../proxy/forecast/body-samples.ts'
 import type { ConfigurationRequest } from '../../reports/configuration-change.ts'
 import { type ShadowReport, shadowOptions } from '../../reports/shadow-report.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import { ClusterShadow } from './cluster-shadow.ts'
 import { NodeShadow, patchCharactersMax, shadowMethod } from './node-shadow.ts'
 import { summaryOf } from './shadow-summary.ts'
@@ -60,7 +60,7 @@ export const shadow = defineFeature(({ agent, workers, setup, services: { clock,
     ctx.respond = false
   }
   const answer = (params: unknown) =>
-    takesTraffic(setup.config) ? own.answer(params) : { state: 'no-proxy' }
+    servesTraffic(setup.config) ? own.answer(params) : { state: 'no-proxy' }
   return { answers: { [shadowMethod]: answer }, sendShadowed }
 })
 

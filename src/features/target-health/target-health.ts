@@ -10,7 +10,7 @@ import { Question } from '../../cluster/question.ts'
 import { askTrafficNode } from '../../cluster/traffic-nodes.ts'
 import { nodeIdOf } from '../../node/host/node-id.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import type { NodeHealth, TargetHealthSource } from './routes.ts'
 import { upstreamHealthRoutes } from './routes.ts'
 import { TargetMarks } from './target-marks.ts'
@@ -34,7 +34,7 @@ const question = new Question(
 
 export const targetHealth = defineFeature(({ setup, services, agent: { cluster }, upstreams, datastore }) => {
   const marks = new TargetMarks(upstreams)
-  const hasProxy = takesTraffic(setup.config)
+  const hasProxy = servesTraffic(setup.config)
   const ownAnswer = question.answerWith(({ upstream }) => {
     const found = upstreams.find(upstream)
     return found ? { isServing: found.isServing, isChecked: found.isChecked, targets: found.targets } : null

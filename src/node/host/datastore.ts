@@ -29,7 +29,7 @@ import { createSchema } from '../../datastore/postgres/schema.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 import { gatewayPlugins } from '../../plugins/shipped/plugins.ts'
 import type { Config } from '../../settings/config.ts'
-import { describeFault } from '../../settings/errors.ts'
+import { describeIssue } from '../../settings/errors.ts'
 import { sealedColumnsOf } from './sealed-columns.ts'
 
 export interface SystemServices {
@@ -138,7 +138,7 @@ export async function requireChosenDatabase(
 ): Promise<void> {
   if (!fault || (await hasRoutes(ungated))) return
   // The message has the cause, since a node in the background passes on nothing else.
-  throw new TroopError('configuration-invalid', `${fault.property}: ${describeFault(fault)}`, {
+  throw new TroopError('configuration-invalid', `${fault.property}: ${describeIssue(fault)}`, {
     hint: fault.remedy,
   })
 }

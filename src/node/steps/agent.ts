@@ -12,7 +12,7 @@ import { gatewayTables } from '../../model/stored.ts'
 import { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 import type { HostResolver } from '../../proxy/outbound/host-resolver.ts'
 import type { Config } from '../../settings/config.ts'
-import { takesTraffic } from '../../settings/roles.ts'
+import { servesTraffic } from '../../settings/roles.ts'
 import { Agent, type AgentOptions } from '../agent/agent.ts'
 import { copyOptions } from '../agent/copy-options.ts'
 import { LostChangesFiles } from '../agent/lost-changes-files.ts'
@@ -55,7 +55,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     ...copyOptions(folder, config, datastore, () => setup.plugins),
     datastore,
     entities: entitiesOf(setup.plugins),
-    named: takesTraffic(config)
+    named: servesTraffic(config)
       ? new NamedRows(gatewayTables.plugins, namesWithAllConfigs(setup.plugins))
       : undefined,
     heartbeatIntervalMs: config['cluster.heartbeat_interval'],
@@ -91,7 +91,7 @@ export async function createAgent(node: WithDatastore): Promise<WithAgent> {
     ...vaultSources(),
     logger: vaultLogger,
   }))
-  if (takesTraffic(config)) agent.catalog.attach(feed)
+  if (servesTraffic(config)) agent.catalog.attach(feed)
   return { ...node, agent, upstreams, resolver, zones, permits, lostChanges, vault, vaultSources }
 }
 

@@ -77,7 +77,7 @@ import type { RequestRecord } from '../../reports/request-record.ts'
 import { forEachVariant, type Variants } from '../../reports/traffic-terms.ts'
 import type { PublicConfig } from '../../settings/config.ts'
 import { cacheShare } from '../../settings/memory-plan.ts'
-import { reserveForConnections, roomForConnections } from '../../settings/open-files.ts'
+import { connectionCapacityFor, reserveForConnections } from '../../settings/open-files.ts'
 import {
   createResolver,
   gzipOptionsOf,
@@ -543,7 +543,7 @@ function createConnectionLimit(
   parts: Pick<ConnectionLimitOptions, 'memory' | 'counters' | 'logger'>,
 ): ConnectionLimit {
   const connectionsMax = config['proxy.connections_max']
-  const room = roomForConnections(openFilesMax(), config.workers, config['postgres.pool_size'])
+  const room = connectionCapacityFor(openFilesMax(), config.workers, config['postgres.pool_size'])
   const reserve = reserveForConnections(room, connectionsMax)
   return new ConnectionLimit({ ...parts, connectionsMax, reserve, clock: systemClock })
 }

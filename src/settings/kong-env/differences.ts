@@ -1,11 +1,12 @@
-// Variables and directives that Troop does not follow, although clients or services can see their effect in
-// Kong.
-import { difference, each, type Harmless, oneOf, type Row, switchedOff } from './row.ts'
+// The Kong variables and nginx directives that Troop ignores, although in Kong they have an effect that
+// clients or services can see. Each row describes the difference for a warning. Its optional second argument
+// matches the values for which Troop behaves the same.
+import { difference, each, type HarmlessValues, oneOf, switchedOff, type VariableRow } from './row.ts'
 
 const switchedOn = oneOf('on', 'true')
 
-/** Kong has each of these both as a property and as a directive of nginx. */
-const shared: Record<string, Row> = {
+/** Kong has each of these both as a property and as an nginx directive. */
+const shared: Record<string, VariableRow> = {
   CLIENT_BODY_BUFFER_SIZE: difference(
     'plugins read bodies up to proxy.held_body_max, which is 8 MiB by default',
     atMost('8m'),
@@ -25,7 +26,7 @@ const recordOrder = difference(
   "Troop uses the IPv4 addresses of a service's host first, and its IPv6 addresses and SRV records as a fallback",
 )
 
-export const differingRows: Record<string, Row> = {
+export const differingRows: Record<string, VariableRow> = {
   ...shared,
   SSL_SESSION_CACHE_SIZE: sessionCache,
   ...each('DNS_ORDER RESOLVER_FAMILY', recordOrder),
@@ -58,7 +59,7 @@ export const differingRows: Record<string, Row> = {
   ),
 }
 
-export const differingDirectives: Record<string, Row> = {
+export const differingDirectives: Record<string, VariableRow> = {
   ...shared,
   SSL_SESSION_CACHE: sessionCache,
   CHARSET: difference('text responses without a charset always get charset=UTF-8', oneOf('UTF-8', 'utf-8')),
@@ -97,8 +98,8 @@ export const differingDirectives: Record<string, Row> = {
   BROTLI: difference('only the compression plugin sends Brotli', oneOf('off')),
 }
 
-/** These directives stand in the blocks `MAIN` and `EVENTS`. */
-export const differingWorkerDirectives: Record<string, Row> = {
+/** These directives belong to the `MAIN` and `EVENTS` blocks. */
+export const differingWorkerDirectives: Record<string, VariableRow> = {
   WORKER_CONNECTIONS: difference(
     'proxy.connections_max limits the client connections per worker',
     oneOf('auto'),
@@ -106,8 +107,8 @@ export const differingWorkerDirectives: Record<string, Row> = {
   WORKER_SHUTDOWN_TIMEOUT: difference('the `troop quit` timeout limits the wait for open requests'),
 }
 
-/** These directives stand in the blocks for streams. */
-export const differingStreamDirectives: Record<string, Row> = {
+/** These directives belong to the stream blocks. */
+export const differingStreamDirectives: Record<string, VariableRow> = {
   ...each(
     'PREREAD_TIMEOUT PROXY_PROTOCOL_TIMEOUT',
     difference(
@@ -120,11 +121,11 @@ export const differingStreamDirectives: Record<string, Row> = {
   ),
 }
 
-function atMost(size: string): Pick<Harmless, 'test'> {
+function atMost(size: string): Pick<HarmlessValues, 'test'> {
   return { test: (text) => bytesOf(text) <= bytesOf(size) }
 }
 
-/** Returns NaN for a text that is not a size of nginx. */
+/** Returns NaN for a string that is not a size in nginx syntax. */
 function bytesOf(size: string): number {
   const [, digits, unit = ''] = /^(\d+)([km]?)$/.exec(size.toLowerCase()) ?? []
   return Number(digits) * 1024 ** ['', 'k', 'm'].indexOf(unit)

@@ -1,10 +1,19 @@
-// Kong's variables for name resolution. Kong has two DNS clients, each with variables of its own. Troop reads
-// both sets, and the variable of the client that `KONG_NEW_DNS_CLIENT` chooses comes first.
+// Translates Kong's DNS variables to Troop settings. Kong has two DNS clients, each with variables of its
+// own. Troop reads both sets, and the variable of the client that `KONG_NEW_DNS_CLIENT` chooses takes
+// precedence.
 import { timerMsMax } from '../../base/clock.ts'
 import type { SettingName } from '../settings.ts'
-import { type Context, each, isOn, type Row, setting, translated, unneeded } from './row.ts'
+import {
+  each,
+  isOn,
+  setting,
+  type TranslationContext,
+  translated,
+  unneeded,
+  type VariableRow,
+} from './row.ts'
 
-export const dnsRows: Record<string, Row> = {
+export const dnsRows: Record<string, VariableRow> = {
   ...each('DNS_RESOLVER RESOLVER_ADDRESS', setting('dns.servers')),
   ...each('DNS_HOSTSFILE RESOLVER_HOSTS_FILE', setting('dns.hosts_file')),
   DNS_VALID_TTL: seconds(['dns.valid_ttl']),
@@ -14,9 +23,9 @@ export const dnsRows: Record<string, Row> = {
   ),
   DNS_NOT_FOUND_TTL: seconds(['dns.not_found_ttl']),
   DNS_ERROR_TTL: seconds(['dns.error_ttl']),
-  RESOLVER_VALID_TTL: ofNewClient({ 'dns.valid_ttl': 'DNS_VALID_TTL' }),
-  RESOLVER_STALE_TTL: ofNewClient({ 'dns.stale_ttl': 'DNS_STALE_TTL' }),
-  RESOLVER_ERROR_TTL: ofNewClient({
+  RESOLVER_VALID_TTL: newClientRow({ 'dns.valid_ttl': 'DNS_VALID_TTL' }),
+  RESOLVER_STALE_TTL: newClientRow({ 'dns.stale_ttl': 'DNS_STALE_TTL' }),
+  RESOLVER_ERROR_TTL: newClientRow({
     'dns.error_ttl': 'DNS_ERROR_TTL',
     'dns.not_found_ttl': 'DNS_NOT_FOUND_TTL',
   }),
@@ -26,12 +35,12 @@ export const dnsRows: Record<string, Row> = {
   ),
 }
 
-/** @param applies  returns false for a setting that another variable gives */
+/** @param applies  returns false for a setting that another variable provides */
 function seconds(
   settings: readonly SettingName[],
   help = '',
-  applies: (name: SettingName, context: Context) => boolean = () => true,
-): Row {
+  applies: (name: SettingName, context: TranslationContext) => boolean = () => true,
+): VariableRow {
   return translated(settings, help, (text, context) => {
     // Kong has no upper limit, but a setting does.
     const ms = Math.min(Math.round(Number(text) * 1000), timerMsMax)
@@ -41,12 +50,13 @@ function seconds(
   })
 }
 
-/** @param rivals  for each setting, the variable of the old client */
-function ofNewClient(rivals: Partial<Record<SettingName, string>>): Row {
+/** @param oldVariables  for each setting, the corresponding variable of the old DNS client */
+function newClientRow(oldVariables: Partial<Record<SettingName, string>>): VariableRow {
   return seconds(
-    Object.keys(rivals) as SettingName[],
+    Object.keys(oldVariables) as SettingName[],
     'If the matching `KONG_DNS_*` variable is also set, this one takes precedence only with ' +
       '`KONG_NEW_DNS_CLIENT=on`.',
-    (name, { textOf }) => isOn(textOf('NEW_DNS_CLIENT')) || textOf(rivals[name] as string) === undefined,
+    (name, { variableValue }) =>
+      isOn(variableValue('NEW_DNS_CLIENT')) || variableValue(oldVariables[name] as string) === undefined,
   )
 }

@@ -1,12 +1,13 @@
-// Kong's variables for error pages. Troop 0.3.0 started with any value of them, so no value stops the start.
+// Translates Kong's error page variables to Troop settings. Troop 0.3.0 started with any value for them, so
+// for compatibility no value prevents startup.
 
 import { type SettingName, settings } from '../settings.ts'
 import { isUnfilled } from '../unfilled.ts'
-import { type Row, translated } from './row.ts'
+import { translated, type VariableRow } from './row.ts'
 
 const types: readonly string[] = settings.error_default_type.choices
 
-export const errorRows: Record<string, Row> = {
+export const errorRows: Record<string, VariableRow> = {
   ERROR_DEFAULT_TYPE: translated(['error_default_type'], '', (text) =>
     types.includes(text)
       ? { texts: { error_default_type: text } }
@@ -18,7 +19,7 @@ export const errorRows: Record<string, Row> = {
   ERROR_TEMPLATE_PLAIN: template('error_template_plain'),
 }
 
-function template(name: SettingName): Row {
+function template(name: SettingName): VariableRow {
   return translated([name], 'See [error pages](error-pages.md#coming-from-kong).', (text) =>
     isUnfilled(text, 'plain')
       ? { unused: 'its placeholder or reference cannot be resolved' }

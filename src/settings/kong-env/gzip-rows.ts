@@ -1,9 +1,9 @@
-// nginx's directives for gzip.
+// Translates nginx's gzip directives, as in `KONG_NGINX_PROXY_GZIP`, to Troop settings.
 import { type SettingName, settings } from '../settings.ts'
 import { parseSetting } from '../value.ts'
-import { type Row, translated, wordsOf } from './row.ts'
+import { translated, type VariableRow, wordsOf } from './row.ts'
 
-export const gzipDirectives: Record<string, Row> = {
+export const gzipDirectives: Record<string, VariableRow> = {
   GZIP: directive('proxy.gzip', 'See [compression](plugins/compression.md#for-a-whole-node).'),
   GZIP_TYPES: directive('proxy.gzip_types'),
   GZIP_MIN_LENGTH: directive('proxy.gzip_min_length'),
@@ -22,7 +22,7 @@ export const gzipDirectives: Record<string, Row> = {
 }
 
 /** Earlier versions started with any value, so an invalid one gives a warning and leaves the default. */
-function directive(name: SettingName, help = ''): Row {
+function directive(name: SettingName, help = ''): VariableRow {
   return translated([name], help, (text) => {
     const value = argumentsOf(text)
     const isValid = 'value' in parseSetting(settings[name], value, { home: '', cwd: '' })
@@ -32,7 +32,10 @@ function directive(name: SettingName, help = ''): Row {
   })
 }
 
-/** nginx takes quoted words in any letter case. A setting has commas between them. */
+/**
+ * Converts nginx arguments, which can be quoted and in any letter case, to the comma-separated list that a
+ * setting expects.
+ */
 function argumentsOf(text: string): string {
   return wordsOf(text.toLowerCase().replace(/["']/g, '')).join()
 }

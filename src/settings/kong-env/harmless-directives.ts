@@ -1,10 +1,12 @@
-// The directives of nginx's modules that restrict no client, and so never stop the start. `allow`, `include`,
-// `return`, the limits, and the directives that set or hide headers are not among them.
-import { difference, each, guard, oneOf, type Row, unneeded } from './row.ts'
+// More nginx directives that Troop does not apply. Most of them restrict no client, and so do not prevent
+// startup. Those that may restrict access with some values are fatal unless they have a harmless value.
+// `allow`, `include`, `return`, request limits, and the directives that set or hide headers are not listed
+// here.
+import { difference, each, fatalVariable, oneOf, unneeded, type VariableRow } from './row.ts'
 
 const off = oneOf('off')
 
-export const harmlessDirectives: Record<string, Row> = {
+export const harmlessDirectives: Record<string, VariableRow> = {
   ...each(
     `AIO AIO_WRITE DIRECTIO DIRECTIO_ALIGNMENT READ_AHEAD SENDFILE_MAX_CHUNK SEND_LOWAT PROXY_SEND_LOWAT POSTPONE_OUTPUT
      CONNECTION_POOL_SIZE REQUEST_POOL_SIZE CLIENT_BODY_IN_FILE_ONLY CLIENT_BODY_IN_SINGLE_BUFFER KEEPALIVE_DISABLE
@@ -75,7 +77,7 @@ export const harmlessDirectives: Record<string, Row> = {
     'the request to a service is aborted when its client disconnects',
     oneOf('on'),
   ),
-  SET_REAL_IP_FROM: guard(
+  SET_REAL_IP_FROM: fatalVariable(
     "IP-based rules would see the proxy's address instead of the client's",
     'add the value to KONG_TRUSTED_IPS, and remove the variable',
   ),
@@ -83,7 +85,7 @@ export const harmlessDirectives: Record<string, Row> = {
   GUNZIP: difference('Troop does not decompress responses for clients', off),
   ...each(
     'PROXY_PASS_REQUEST_HEADERS PROXY_PASS_REQUEST_BODY',
-    guard(
+    fatalVariable(
       'Troop passes on the whole request',
       'remove the unwanted parts with request-transformer, and remove the variable',
       oneOf('on'),
@@ -92,7 +94,7 @@ export const harmlessDirectives: Record<string, Row> = {
   ...each(
     `PROXY_INTERCEPT_ERRORS GRPC_INTERCEPT_ERRORS PROXY_COOKIE_FLAGS PROXY_STORE AUTH_BASIC MIRROR EXPIRES SSI USERID
      SSL_REJECT_HANDSHAKE SSL_OCSP`,
-    guard(
+    fatalVariable(
       'Troop cannot run this nginx directive, which may restrict access',
       'look for a setting or a plugin with the same effect, and remove the variable',
       off,
@@ -100,6 +102,10 @@ export const harmlessDirectives: Record<string, Row> = {
   ),
   ...each(
     'LIMIT_RATE PROXY_LIMIT_RATE PROXY_UPLOAD_RATE PROXY_DOWNLOAD_RATE',
-    guard('Troop cannot limit bandwidth', 'limit it at a load balancer, and remove the variable', oneOf('0')),
+    fatalVariable(
+      'Troop cannot limit bandwidth',
+      'limit it at a load balancer, and remove the variable',
+      oneOf('0'),
+    ),
   ),
 }

@@ -1,25 +1,26 @@
-// Kong's variables for control planes and data planes. roles.ts says which role reads which.
+// Translates Kong's hybrid mode variables, for control planes and data planes, to Troop settings. roles.ts
+// defines which role reads which setting.
 import { splitList } from '../../base/list.ts'
 import { formatAddress, parseAddress } from '../../base/net/address.ts'
 import type { LinkFile } from '../key-pairs.ts'
 import {
-  type Context,
   each,
+  fatalVariable,
   flag,
-  guard,
   isOn,
-  type Outcome,
-  type Row,
   setting,
   switchedOff,
+  type TranslationContext,
   translated,
   unlessOff,
   unneeded,
+  type VariableEffect,
+  type VariableRow,
   wordsOf,
 } from './row.ts'
 import { pem } from './tls-rows.ts'
 
-export const hybridRows: Record<string, Row> = {
+export const hybridRows: Record<string, VariableRow> = {
   ROLE: translated(
     ['role', 'cluster.start_without_postgres'],
     'As in Kong, a data plane can start from its local copy at any time (`always`). With ' +
@@ -50,7 +51,7 @@ export const hybridRows: Record<string, Row> = {
     ),
   ),
   CLUSTER_OCSP: {
-    ...guard(
+    ...fatalVariable(
       'Troop does not check link certificates with OCSP',
       'use pki_check_cn to block a data plane, and remove the variable',
       switchedOff,
@@ -67,17 +68,17 @@ export const hybridRows: Record<string, Row> = {
   ),
 }
 
-function linkFile(name: LinkFile): Row {
+function linkFile(name: LinkFile): VariableRow {
   return pem(name, `${name}_text`)
 }
 
-function proxyServer(text: string, { role, textOf }: Context): Outcome {
-  return role === 'data_plane' && isOn(textOf('CLUSTER_USE_PROXY'))
+function proxyServer(text: string, { role, variableValue }: TranslationContext): VariableEffect {
+  return role === 'data_plane' && isOn(variableValue('CLUSTER_USE_PROXY'))
     ? { texts: { outgoing_proxy: text }, warning: 'also applies to requests made by plugins' }
     : { unused: 'it is read only by a data plane with KONG_CLUSTER_USE_PROXY=on' }
 }
 
-function listenAddress(text: string): Outcome {
+function listenAddress(text: string): VariableEffect {
   if (text === 'off')
     return {
       refusal: { reason: 'is off, but a control plane needs this port', remedy: 'write 0.0.0.0:8005' },

@@ -1,5 +1,6 @@
-// The image sets KONG_PREFIX to /var/lib/troop, where its users have their volumes. A compose file for Kong
-// expects Kong's prefix instead, so this file finds the cases in which only that one can be meant.
+// Troop's Docker image sets KONG_PREFIX to /var/lib/troop, where its users mount their volumes. A Compose
+// file written for Kong expects Kong's default prefix instead. This file detects the cases in which only
+// Kong's prefix can be intended.
 import { access, constants, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
@@ -10,17 +11,17 @@ export const imagePrefix = '/var/lib/troop'
 export const kongDefaultPrefix = '/usr/local/kong'
 
 /**
- * True if the image's prefix is part of a read-only root, or if `kong start -p` has started a node in
- * `kongPrefix`.
+ * True if the image's prefix is part of a read-only root file system, or if `kong start -p` has started a
+ * node in `kongPrefix`.
  */
 export async function prefersKongPrefix(kongPrefix: string): Promise<boolean> {
-  // A volume that has data or a wrong owner must stay an error, or the node would start without its data.
-  if ((await writeRefusalOf(imagePrefix)) === 'EROFS' && (await isEmpty(imagePrefix)))
-    return (await writeRefusalOf(kongPrefix)) !== 'EROFS'
+  // A volume that has data or the wrong owner must stay an error, or the node would start without its data.
+  if ((await writeErrorCodeOf(imagePrefix)) === 'EROFS' && (await isEmpty(imagePrefix)))
+    return (await writeErrorCodeOf(kongPrefix)) !== 'EROFS'
   return (await hasNode(kongPrefix)) && !(await hasNode(imagePrefix))
 }
 
-function writeRefusalOf(dir: string): Promise<unknown> {
+function writeErrorCodeOf(dir: string): Promise<unknown> {
   return access(dir, constants.W_OK).catch(codeOf)
 }
 

@@ -1,8 +1,8 @@
-// Kong's variables for the connections that stay open to services.
+// Translates Kong's variables for upstream keep-alive connections to Troop settings.
 import { timerMsMax } from '../../base/clock.ts'
-import { type Row, translated } from './row.ts'
+import { translated, type VariableRow } from './row.ts'
 
-export const keepaliveRows: Record<string, Row> = {
+export const keepaliveRows: Record<string, VariableRow> = {
   UPSTREAM_KEEPALIVE_MAX_REQUESTS: translated(['proxy.upstream_requests_max'], '', (text) => {
     const count = Number(text)
     if (!Number.isSafeInteger(count) || count < 0) return { unused: 'it is not a number of requests' }
@@ -22,7 +22,7 @@ export const keepaliveRows: Record<string, Row> = {
   UPSTREAM_KEEPALIVE_IDLE_TIMEOUT: translated(['proxy.upstream_idle_timeout'], '', (text) => {
     const ms = Math.ceil(Number(text) * 1000)
     if (Number.isNaN(ms) || ms < 0) return { unused: 'it is not a number of seconds' }
-    // Kong's 0 means no limit, and becomes the longest duration that a setting takes.
+    // Kong's 0 means no limit, and becomes the longest duration that a setting accepts.
     const bounded = Math.min(Math.max(ms || timerMsMax, 1000), timerMsMax)
     return { texts: { 'proxy.upstream_idle_timeout': `${bounded}ms` } }
   }),

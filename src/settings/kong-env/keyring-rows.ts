@@ -1,22 +1,23 @@
-// The variables of Kong Enterprise's keyring. Troop has keys of its own, and reads none of Kong's.
-import { difference, each, type Row, switchedOff, unneeded } from './row.ts'
+// How Troop handles Kong Enterprise's keyring variables. Troop has its own keys, and reads none of Kong's.
+import { difference, each, switchedOff, unneeded, type VariableRow } from './row.ts'
 
-const refusal = {
+const missingKeysError = {
   reason: 'requires keyring_keys, without which Troop stores secrets in plaintext',
   remedy: 'set TROOP_KEYRING_KEYS to a key from "troop keyring generate" (docs/guides/keyring.md)',
 }
 
-const demandsKeys: Row = {
+const requiresKeys: VariableRow = {
   kind: 'guard',
   settings: [],
   help:
     `Rejected unless ${switchedOff.help}, or \`keyring_keys\` contains a key. A database that is ` +
     'already in use also requires an [activation](../guides/keyring.md).',
-  translate: (text, { hasKeyring }) => (hasKeyring || switchedOff.test(text) ? {} : { refusal }),
+  translate: (text, { hasKeyring }) =>
+    hasKeyring || switchedOff.test(text) ? {} : { refusal: missingKeysError },
 }
 
-export const keyringRows: Record<string, Row> = {
-  ...each('KEYRING_ENABLED DECLARATIVE_CONFIG_ENCRYPTION_MODE', demandsKeys),
+export const keyringRows: Record<string, VariableRow> = {
+  ...each('KEYRING_ENABLED DECLARATIVE_CONFIG_ENCRYPTION_MODE', requiresKeys),
   ...each(
     'KEYRING_RECOVERY_PUBLIC_KEY KEYRING_PUBLIC_KEY KEYRING_PRIVATE_KEY KEYRING_BLOB_PATH',
     difference('Troop neither exports nor recovers keys, so keep a copy of keyring_keys'),

@@ -1,4 +1,5 @@
-// Translates Kong's variables into settings. Pure functions; table.ts has the meaning of each variable.
+// Translates Kong's `KONG_…` variables into Troop settings. These are pure functions; table.ts has a row for
+// each variable that defines its meaning.
 import { joinWithAnd } from '../../base/list.ts'
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { ConfigIssue } from '../errors.ts'
@@ -7,32 +8,32 @@ import type { Environment } from '../references.ts'
 import { whyUnusedFromKong } from '../roles.ts'
 import type { Setting } from '../setting.ts'
 import { environmentName, type SettingName, settings } from '../settings.ts'
-import type { BlankSetting, ParsedSource, RawSetting, Refusal } from '../source.ts'
+import type { EmptySetting, ParsedSource, RawSetting, SettingRejection } from '../source.ts'
 import { fillText, kindOf } from '../unfilled.ts'
 import { isDefaultWord } from '../value.ts'
 import { proxyBlocks } from './nginx-rows.ts'
 import { findIgnoredCopies } from './plugin-rows.ts'
 import { serverVariables } from './postgres-rows.ts'
-import type { Context, Outcome, Row, SettingTexts } from './row.ts'
+import type { SettingTexts, TranslationContext, VariableEffect, VariableRow } from './row.ts'
 import { kongDefaults, rowOf, rows } from './table.ts'
 
 export interface KongVariable {
   /** For example `KONG_PG_HOST`. */
   readonly variable: string
   readonly text: string
-  /** The name of the variable again, or a file with a line. */
+  /** Where the value comes from: the variable's name, or a file name with a line number. */
   readonly origin: string
 }
 
-export interface Surroundings {
-  /** The settings of Troop's own file and variables. They win. */
+export interface TranslationInputs {
+  /** The settings of Troop's own file and variables. They take precedence. */
   readonly own: readonly RawSetting[]
   /** The value of `working_dir` without Kong's variables. */
   readonly workingDir: string
-  /** References are resolved from here. */
+  /** The environment from which vault references are resolved. */
   readonly env: Environment
   readonly vaultFiles?: VaultFiles | undefined
-  readonly exists: Context['exists']
+  readonly exists: TranslationContext['exists']
 }
 
 export interface Translation extends ParsedSource {
@@ -40,18 +41,18 @@ export interface Translation extends ParsedSource {
   readonly expectedPlugins?: readonly string[] | undefined
 }
 
-/** The origin of a value that no variable gives. */
+/** The origin of a value that no variable has set. */
 export const kongDefaultOrigin = 'the default of Kong'
 
 /** A variable that Kong would read. */
-interface Known extends KongVariable {
+interface KnownVariable extends KongVariable {
   /** Without `KONG_`. */
   readonly name: string
-  readonly row: Row
+  readonly row: VariableRow
   /** True if the text came from a reference. */
   readonly isSecret: boolean
   /** Set if the text is a placeholder, or a reference that cannot be resolved. */
-  readonly refusal?: Refusal
+  readonly refusal?: SettingRejection
 }
 
 /** Lists the `KONG_…` variables, without the ones that Kubernetes sets for a service named kong. */
@@ -68,30 +69,34 @@ export function kongVariables(env: Environment): KongVariable[] {
  * as Kong skips them.
  * @param variables  each name at most once
  */
-export function translateVariables(variables: readonly KongVariable[], around: Surroundings): Translation {
-  const written = knownAmong(variables)
+export function translateVariables(
+  variables: readonly KongVariable[],
+  inputs: TranslationInputs,
+): Translation {
+  const written = selectKnown(variables)
   const prefix = written.find(({ name }) => name === 'VAULT_ENV_PREFIX')?.text ?? ''
-  const known = written.map((one) => resolved(one, around, prefix))
-  const context = contextOf(known, around)
+  const known = written.map((one) => resolveReferences(one, inputs, prefix))
+  const context = contextOf(known, inputs)
   const given = rawSettings(kongDefaults(context), { origin: kongDefaultOrigin })
   const [faults, notices, warnings]: [ConfigIssue[], ConfigIssue[], ConfigIssue[]] = [[], [], []]
-  let expectedPlugins: Outcome['expectedPlugins']
+  let expectedPlugins: VariableEffect['expectedPlugins']
   for (const one of known) {
     const { texts = {}, unused, warning, refusal, ...rest } = outcomeOf(one, context)
     expectedPlugins ??= rest.expectedPlugins
-    const about = subjectOf(one)
+    const subject = subjectOf(one)
     given.push(...rawSettings(texts, { origin: one.origin, isSecret: one.isSecret }))
-    if (refusal) faults.push({ ...about, ...refusal })
-    if (warning) warnings.push({ ...about, reason: warning })
-    if (unused && !one.row.isQuiet) notices.push({ ...about, reason: unused })
+    if (refusal) faults.push({ ...subject, ...refusal })
+    if (warning) warnings.push({ ...subject, reason: warning })
+    if (unused && !one.row.isQuiet) notices.push({ ...subject, reason: unused })
   }
-  const ownPlugins = around.own.findLast(({ name }) => name === 'custom_plugins')?.raw
-  warnings.push(...findIgnoredCopies(context, String(ownPlugins)))
+  const customPlugins = inputs.own.findLast(({ name }) => name === 'custom_plugins')?.raw
+  warnings.push(...findIgnoredCopies(context, String(customPlugins)))
   const latest = new Map(given.map((raw) => [raw.name, raw]))
-  const isUsed = ({ name }: RawSetting) => !context.isOwn(name) && !whyUnusedFromKong(context.role, name)
+  const isUsed = ({ name }: RawSetting) =>
+    !context.isSetInTroop(name) && !whyUnusedFromKong(context.role, name)
   return {
     given: [...latest.values()].filter(isUsed),
-    blanks: blanksAmong(variables),
+    blanks: findEmptySettings(variables),
     faults,
     notices,
     warnings,
@@ -99,16 +104,22 @@ export function translateVariables(variables: readonly KongVariable[], around: S
   }
 }
 
-/** Kong takes an empty variable for a missing one, but has no embedded Postgres to fall back to. */
-function blanksAmong(variables: readonly KongVariable[]): BlankSetting[] {
+/**
+ * Kong treats an empty variable as unset. An empty `KONG_PG_HOST` is still reported, because Troop, unlike
+ * Kong, would fall back to its embedded Postgres.
+ */
+function findEmptySettings(variables: readonly KongVariable[]): EmptySetting[] {
   return variables
     .filter(({ variable, text }) => variable === 'KONG_PG_HOST' && text.trim() === '')
     .map(({ origin }) => ({ name: 'postgres.host', origin }))
 }
 
-/** Without `kong_env`, says for each variable of Kong how to get its effect. */
+/**
+ * Used without `kong_env`: returns a notice for each Kong variable that explains how to get its effect in
+ * Troop.
+ */
 export function ignoreVariables(variables: readonly KongVariable[]): Translation {
-  const named = knownAmong(variables).filter(({ row }) => row.kind === 'setting' || !row.isQuiet)
+  const named = selectKnown(variables).filter(({ row }) => row.kind === 'setting' || !row.isQuiet)
   const notices = named.map((one) => ({
     ...subjectOf(one),
     reason: `it is a Kong variable; ${adviceFor(one.row)}`,
@@ -116,14 +127,17 @@ export function ignoreVariables(variables: readonly KongVariable[]): Translation
   return { given: [], faults: [], notices, warnings: [] }
 }
 
-function adviceFor({ kind, settings: names }: Row): string {
+function adviceFor({ kind, settings: names }: VariableRow): string {
   if (kind === 'unneeded') return 'Troop does not need an equivalent'
   if (kind !== 'setting') return 'Troop has no equivalent (docs/reference/kong-variables.md)'
   return `set ${joinWithAnd(names.map(environmentName))}, or TROOP_KONG_ENV=true`
 }
 
-/** Kong drops the blanks around a value. The result has the order in which one variable overrides another. */
-function knownAmong(variables: readonly KongVariable[]): Known[] {
+/**
+ * Returns the variables that Kong would read, with their values trimmed as in Kong. They are sorted so that a
+ * later variable overrides an earlier one.
+ */
+function selectKnown(variables: readonly KongVariable[]): KnownVariable[] {
   const known = variables.flatMap((one) => {
     const [name, text] = [one.variable.slice('KONG_'.length), one.text.trim()]
     const row = rowOf(name)
@@ -132,14 +146,18 @@ function knownAmong(variables: readonly KongVariable[]): Known[] {
   return known.sort((a, b) => rankOf(a.name) - rankOf(b.name))
 }
 
-/** The rows of the table come first, and the directive of an inner block of nginx comes last. */
+/** The rows of the table come first, and the directive of the innermost nginx block comes last. */
 function rankOf(name: string): number {
   const names = Object.keys(rows)
   const depth = [...proxyBlocks, 'STREAM', 'SPROXY'].findIndex((block) => name.startsWith(`NGINX_${block}_`))
   return names.includes(name) ? names.indexOf(name) : names.length + 1 + depth
 }
 
-function resolved(one: Known, { env, vaultFiles: files }: Surroundings, envPrefix: string): Known {
+function resolveReferences(
+  one: KnownVariable,
+  { env, vaultFiles: files }: TranslationInputs,
+  envPrefix: string,
+): KnownVariable {
   if (['unneeded', 'difference'].includes(one.row.kind)) return one
   const kind = one.row.settings.map(kindOf).find((kind) => kind !== 'plain') ?? 'plain'
   const result = fillText(one.text, kind, { env, envPrefix, files })
@@ -147,41 +165,46 @@ function resolved(one: Known, { env, vaultFiles: files }: Surroundings, envPrefi
   return { ...one, text: result, isSecret: result !== one.text }
 }
 
-function contextOf(known: readonly Known[], { own, workingDir, exists }: Surroundings): Context {
+function contextOf(
+  known: readonly KnownVariable[],
+  { own, workingDir, exists }: TranslationInputs,
+): TranslationContext {
   const texts = new Map(known.map(({ name, text }) => [name, text]))
-  const textOf = (name: string) => texts.get(name) || undefined
-  const ownNames = new Set(own.map(({ name }) => heldBy(name)))
+  const variableValue = (name: string) => texts.get(name) || undefined
+  const ownNames = new Set(own.map(({ name }) => effectiveNameOf(name)))
   const isOff = own.some(({ name, raw }) => name === 'database' && isDefaultWord(settings[name], raw))
-  const database = isOff ? 'off' : textOf('DATABASE')
-  const named = String(own.findLast(({ name }) => name === 'role')?.raw ?? textOf('ROLE'))
+  const database = isOff ? 'off' : variableValue('DATABASE')
+  const named = String(own.findLast(({ name }) => name === 'role')?.raw ?? variableValue('ROLE'))
     .trim()
     .toLowerCase()
   const role = settings.role.choices.find((choice) => choice === named) ?? settings.role.default
-  const namesServer = database === undefined ? serverVariables.some(textOf) : database !== 'off'
+  const specifiesServer = database === undefined ? serverVariables.some(variableValue) : database !== 'off'
   return {
-    textOf,
+    variableValue,
     exists,
-    isOwn: (name) => ownNames.has(name),
-    usesPostgres: namesServer && role !== 'data_plane',
+    isSetInTroop: (name) => ownNames.has(name),
+    usesPostgres: specifiesServer && role !== 'data_plane',
     role,
-    hasKeyring: own.some(({ name, raw }) => heldBy(name) === 'keyring_keys' && /\w/.test(String(raw))),
-    prefix: ownNames.has('working_dir') ? workingDir : (textOf('PREFIX') ?? workingDir),
+    hasKeyring: own.some(
+      ({ name, raw }) => effectiveNameOf(name) === 'keyring_keys' && /\w/.test(String(raw)),
+    ),
+    prefix: ownNames.has('working_dir') ? workingDir : (variableValue('PREFIX') ?? workingDir),
   }
 }
 
-/** A file with a secret counts as that secret. */
-function heldBy(name: SettingName): string {
+/** Maps a secret-file setting to the setting that its file provides, and any other setting to itself. */
+function effectiveNameOf(name: SettingName): string {
   const setting: Setting = settings[name]
   return setting.type === 'secret-file' ? setting.holds : name
 }
 
-function outcomeOf({ name, row, text, refusal }: Known, context: Context): Outcome {
+function outcomeOf({ name, row, text, refusal }: KnownVariable, context: TranslationContext): VariableEffect {
   const [first] = row.settings
-  if (first && context.isOwn(first)) return { unused: `${first} is also set and takes precedence` }
+  if (first && context.isSetInTroop(first)) return { unused: `${first} is also set and takes precedence` }
   const unused = first && whyUnusedFromKong(context.role, first)
   if (unused) return text === 'off' ? {} : { unused }
   const outcome = row.translate(text, context)
-  // In a directive, `${host}` is a variable of nginx, and filling it would not help.
+  // In a directive, `${host}` is an nginx variable, and resolving it as a placeholder would not help.
   if (name.startsWith('NGINX_') && row.kind === 'guard' && outcome.refusal) return outcome
   return refusal && !outcome.unused ? { refusal } : outcome
 }

@@ -1,14 +1,20 @@
-// Kong's variables for the Lua in configurations.
-import { type Context, type Outcome, type Row, translated, unneeded } from './row.ts'
+// Translates Kong's variables for Lua code in plugin configurations (`untrusted_lua`) to Troop settings.
+import {
+  type TranslationContext,
+  translated,
+  unneeded,
+  type VariableEffect,
+  type VariableRow,
+} from './row.ts'
 
-export const luaRows: Readonly<Record<string, Row>> = {
+export const luaRows: Readonly<Record<string, VariableRow>> = {
   UNTRUSTED_LUA: translated(
     ['lua.enabled', 'lua.modules'],
     '`on` allows all modules, but not access to files or processes.',
     untrustedLua,
   ),
   UNTRUSTED_LUA_SANDBOX_REQUIRES: translated(['lua.modules'], '', (text, context) =>
-    context.textOf('UNTRUSTED_LUA') === 'on'
+    context.variableValue('UNTRUSTED_LUA') === 'on'
       ? { unused: 'KONG_UNTRUSTED_LUA allows all modules' }
       : { texts: { 'lua.modules': text } },
   ),
@@ -17,10 +23,12 @@ export const luaRows: Readonly<Record<string, Row>> = {
   ),
 }
 
-function untrustedLua(text: string, context: Context): Outcome {
+function untrustedLua(text: string, context: TranslationContext): VariableEffect {
   if (text === 'off') return { texts: { 'lua.enabled': 'false' } }
   if (text === 'sandbox') return { texts: { 'lua.enabled': 'true' } }
   if (text !== 'on')
     return { refusal: { reason: 'is not a value that Kong accepts', remedy: 'use on, off or sandbox' } }
-  return { texts: { 'lua.enabled': 'true', ...(!context.isOwn('lua.modules') && { 'lua.modules': '*' }) } }
+  return {
+    texts: { 'lua.enabled': 'true', ...(!context.isSetInTroop('lua.modules') && { 'lua.modules': '*' }) },
+  }
 }

@@ -1,4 +1,5 @@
-// The directives that Kong injects into nginx: `KONG_NGINX_PROXY_DENY` is `deny` in the block of the proxy.
+// Translates the directives that Kong injects into nginx. For example, `KONG_NGINX_PROXY_DENY` is `deny` in
+// the proxy's server block.
 import type { SettingName } from '../settings.ts'
 import { sharedDictForm } from '../shared-dicts.ts'
 import { differingDirectives, differingStreamDirectives, differingWorkerDirectives } from './differences.ts'
@@ -9,23 +10,23 @@ import {
   difference,
   durationOf,
   each,
+  fatalVariable,
   flag,
-  guard,
-  type Outcome,
   oneOf,
-  type Row,
   setting,
   type Translate,
   translated,
   unneeded,
+  type VariableEffect,
+  type VariableRow,
   wordsOf,
 } from './row.ts'
 import { defaultClientCertificate, fixedProtocols, protocols, trustedAuthorities } from './tls-rows.ts'
 
 export const tuning = unneeded('it tunes nginx, which Troop does not use')
 
-/** The directives that become settings, if they stand in a block that holds for the proxy. */
-export const proxyDirectives: Record<string, Row> = {
+/** The directives that become settings, if they are in a block that applies to the proxy. */
+export const proxyDirectives: Record<string, VariableRow> = {
   CLIENT_MAX_BODY_SIZE: setting('proxy.body_max'),
   LARGE_CLIENT_HEADER_BUFFERS: translated(
     ['proxy.head_line_max', 'proxy.request_line_max', 'proxy.head_max'],
@@ -47,29 +48,29 @@ export const proxyDirectives: Record<string, Row> = {
     ...trustedAuthorities,
     help: 'It is read in the same way as the variable of the same name.',
   },
-  LUA_SHARED_DICT: withFollowers(translated(['lua.shared_dicts'], '', sharedDicts)),
+  LUA_SHARED_DICT: withEmbeddedDirectives(translated(['lua.shared_dicts'], '', sharedDicts)),
   PROXY_SSL_VERIFY: flag('proxy.upstream_verify', 'Unlike in Kong, the default is `on`.'),
   PROXY_SSL_TRUSTED_CERTIFICATE: setting('proxy.upstream_certificate_authority'),
 }
 
 const serviceTimeouts = unneeded("as in Kong, each service's own timeouts apply")
 
-/** The directives that become no setting. */
-export const commonDirectives: Record<string, Row> = {
+/** The directives that have no corresponding setting. */
+export const commonDirectives: Record<string, VariableRow> = {
   ...each('SSL_PROTOCOLS PROXY_SSL_PROTOCOLS LUA_SSL_PROTOCOLS', fixedProtocols),
   ...each(
     'SSL_CIPHERS PROXY_SSL_CIPHERS',
-    guard(
+    fatalVariable(
       'Troop cannot restrict the ciphers for these connections only',
       'use ssl_ciphers for all listeners, or enforce it at the other end, and remove the variable',
     ),
   ),
-  UNDERSCORES_IN_HEADERS: guard(
+  UNDERSCORES_IN_HEADERS: fatalVariable(
     'Troop forwards headers that contain underscores',
     'remove such headers with request-transformer, and remove the variable',
     oneOf('on'),
   ),
-  SSL_VERIFY_CLIENT: guard(
+  SSL_VERIFY_CLIENT: fatalVariable(
     'Troop requests client certificates only on routes with the mtls-auth plugin',
     'add that plugin, or verify them at a load balancer that clients cannot bypass, and remove the ' +
       'variable',
@@ -77,11 +78,11 @@ export const commonDirectives: Record<string, Row> = {
   ),
   ...each(
     'PROXY_SSL_CERTIFICATE PROXY_SSL_CERTIFICATE_KEY GRPC_SSL_CERTIFICATE GRPC_SSL_CERTIFICATE_KEY',
-    guard(...defaultClientCertificate),
+    fatalVariable(...defaultClientCertificate),
   ),
   ...each(
     'SSL_CERTIFICATE SSL_CERTIFICATE_KEY',
-    guard(
+    fatalVariable(
       "Troop does not read a listener's certificate from a directive",
       'use KONG_SSL_CERT and KONG_SSL_CERT_KEY, or their KONG_ADMIN_ forms, and remove the variable',
     ),
@@ -97,14 +98,15 @@ export const commonDirectives: Record<string, Row> = {
   ),
 }
 
-/** Families of directives that only tune. */
+/** Families of directives that only tune nginx's performance. */
 const tuningPattern =
   /^(GZIP|BROTLI|OPEN_FILE_CACHE|LINGERING|LUA_SOCKET|HTTP2|UPSTREAM_KEEPALIVE)(_|$)|_(BUFFERS?|HASH_MAX|HASH_BUCKET)_SIZE$|_TEMP_PATH$/
 
 /**
- * Any directive may protect something, as `allow`, `deny`, `include`, `limit_req` and `proxy_hide_header` do.
+ * An unknown directive prevents startup, since it may be protecting something, as `allow`, `deny`, `include`,
+ * `limit_req` and `proxy_hide_header` do.
  */
-export const unknownDirective = guard(
+export const unknownDirective = fatalVariable(
   'Troop cannot run this nginx directive, which may restrict access',
   'look for a setting, a service field or a plugin with the same effect, such as ip-restriction for allow and deny, and remove the variable',
 )
@@ -118,43 +120,46 @@ const upstreamKeepalive = difference(
     'is closed',
 )
 
-/** Lists the blocks that hold for the proxy, the outermost first. */
+/** Lists the blocks that apply to the proxy, the outermost first. */
 export const proxyBlocks = ['HTTP', 'PROXY', 'LOCATION']
 
-/** @param name  of a variable, without `KONG_`; the result is undefined if Kong would not inject it */
-export function directiveRow(name: string): Row | undefined {
+/** @param name  a variable name, without `KONG_`; the result is undefined if Kong would not inject it */
+export function directiveRow(name: string): VariableRow | undefined {
   const [, block = '', directive = ''] = /^NGINX_([A-Z]+)_(.+)$/.exec(name) ?? []
   if (['STREAM', 'SPROXY', 'SUPSTREAM'].includes(block)) return streamRow(directive)
   if (block === 'UPSTREAM' && /^KEEPALIVE(_(REQUESTS|TIME|TIMEOUT))?$/.test(directive))
     return upstreamKeepalive
-  const ofWorkers = (directive.startsWith('WORKER_') && differingWorkerDirectives[directive]) || tuning
-  if (block === 'EVENTS' || block === 'WASM') return ofWorkers
-  if (block === 'MAIN') return /^(INCLUDE|LOAD_MODULE)$/.test(directive) ? unknownDirective : ofWorkers
-  const isOfProxy = proxyBlocks.includes(block)
-  if (!isOfProxy && !['ADMIN', 'STATUS', 'UPSTREAM'].includes(block)) return undefined
-  return (isOfProxy && proxyDirectives[directive]) || commonRow(directive)
+  const workerRow = (directive.startsWith('WORKER_') && differingWorkerDirectives[directive]) || tuning
+  if (block === 'EVENTS' || block === 'WASM') return workerRow
+  if (block === 'MAIN') return /^(INCLUDE|LOAD_MODULE)$/.test(directive) ? unknownDirective : workerRow
+  const isProxyBlock = proxyBlocks.includes(block)
+  if (!isProxyBlock && !['ADMIN', 'STATUS', 'UPSTREAM'].includes(block)) return undefined
+  return (isProxyBlock && proxyDirectives[directive]) || commonRow(directive)
 }
 
-function commonRow(directive: string): Row {
-  return withFollowers(
+function commonRow(directive: string): VariableRow {
+  return withEmbeddedDirectives(
     proxyDirectives[directive] && !commonDirectives[directive] ? proxyOnly : ignoredRow(directive),
   )
 }
 
-function ignoredRow(directive: string): Row {
+function ignoredRow(directive: string): VariableRow {
   const other = tuningPattern.test(directive) ? tuning : unknownDirective
   return harmlessDirectives[directive] ?? commonDirectives[directive] ?? other
 }
 
-/** Kong writes a value as it is, so `off; deny all` is two directives, and so is `$a $b {…} deny all`. */
-function withFollowers(row: Row): Row {
+/**
+ * Also checks any further directives inside the value. Kong inserts a value into nginx.conf unchanged, so
+ * `off; deny all` is two directives, and so is `$a $b {…} deny all`.
+ */
+function withEmbeddedDirectives(row: VariableRow): VariableRow {
   const translate: Translate = (text, context) => {
     const unquoted = text.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\$\{\w+\}/gs, 'text')
-    const followers = unquoted
+    const embedded = unquoted
       .split(/\{[^}]*\}|;/)
       .slice(1)
       .filter((statement) => statement.trim() !== '')
-    const outcomes = followers
+    const outcomes = embedded
       .map(wordsOf)
       .map(([name = '', ...values]) => ignoredRow(name.toUpperCase()).translate(values.join(' '), context))
     const outcome = outcomes.find(({ refusal }) => refusal) ?? row.translate(text, context)
@@ -164,8 +169,11 @@ function withFollowers(row: Row): Row {
   return { ...row, translate }
 }
 
-/** Kong has one variable for the directive, so further ones follow as `a 1m; lua_shared_dict b 2m`. */
-function sharedDicts(text: string): Outcome {
+/**
+ * Kong has one variable for the directive, so further dictionaries are appended, as in `a 1m; lua_shared_dict
+ * b 2m`.
+ */
+function sharedDicts(text: string): VariableEffect {
   const entries = `lua_shared_dict ${text}`.split(';').flatMap((statement) => {
     const [directive, ...values] = wordsOf(statement)
     return directive === 'lua_shared_dict' ? values.join(' ') : []
@@ -177,26 +185,27 @@ function sharedDicts(text: string): Outcome {
 }
 
 const proxyProtocol = translated(['stream_proxy_protocol'], '', (text) =>
-  // Unlike Kong's own flags, the flags of nginx take any letter case, and no other words.
+  // Unlike Kong's own flags, nginx flags accept `on` and `off` in any letter case, and nothing else.
   /^(on|off)$/i.test(text)
     ? { texts: { stream_proxy_protocol: text } }
     : { refusal: { reason: 'must be on or off', remedy: 'use on for version 1 of the PROXY header' } },
 )
 
-/** A directive can guard connections only if a port takes them. */
-function streamRow(directive: string): Row {
+/** A stream directive only matters, even a security-relevant one, if the node has a stream listener. */
+function streamRow(directive: string): VariableRow {
   const other = directive === 'PROXY_PROTOCOL' ? proxyProtocol : commonRow(directive)
   const row =
     directive === 'PROXY_TIMEOUT' ? serviceTimeouts : (differingStreamDirectives[directive] ?? other)
   const translate: Translate = (text, context) => {
-    const isOpen = context.isOwn('stream_listen') || (context.textOf('STREAM_LISTEN') ?? 'off') !== 'off'
-    return isOpen ? row.translate(text, context) : { unused: 'the node has no stream_listen' }
+    const hasStreamListener =
+      context.isSetInTroop('stream_listen') || (context.variableValue('STREAM_LISTEN') ?? 'off') !== 'off'
+    return hasStreamListener ? row.translate(text, context) : { unused: 'the node has no stream_listen' }
   }
   return { ...row, translate }
 }
 
-/** Kong writes `4 16k`. */
-function headerBuffers(text: string): Outcome {
+/** Parses `large_client_header_buffers`: a count and a size, such as `4 16k`. */
+function headerBuffers(text: string): VariableEffect {
   const [, count, digits, unit = ''] = /^(\d+)\s+(\d+)([km]?)$/i.exec(text) ?? []
   if (count === undefined) {
     return { refusal: { reason: 'must be a number and a size', remedy: 'use the form 4 16k' } }
@@ -210,10 +219,10 @@ function headerBuffers(text: string): Outcome {
   }
 }
 
-/** Troop has no timeout of 0, so the shortest one stands for it. */
-function timeout(name: SettingName): Row {
+/** Troop does not allow a timeout of 0, so 0 becomes the minimum timeout. */
+function timeout(name: SettingName): VariableRow {
   return translated([name], '', (text) => {
-    // Only `keepalive_timeout` takes a second time, for the `Keep-Alive` header.
+    // Only `keepalive_timeout` has a second time argument, for the `Keep-Alive` header.
     const [time = '', announced = time] = wordsOf(text)
     if (/^0+[a-z]*$/.test(time))
       return { texts: { [name]: '100ms' }, warning: `differs from Kong: ${name} is at least 100ms` }

@@ -1,24 +1,24 @@
-// Kong's variables for its database, and for the file that replaces the database.
+// Translates Kong's variables for its database, and for the declarative configuration of DB-less mode.
 import {
-  type Context,
   each,
+  fatalVariable,
   flag,
-  guard,
   isOn,
-  type Outcome,
   oneOf,
-  type Row,
   type SettingTexts,
   setting,
   switchedOff,
+  type TranslationContext,
   translated,
   unneeded,
+  type VariableEffect,
+  type VariableRow,
 } from './row.ts'
 
-/** Without `KONG_DATABASE`, one of these variables shows that a server is meant. */
+/** Without `KONG_DATABASE`, any of these variables implies that an external Postgres server is used. */
 export const serverVariables = ['PG_HOST', 'PG_PORT', 'PG_USER', 'PG_PASSWORD', 'PG_DATABASE']
 
-const serverRows: Record<string, Row> = {
+const serverRows: Record<string, VariableRow> = {
   PG_HOST: setting('postgres.host'),
   PG_PORT: setting('postgres.port'),
   PG_USER: setting('postgres.user', 'The default is `kong`.'),
@@ -33,21 +33,21 @@ const serverRows: Record<string, Row> = {
     isOn(text) ? { texts: { 'postgres.ssl.enabled': 'true' } } : {},
   ),
   PG_SSL_VERIFY: flag('postgres.ssl.verify', 'With `KONG_PG_SSL=on`, the default is `off`, as in Kong.'),
-  PG_SSL_VERSION: guard(
+  PG_SSL_VERSION: fatalVariable(
     'Troop accepts TLS 1.2 and 1.3 from Postgres',
     'set ssl_min_protocol_version on the server, and remove the variable',
     oneOf('tlsv1', 'tlsv1_1', 'tlsv1_2', 'any'),
   ),
   ...each(
     'PG_SSL_CERT PG_SSL_CERT_KEY',
-    guard(
+    fatalVariable(
       'Troop accepts a Postgres client certificate only in a URL',
       'set sslcert and sslkey in postgres.url, and remove the variable',
     ),
   ),
   ...each(
     'PG_IAM_AUTH PG_AZURE_AUTH PG_GCP_AUTH',
-    guard(
+    fatalVariable(
       'Troop does not fetch Postgres login tokens from a cloud provider',
       'have a sidecar or a timer renew the token in the file that TROOP_POSTGRES_PASSWORD_FILE points ' +
         'to, or use a password, and remove the variable',
@@ -56,14 +56,14 @@ const serverRows: Record<string, Row> = {
   ),
 }
 
-export const postgresRows: Record<string, Row> = {
+export const postgresRows: Record<string, VariableRow> = {
   DATABASE: translated(
     ['database'],
     '`off` runs the embedded Postgres and enables `kong_dbless`. Without this variable, a Postgres ' +
       'server is used if `KONG_PG_HOST`, `_PORT`, `_USER`, `_PASSWORD` or `_DATABASE` is set.',
     database,
   ),
-  KIC: translated(['kong_dbless'], '`on` enables it, unless a Postgres server is used.', controller),
+  KIC: translated(['kong_dbless'], '`on` enables it, unless a Postgres server is used.', ingressController),
   DECLARATIVE_CONFIG: withoutPostgres(
     translated(['apply'], 'As in Kong, it is ignored if a Postgres server is used.', configurationFile),
   ),
@@ -92,41 +92,51 @@ export const postgresRows: Record<string, Row> = {
   ),
 }
 
-/** Kong's defaults for a server. A URL of Troop's own names its user and database itself. */
-export function postgresDefaults({ usesPostgres, isOwn, textOf }: Context): SettingTexts {
-  if (!usesPostgres || isOwn('postgres.url')) return {}
+/**
+ * Kong's defaults for a Postgres server. They do not apply with `postgres.url`, which has its own user and
+ * database.
+ */
+export function postgresDefaults({
+  usesPostgres,
+  isSetInTroop,
+  variableValue,
+}: TranslationContext): SettingTexts {
+  if (!usesPostgres || isSetInTroop('postgres.url')) return {}
   return {
     'postgres.user': 'kong',
     'postgres.database': 'kong',
-    'postgres.ssl.verify': isOn(textOf('PG_SSL')) ? 'false' : undefined,
+    'postgres.ssl.verify': isOn(variableValue('PG_SSL')) ? 'false' : undefined,
   }
 }
 
-function database(text: string): Outcome {
+function database(text: string): VariableEffect {
   if (text === 'postgres') return { texts: { database: text } }
   if (text === 'off') return { texts: { kong_dbless: 'true' } }
   return { refusal: { reason: 'must be postgres or off', remedy: 'use one of these, in lowercase' } }
 }
 
-function controller(text: string, { usesPostgres }: Context): Outcome {
+function ingressController(text: string, { usesPostgres }: TranslationContext): VariableEffect {
   return isOn(text) && !usesPostgres ? { texts: { kong_dbless: 'true' } } : {}
 }
 
-function configurationFile(text: string, { isOwn }: Context): Outcome {
-  return isOwn('apply_text')
+function configurationFile(text: string, { isSetInTroop }: TranslationContext): VariableEffect {
+  return isSetInTroop('apply_text')
     ? { unused: 'apply_text is also set and takes precedence' }
     : { texts: { apply: text } }
 }
 
-function configurationText(text: string, { textOf, isOwn }: Context): Outcome {
-  const hasFile = textOf('DECLARATIVE_CONFIG') !== undefined || isOwn('apply')
+function configurationText(
+  text: string,
+  { variableValue, isSetInTroop }: TranslationContext,
+): VariableEffect {
+  const hasFile = variableValue('DECLARATIVE_CONFIG') !== undefined || isSetInTroop('apply')
   return hasFile ? { unused: 'a file is also set and takes precedence' } : { texts: { apply_text: text } }
 }
 
 /**
  * A file replaces all entities, so it must never be applied to a database that Kong would have left alone.
  */
-function withoutPostgres(row: Row): Row {
+function withoutPostgres(row: VariableRow): VariableRow {
   const unused = 'as in Kong, it is read only with KONG_DATABASE=off'
   return {
     ...row,
@@ -134,7 +144,7 @@ function withoutPostgres(row: Row): Row {
   }
 }
 
-function withPostgres(row: Row): Row {
+function withPostgres(row: VariableRow): VariableRow {
   const unused = 'it is read only with KONG_DATABASE=postgres'
   return {
     ...row,

@@ -1,7 +1,7 @@
-// nginx's directives for the next upstream.
-import { durationOf, type Row, setting, translated, wordsOf } from './row.ts'
+// Translates nginx's `proxy_next_upstream` directives to Troop's retry settings.
+import { durationOf, setting, translated, type VariableRow, wordsOf } from './row.ts'
 
-export const retryDirectives: Record<string, Row> = {
+export const retryDirectives: Record<string, VariableRow> = {
   PROXY_NEXT_UPSTREAM: translated(['proxy.retry_on'], '', (text) => ({
     // `updating` belongs to nginx's cache.
     texts: {

@@ -1,94 +1,107 @@
-// The kinds of rows in the table of Kong's variables, and how Kong reads a value.
+// Building blocks for the table of Kong's variables (table.ts), in which each row defines how Troop handles
+// one variable. Also has helpers that parse a value as Kong does.
 import { formatDuration, parseDuration } from '../../base/duration.ts'
 import type { Role } from '../roles.ts'
 import type { SettingName } from '../settings.ts'
-import type { Refusal } from '../source.ts'
+import type { SettingRejection } from '../source.ts'
 
-/** The values are written as in an environment variable of Troop. */
+/** Unparsed values for Troop settings, in the syntax of a `TROOP_…` environment variable. */
 export type SettingTexts = Partial<Record<SettingName, string | undefined>>
 
-/**
- * The effect of one variable. No part of it repeats the value in a message, since any value may be a secret.
- */
-export interface Outcome {
+/** The effect of one variable. No message may quote the value, since any value may be a secret. */
+export interface VariableEffect {
+  /** The Troop settings that the variable sets. */
   readonly texts?: SettingTexts
   /** Why the variable has no effect. */
   readonly unused?: string
-  /** How the effect differs from the one that its author expects. */
+  /** How the effect differs from the effect in Kong. */
   readonly warning?: string
-  readonly refusal?: Refusal
-  /** See `Config`. */
+  /** An error that prevents startup. */
+  readonly refusal?: SettingRejection
+  /** The plugins in `KONG_PLUGINS` that have no Lua folder, and so must come from a plugin server. */
   readonly expectedPlugins?: readonly string[]
 }
 
 /** The other variables and settings, as far as the meaning of a variable depends on them. */
-export interface Context {
+export interface TranslationContext {
   /**
    * Returns the value of a variable, named without `KONG_`. It is undefined if the variable is missing or
    * empty.
    */
-  textOf(name: string): string | undefined
-  /** Returns true if Troop's own file or variables give the setting. */
-  isOwn(name: SettingName): boolean
+  variableValue(name: string): string | undefined
+  /** Returns true if Troop's own file or variables set the setting. */
+  isSetInTroop(name: SettingName): boolean
   exists(path: string): boolean
-  /** False if the node stands in for a Kong without a database, as a data plane does. */
+  /** False if the node replaces a DB-less Kong, and for a data plane. */
   readonly usesPostgres: boolean
   readonly role: Role
-  /** True if Troop's own file or variables give a key for the keyring, or a file of them. */
+  /** True if Troop's own file or variables provide a keyring key, or a file of keys. */
   readonly hasKeyring: boolean
-  /** Relative paths of logs start here. */
+  /** The directory against which relative log paths are resolved. */
   readonly prefix: string
 }
 
-export type Translate = (text: string, context: Context) => Outcome
+export type Translate = (text: string, context: TranslationContext) => VariableEffect
 
-export interface Row {
+export interface VariableRow {
+  /**
+   * `setting`: translated to Troop settings. `unneeded`: has no effect. `difference`: ignored with a warning.
+   * `fatalVariable`: a protection that Troop lacks, so it prevents startup.
+   */
   readonly kind: 'setting' | 'unneeded' | 'difference' | 'guard'
   /**
-   * The settings that take the variable's place. If the first one is given itself, the variable is not read.
+   * The Troop settings that replace the variable. If the first of them is set directly, the variable is
+   * ignored.
    */
   readonly settings: readonly SettingName[]
-  /** For the manual, in whole sentences. Empty where the settings or the start's message suffice. */
+  /** For the manual, in complete sentences. Empty if the setting names or the startup message are enough. */
   readonly help: string
   readonly translate: Translate
   /** True if an empty value means an empty list. Other empty variables count as missing. */
   readonly readsEmpty?: true
-  /** True if images and entry points set the variable, so that no message says that it has no effect. */
+  /** True to suppress the "has no effect" notice, because Docker images and entry points set the variable. */
   readonly isQuiet?: true
 }
 
 /** Passes the variable's value to the setting unchanged. */
-export function setting(name: SettingName, help = ''): Row {
+export function setting(name: SettingName, help = ''): VariableRow {
   return translated([name], help, (text) => ({ texts: { [name]: text } }))
 }
 
-export function translated(settings: readonly SettingName[], help: string, translate: Translate): Row {
+export function translated(
+  settings: readonly SettingName[],
+  help: string,
+  translate: Translate,
+): VariableRow {
   return { kind: 'setting', settings, help, translate }
 }
 
-/** @param reason  a clause, which follows "has no effect:" */
-export function unneeded(reason: string): Row {
+/**
+ * A variable that has no effect in Troop, and only causes a notice.
+ * @param reason  a clause that is printed after "has no effect:"
+ */
+export function unneeded(reason: string): VariableRow {
   return { kind: 'unneeded', settings: [], help: '', translate: () => ({ unused: reason }) }
 }
 
-/** Troop behaves as `off` asks, so that value needs no message. */
-export function unlessOff(row: Row): Row {
+/** Suppresses a row's message for the value `off`, which matches Troop's behaviour. */
+export function unlessOff(row: VariableRow): VariableRow {
   return { ...row, translate: (text, context) => (text === 'off' ? {} : row.translate(text, context)) }
 }
 
-/** The values of a variable that ask for nothing beyond Troop's behaviour. */
-export interface Harmless {
+/** Matches the values of a variable for which Troop already behaves like Kong. */
+export interface HarmlessValues {
   /** For the manual, after "unless". */
   readonly help: string
   test(text: string): boolean
 }
 
 /**
- * A variable that Troop does not follow, although clients or services can see its effect. It never stops the
- * start.
+ * A variable that Troop ignores, although clients or services can see its effect. It causes a warning, and
+ * never prevents startup.
  * @param instead  a clause that describes Troop's behaviour
  */
-export function difference(instead: string, harmless?: Pick<Harmless, 'test'>): Row {
+export function difference(instead: string, harmless?: Pick<HarmlessValues, 'test'>): VariableRow {
   return {
     kind: 'difference',
     settings: [],
@@ -97,8 +110,10 @@ export function difference(instead: string, harmless?: Pick<Harmless, 'test'>): 
   }
 }
 
-/** A variable that protects something in a way that Troop lacks. */
-export function guard(reason: string, remedy: string, harmless?: Harmless): Row {
+/**
+ * A variable that enables a protection which Troop lacks. It prevents startup, unless its value is harmless.
+ */
+export function fatalVariable(reason: string, remedy: string, harmless?: HarmlessValues): VariableRow {
   return {
     kind: 'guard',
     settings: [],
@@ -107,20 +122,20 @@ export function guard(reason: string, remedy: string, harmless?: Harmless): Row 
   }
 }
 
-export function oneOf(...values: string[]): Harmless {
+export function oneOf(...values: string[]): HarmlessValues {
   const help = `it is ${values.map((value) => `\`${value}\``).join(' or ')}`
   return { help, test: (text) => values.includes(text) }
 }
 
 export const switchedOff = oneOf('off', 'false')
 
-/** Kong takes every other text for off (kong/conf_loader/parse.lua), also `ON` and `yes`. */
+/** Kong treats every other value as off (kong/conf_loader/parse.lua), even `ON` and `yes`. */
 export function isOn(text: string | undefined): boolean {
   return text === 'on' || text === 'true'
 }
 
 /** A variable that is on or off. */
-export function flag(name: SettingName, help = ''): Row {
+export function flag(name: SettingName, help = ''): VariableRow {
   return translated([name], help, (text) => ({
     texts: { [name]: String(isOn(text)) },
     ...(!isOn(text) &&
@@ -129,15 +144,16 @@ export function flag(name: SettingName, help = ''): Row {
 }
 
 /**
- * Gives one row to several variables.
+ * Uses the same row for several variables.
  * @param names  separated by white space
  */
-export function each(names: string, row: Row): Record<string, Row> {
+export function each(names: string, row: VariableRow): Record<string, VariableRow> {
   return Object.fromEntries(wordsOf(names).map((name) => [name, row]))
 }
 
 /**
- * Turns a time of nginx into a duration. Such a time can have several units, and is in seconds without one.
+ * Converts an nginx time to a Troop duration. An nginx time can combine several units, and is in seconds if
+ * it has none.
  */
 export function durationOf(time: string): string {
   if (!/^(?:\d+(?:ms|[hms]) *)*\d*$/.test(time)) return time

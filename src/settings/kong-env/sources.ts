@@ -1,5 +1,5 @@
-// Collects Kong's settings from where its image reads them: kong.conf, the environment, and the files that
-// `KONG_…_FILE` names.
+// Collects Kong's settings from the same sources as Kong's Docker image: kong.conf, the environment, and the
+// files that `KONG_…_FILE` points to.
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -22,15 +22,19 @@ export interface KongSources {
 const defaultPaths = ['/etc/kong/kong.conf', '/etc/kong.conf']
 
 /**
- * The environment overrides kong.conf, also with an empty value.
- * @throws {ConfigurationMissing} if kong.conf cannot be read, unless it is a default one that does not exist
+ * The environment overrides kong.conf, even with an empty value.
+ * @throws {ConfigurationMissing} if kong.conf cannot be read, unless it is a default path that does not exist
  */
 export async function readKongSources(env: Environment, cwd: string): Promise<KongSources> {
   const path = env.TROOP_KONG_CONF ? resolve(cwd, env.TROOP_KONG_CONF) : defaultPaths.find(existsSync)
   const fromConf = path === undefined ? [] : parseKongConf(await readConf(path), path)
   const given = kongVariables(env)
-  const read = await Promise.all(given.filter(namesFile).map((one) => readNamedFile(one, env, cwd)))
-  const all = [...fromConf, ...given.filter((one) => !namesFile(one)), ...read.filter((one) => 'text' in one)]
+  const read = await Promise.all(given.filter(isFileVariable).map((one) => readNamedFile(one, env, cwd)))
+  const all = [
+    ...fromConf,
+    ...given.filter((one) => !isFileVariable(one)),
+    ...read.filter((one) => 'text' in one),
+  ]
   if (env.KONG_PREFIX === imagePrefix) all.push(...(await replaceImagePrefix(fromConf)))
   return {
     variables: [...new Map(all.map((one) => [one.variable, one])).values()],
@@ -39,7 +43,7 @@ export async function readKongSources(env: Environment, cwd: string): Promise<Ko
   }
 }
 
-/** Returns the prefix that Kong would use, if it takes the place of the image's. */
+/** Returns the prefix that Kong would use, if it should replace the prefix of Troop's Docker image. */
 async function replaceImagePrefix(fromConf: readonly KongVariable[]): Promise<KongVariable[]> {
   const variable = 'KONG_PREFIX'
   const written = fromConf.findLast((one) => one.variable === variable && one.text !== '')
@@ -66,8 +70,11 @@ function parseKongConf(content: string, path: string): KongVariable[] {
   })
 }
 
-/** Some settings of Kong end in `_file` themselves. */
-function namesFile({ variable, text }: KongVariable): boolean {
+/**
+ * True for `KONG_X_FILE`, which points to a file with the value of `KONG_X`. False for Kong settings whose
+ * own name ends in `_file`.
+ */
+function isFileVariable({ variable, text }: KongVariable): boolean {
   const [, name] = /^KONG_(.+)_FILE$/.exec(variable) ?? []
   return name !== undefined && text !== '' && rowOf(name) !== undefined && !rowOf(`${name}_FILE`)
 }
@@ -78,12 +85,12 @@ async function readNamedFile(
   cwd: string,
 ): Promise<KongVariable | ConfigIssue> {
   const variable = property.replace(/_FILE$/, '')
-  const about = { property, place: 'environment' }
-  if (env[variable]) return { ...about, reason: `${variable} is also set`, remedy: 'keep one of them' }
+  const subject = { property, place: 'environment' }
+  if (env[variable]) return { ...subject, reason: `${variable} is also set`, remedy: 'keep one of them' }
   try {
     return { variable, text: await readFile(resolve(cwd, path), 'utf8'), origin: property }
   } catch (error) {
     const reason = codeOf(error) === 'ENOENT' ? 'there is no such file' : 'the file cannot be read'
-    return { ...about, reason, value: path }
+    return { ...subject, reason, value: path }
   }
 }

@@ -1,25 +1,25 @@
-// Kong's variables for certificates and TLS.
+// Translates Kong's certificate and TLS variables to Troop settings.
 import { splitList } from '../../base/list.ts'
 import type { PairPart } from '../key-pairs.ts'
 import type { SettingName } from '../settings.ts'
-import type { Refusal } from '../source.ts'
+import type { SettingRejection } from '../source.ts'
 import {
-  type Context,
   each,
-  guard,
+  fatalVariable,
   isOn,
-  type Outcome,
-  type Row,
   switchedOff,
+  type TranslationContext,
   translated,
   unneeded,
+  type VariableEffect,
+  type VariableRow,
   wordsOf,
 } from './row.ts'
 
 /** Kong's default accepts only ciphers with forward secrecy and authenticated encryption. */
 export const intermediateCiphers = 'ECDHE+AESGCM:ECDHE+CHACHA20'
 
-/** For the listeners. */
+/** The TLS versions of the listeners. */
 export const protocols = translated(
   ['ssl_min_version'],
   'Troop does not support versions before TLS 1.2.',
@@ -27,7 +27,7 @@ export const protocols = translated(
 )
 
 /** For connections that have no setting for their TLS versions. */
-export const fixedProtocols = guard(
+export const fixedProtocols = fatalVariable(
   'Troop cannot restrict the TLS versions for these connections only',
   'use ssl_min_version for all listeners, or enforce it at the other end, and remove the variable',
   { help: 'it lists `TLSv1.2`', test: (text) => wordsOf(text).includes('TLSv1.2') },
@@ -48,7 +48,7 @@ export const defaultClientCertificate = [
   'store the pair as a certificate, set it as the client_certificate of each service, and remove the variable',
 ] as const
 
-export const tlsRows: Record<string, Row> = {
+export const tlsRows: Record<string, VariableRow> = {
   SSL_CERT: pairPart(
     'ssl_cert',
     'Accepts a path or the PEM content itself, optionally base64-encoded. If there are several, the ' +
@@ -66,20 +66,20 @@ export const tlsRows: Record<string, Row> = {
   SSL_CIPHERS: translated(
     ['ssl_ciphers'],
     'As in Kong, it requires the `custom` suite.',
-    (text, { textOf }) =>
-      textOf('SSL_CIPHER_SUITE') === 'custom'
+    (text, { variableValue }) =>
+      variableValue('SSL_CIPHER_SUITE') === 'custom'
         ? { texts: { ssl_ciphers: text } }
         : { unused: 'as in Kong, it is read only with KONG_SSL_CIPHER_SUITE=custom' },
   ),
   SSL_PROTOCOLS: protocols,
   LUA_SSL_PROTOCOLS: fixedProtocols,
-  CLIENT_SSL: guard(...defaultClientCertificate, switchedOff),
+  CLIENT_SSL: fatalVariable(...defaultClientCertificate, switchedOff),
   ...each('CLIENT_SSL_CERT CLIENT_SSL_CERT_KEY', unneeded('each service has its own client_certificate')),
   ...each('DEBUG_SSL_CERT DEBUG_SSL_CERT_KEY', unneeded('Troop has no debug listener')),
 }
 
-/** A list with TLS 1.2 gives no value, so that it does not undo the suite `modern`. */
-function minVersion(text: string): Outcome {
+/** A list with TLS 1.2 sets nothing, so that it does not override the `modern` cipher suite. */
+function minVersion(text: string): VariableEffect {
   const versions = wordsOf(text)
   const [has12, has13] = [versions.includes('TLSv1.2'), versions.includes('TLSv1.3')]
   if (!has12 && !has13)
@@ -90,7 +90,7 @@ function minVersion(text: string): Outcome {
   return has13 ? outcome : { warning: 'differs from Kong: Troop always offers TLS 1.3' }
 }
 
-function cipherSuite(text: string): Outcome {
+function cipherSuite(text: string): VariableEffect {
   if (text === 'intermediate' || text === 'custom') return {}
   if (text === 'modern') return { texts: { ssl_min_version: '1.3' } }
   if (text === 'old') return { texts: { ssl_ciphers: 'HIGH:!aNULL' } }
@@ -98,27 +98,27 @@ function cipherSuite(text: string): Outcome {
   return { refusal: { reason: 'is not a suite that Troop supports', remedy } }
 }
 
-const notAPath: Refusal = {
+const notAPath: SettingRejection = {
   reason: 'contains an inline certificate, but Troop reads CA certificates only from files',
   remedy: 'mount it as a file, and specify its path',
 }
 
 /**
- * Kong also takes the content of a file (kong/conf_loader/parse.lua), plain or in base64. A private key must
- * not be quoted as a missing path.
+ * Kong also accepts the content of a file instead of its path (kong/conf_loader/parse.lua), plain or in
+ * base64. A private key must not be printed in an error about a missing file.
  */
 function isContent(text: string): boolean {
   return text.includes('-----') || /^(?!\/)[A-Za-z0-9+/]{64}/.test(text)
 }
 
-function pairPart(part: PairPart, help = ''): Row {
+function pairPart(part: PairPart, help = ''): VariableRow {
   return pem(`${part}_path`, `${part}_text`, help)
 }
 
 /** A variable with a path, or with the content of the file. */
-export function pem(path: SettingName, content: SettingName, help = ''): Row {
-  return translated([path, content], help, (text, { isOwn }) => {
-    if (isOwn(content)) return { unused: `${content} is also set and takes precedence` }
+export function pem(path: SettingName, content: SettingName, help = ''): VariableRow {
+  return translated([path, content], help, (text, { isSetInTroop }) => {
+    if (isSetInTroop(content)) return { unused: `${content} is also set and takes precedence` }
     const [first = '', ...others] = splitList(text)
     const texts = isContent(first) ? { [content]: decoded(first) } : { [path]: first }
     const warning = 'lists several files, but Troop uses only the first'
@@ -131,7 +131,8 @@ function decoded(content: string): string {
 }
 
 /**
- * Kong's images have one of these files. Troop's image lacks them, since Node has the authorities built in.
+ * Kong's images have one of these files. Troop's image lacks them, since Node has the CA certificates built
+ * in.
  */
 const systemBundles = [
   '/etc/ssl/certs/ca-certificates.crt',
@@ -139,12 +140,16 @@ const systemBundles = [
   '/etc/pki/tls/certs/ca-bundle.crt',
 ]
 
-function authorities(text: string, { usesPostgres, role, textOf, exists }: Context): Outcome {
+function authorities(
+  text: string,
+  { usesPostgres, role, variableValue, exists }: TranslationContext,
+): VariableEffect {
   const isSystem = (item: string) => item === 'system' || (systemBundles.includes(item) && !exists(item))
-  // Kong's examples list the shared certificate here, which links know from `cluster_cert`.
-  const isShared = role !== 'traditional' && (textOf('CLUSTER_MTLS') ?? 'shared') === 'shared'
-  const isOfLinks = (item: string) => isShared && item === textOf('CLUSTER_CERT')
-  const files = splitList(text).filter((item) => !isSystem(item) && !isOfLinks(item))
+  // Kong's examples list the shared cluster certificate here. Links between control and data planes already
+  // get it from `cluster_cert`.
+  const isShared = role !== 'traditional' && (variableValue('CLUSTER_MTLS') ?? 'shared') === 'shared'
+  const isClusterCertificate = (item: string) => isShared && item === variableValue('CLUSTER_CERT')
+  const files = splitList(text).filter((item) => !isSystem(item) && !isClusterCertificate(item))
   if (files.some(isContent)) return { refusal: notAPath }
   if (files.length > 1) {
     return {
@@ -154,7 +159,7 @@ function authorities(text: string, { usesPostgres, role, textOf, exists }: Conte
       },
     }
   }
-  const verifiesPostgres = usesPostgres && isOn(textOf('PG_SSL_VERIFY'))
+  const verifiesPostgres = usesPostgres && isOn(variableValue('PG_SSL_VERIFY'))
   return {
     texts: {
       'proxy.upstream_certificate_authority': files[0],

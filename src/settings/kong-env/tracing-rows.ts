@@ -1,12 +1,19 @@
-// Kong's variables about traces. Before Kong 3.2, their names began with `OPENTELEMETRY_TRACING`.
-import { type Context, each, type Outcome, type Row, setting, translated } from './row.ts'
+// Translates Kong's tracing variables. Before Kong 3.2, their names began with `OPENTELEMETRY_TRACING`.
+import {
+  each,
+  setting,
+  type TranslationContext,
+  translated,
+  type VariableEffect,
+  type VariableRow,
+} from './row.ts'
 
 const rateNames = ['TRACING_SAMPLING_RATE', 'OPENTELEMETRY_TRACING_SAMPLING_RATE']
 
 /** Kong's default of `tracing_sampling_rate`. */
 const kongRate = '0.01'
 
-export const tracingRows: Record<string, Row> = {
+export const tracingRows: Record<string, VariableRow> = {
   ...each(
     'TRACING_INSTRUMENTATIONS OPENTELEMETRY_TRACING',
     translated(
@@ -19,7 +26,7 @@ export const tracingRows: Record<string, Row> = {
   ...each(rateNames.join(' '), setting('proxy.trace_sampling_rate')),
 }
 
-function defaultRate(text: string, { textOf }: Context): Outcome {
-  if (rateNames.some((name) => textOf(name) !== undefined)) return {}
+function defaultRate(text: string, { variableValue }: TranslationContext): VariableEffect {
+  if (rateNames.some((name) => variableValue(name) !== undefined)) return {}
   return { texts: { 'proxy.trace_sampling_rate': text === 'off' ? '0' : kongRate } }
 }

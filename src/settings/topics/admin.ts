@@ -1,4 +1,4 @@
-// The settings of the Admin APIs and the status listener.
+// Declares the settings for the Admin APIs and the status listener.
 import type { Setting } from '../setting.ts'
 
 export const adminSettings = {

@@ -1,4 +1,4 @@
-// The settings of bodies: their size, compression and buffering.
+// Declares the settings for request and response bodies: their size, compression and buffering.
 import type { Setting } from '../setting.ts'
 
 export const bodySettings = {

@@ -1,4 +1,4 @@
-// The settings of the cluster: membership, failure detection and the delivery of changes.
+// Declares the cluster settings: membership, failure detection and the delivery of changes.
 import type { Setting } from '../setting.ts'
 
 export const clusterSettings = {
@@ -139,7 +139,7 @@ export const clusterSettings = {
     unit: 'seconds',
     fractional: true,
     minimum: 60,
-    // The column is a 4-byte integer.
+    // The Postgres column that stores this value is a 4-byte integer.
     maximum: 2 ** 31 - 1,
     help:
       'How long a failed node [remains a cluster member](cluster.md#how-long-does-a-failed-node-count) ' +

@@ -1,4 +1,4 @@
-// The settings of the resolver for the names of upstreams.
+// Declares the DNS settings for resolving upstream host names.
 import type { Setting } from '../setting.ts'
 
 export const dnsSettings = {

@@ -1,4 +1,4 @@
-// The settings of the event log's retention.
+// Declares the retention settings of the configuration change log.
 import type { Setting } from '../setting.ts'
 
 export const eventLogSettings = {

@@ -1,4 +1,4 @@
-// The settings of control planes and data planes, under Kong's names.
+// Declares the hybrid mode settings for control planes and data planes, under Kong's names.
 import type { Setting } from '../setting.ts'
 
 export const hybridSettings = {

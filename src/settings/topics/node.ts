@@ -1,4 +1,4 @@
-// The settings of the node itself: its directory, applied files, workers, plugins and caches.
+// Declares the settings for the node itself: its directory, applied files, workers, plugins and caches.
 import type { Setting } from '../setting.ts'
 
 export const nodeSettings = {

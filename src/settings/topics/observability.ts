@@ -1,4 +1,4 @@
-// The settings of metrics, log output and access logs.
+// Declares the settings for metrics, log output and access logs.
 import type { Setting } from '../setting.ts'
 
 export const observabilitySettings = {

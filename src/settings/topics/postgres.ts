@@ -1,4 +1,4 @@
-// The settings of the connection to Postgres, and of the embedded server.
+// Declares the settings for the Postgres connection, the embedded Postgres server and the keyring.
 import type { Setting } from '../setting.ts'
 
 export const postgresSettings = {

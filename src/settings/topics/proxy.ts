@@ -1,4 +1,4 @@
-// The settings of the proxy's timeouts and limits, for clients and for upstreams.
+// Declares the settings for the proxy's timeouts and limits, for clients and for upstreams.
 import type { Setting } from '../setting.ts'
 
 export const proxySettings = {

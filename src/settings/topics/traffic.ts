@@ -1,4 +1,5 @@
-// The settings of the proxy's listeners, TLS, headers, error pages, and the proxies around it.
+// Declares the settings for the proxy's listeners, TLS, headers, error pages, and trusted and outgoing
+// proxies.
 import type { Setting } from '../setting.ts'
 
 export const trafficSettings = {

@@ -6,11 +6,11 @@ import {
 } from '../../../src/settings/kong-env/differences.ts'
 import { harmlessDirectives } from '../../../src/settings/kong-env/harmless-directives.ts'
 import { commonDirectives, proxyDirectives } from '../../../src/settings/kong-env/nginx-rows.ts'
-import type { Row } from '../../../src/settings/kong-env/row.ts'
+import type { VariableRow } from '../../../src/settings/kong-env/row.ts'
 import { rows } from '../../../src/settings/kong-env/table.ts'
 import { fillBlock } from './generated-block.ts'
 
-type NamedRow = readonly [name: string, row: Row]
+type NamedRow = readonly [name: string, row: VariableRow]
 
 export function kongVariablesPage(page: string): string {
   const variables = Object.entries(rows).map(([name, row]): NamedRow => [`KONG_${name}`, row])
@@ -32,7 +32,7 @@ export function kongVariablesPage(page: string): string {
   return Object.entries(blocks).reduce((filled, [name, text]) => fillBlock(filled, name, text), page)
 }
 
-function ofKind(kind: Row['kind'], named: readonly NamedRow[]): NamedRow[] {
+function ofKind(kind: VariableRow['kind'], named: readonly NamedRow[]): NamedRow[] {
   return named.filter(([, row]) => row.kind === kind)
 }
 

@@ -2,9 +2,9 @@ import { expect } from 'chai'
 import {
   allTokens,
   parseTokenFile,
+  rbacIssues,
   requiresToken,
   tokenWarnings,
-  userFaults,
 } from '../../../src/settings/admin-tokens.ts'
 import type { Values } from '../../../src/settings/settings.ts'
 
@@ -32,7 +32,7 @@ describe('the settings with admin tokens', () => {
 
   it('allow users only beside a token that can write, or a file for one', () => {
     const faultsOf = (given: object) =>
-      userFaults(valuesOf({ enforce_rbac: true, ...given })).map(({ property }) => property)
+      rbacIssues(valuesOf({ enforce_rbac: true, ...given })).map(({ property }) => property)
     for (const given of [{}, { admin_api_read_tokens: ['a'] }, { admin_api_read_tokens_file: 'a' }])
       expect(faultsOf(given)).to.deep.equal(['enforce_rbac'])
     for (const given of [

@@ -9,7 +9,7 @@ import {
   maskConfiguration,
   reloadedConfig,
 } from '../../../src/settings/config.ts'
-import { ConfigurationInvalid, describeFaults } from '../../../src/settings/errors.ts'
+import { ConfigurationInvalid, describeIssues } from '../../../src/settings/errors.ts'
 import { environmentName, settingsList } from '../../../src/settings/settings.ts'
 
 describe('a configuration', () => {
@@ -38,7 +38,7 @@ describe('a configuration', () => {
       await load(yaml, env)
     } catch (error) {
       expect(error).to.be.instanceOf(ConfigurationInvalid)
-      const reports = describeFaults((error as ConfigurationInvalid).faults)
+      const reports = describeIssues((error as ConfigurationInvalid).faults)
       return reports.map(({ cause }) => cause.replaceAll(`${dir}/`, ''))
     }
     throw new Error('expected faults')
@@ -57,7 +57,7 @@ describe('a configuration', () => {
       return {
         connectionsMax: config['proxy.connections_max'],
         shown: (maskConfiguration(config).proxy as Record<string, unknown>).connections_max,
-        warnings: describeFaults(warnings).map(({ cause, remedies }) => [cause, ...remedies].join('\n')),
+        warnings: describeIssues(warnings).map(({ cause, remedies }) => [cause, ...remedies].join('\n')),
       }
     }
     const max = (value: number) => ({ TROOP_PROXY_CONNECTIONS_MAX: String(value) })
@@ -227,7 +227,7 @@ trusted_ips: [10.0.0.0/33]
       const error = await load(
         'proxy_lisen: "0.0.0.0:80"\npostgres: {hots: a}\nadmin_token: a\nzzz: 1',
       ).catch((e) => e)
-      expect(describeFaults(error.faults).map(({ remedies }) => remedies[0])).to.deep.equal([
+      expect(describeIssues(error.faults).map(({ remedies }) => remedies[0])).to.deep.equal([
         'did you mean proxy_listen?',
         'did you mean postgres.host?',
         'did you mean admin_api_token?',
@@ -307,7 +307,7 @@ nginx: "worker_processes 1;"
 
     it('is rejected for an unknown variable, with the nearest name', async () => {
       const error = await defaults({ TROOP_PROXY_LISTN: 'x' }).catch((thrown) => thrown)
-      expect(describeFaults(error.faults)).to.deep.equal([
+      expect(describeIssues(error.faults)).to.deep.equal([
         {
           cause: 'TROOP_PROXY_LISTN: unknown setting (environment)',
           remedies: ['did you mean TROOP_PROXY_LISTEN?'],

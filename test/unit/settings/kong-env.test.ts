@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { poolLimitsOf } from '../../../src/node/host/network-options.ts'
 import { isDbless, type LoadedConfig, loadConfig, maskConfiguration } from '../../../src/settings/config.ts'
-import { ConfigurationInvalid, describeFaults } from '../../../src/settings/errors.ts'
+import { ConfigurationInvalid, describeIssues } from '../../../src/settings/errors.ts'
 import { kongVariables, translateVariables } from '../../../src/settings/kong-env/kong-env.ts'
 import { dictionaryWarnings } from '../../../src/settings/memory-plan.ts'
 import { dictionarySizes } from '../../../src/settings/shared-dicts.ts'
@@ -40,7 +40,7 @@ describe("Kong's variables", () => {
   async function faultsOf(env: Variables): Promise<string[]> {
     const error = await load(env).catch((error: unknown) => error)
     if (!(error instanceof ConfigurationInvalid)) throw new Error(`expected faults for ${Object.keys(env)}`)
-    return describeFaults(error.faults).map(({ cause, remedies }) => [cause, ...remedies].join('; '))
+    return describeIssues(error.faults).map(({ cause, remedies }) => [cause, ...remedies].join('; '))
   }
 
   it('turn gzip on, with the words of nginx', async () => {

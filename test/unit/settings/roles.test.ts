@@ -11,7 +11,7 @@ import {
   runsEmbedded,
 } from '../../../src/settings/config.ts'
 import { type ConfigIssue, ConfigurationInvalid } from '../../../src/settings/errors.ts'
-import { takesTraffic } from '../../../src/settings/roles.ts'
+import { servesTraffic } from '../../../src/settings/roles.ts'
 
 type Variables = Record<string, string>
 
@@ -59,14 +59,14 @@ describe('the role of a node', () => {
     for (const more of [{}, { TROOP_PROXY_LISTEN: 'off' }]) {
       const { config } = await load({ ...controlPlane, ...more })
       expect(config).to.deep.include({ proxy_listen: [], proxy_listen_ssl: [], workers: 1 })
-      expect(takesTraffic(config)).to.equal(false)
+      expect(servesTraffic(config)).to.equal(false)
     }
   })
 
   for (const name of ['TROOP_PROXY_LISTEN', 'TROOP_PROXY_LISTEN_SSL', 'TROOP_STREAM_LISTEN']) {
     it(`lets a control plane with ${name} take traffic, with the usual workers`, async () => {
       const { config } = await load({ ...controlPlane, [name]: '0.0.0.0:9000' })
-      expect(takesTraffic(config)).to.equal(true)
+      expect(servesTraffic(config)).to.equal(true)
       expect(config.workers).to.equal((await load({})).config.workers)
     })
   }
@@ -203,7 +203,7 @@ describe("Kong's variables for hybrid mode", () => {
 
   it('give a control plane no proxy', async () => {
     const { config, notices } = await load({ ...controlPlane, KONG_PROXY_LISTEN: '0.0.0.0:8000' })
-    expect(takesTraffic(config)).to.equal(false)
+    expect(servesTraffic(config)).to.equal(false)
     expect(notices).to.match(/^KONG_PROXY_LISTEN: a control plane only proxies traffic if/)
   })
 

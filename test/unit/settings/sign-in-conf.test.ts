@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { loadConfig, maskConfiguration, signInOf, withoutSecrets } from '../../../src/settings/config.ts'
-import { type ConfigurationInvalid, describeFaults } from '../../../src/settings/errors.ts'
+import { type ConfigurationInvalid, describeIssues } from '../../../src/settings/errors.ts'
 
 type Variables = Record<string, string>
 
@@ -36,7 +36,7 @@ describe('the settings of the sign-in to the Admin UI', () => {
     load(env, file).then(
       () => expect.fail('the settings were accepted'),
       ({ faults }: ConfigurationInvalid) =>
-        describeFaults(faults)
+        describeIssues(faults)
           .map(({ cause }) => cause)
           .join('\n'),
     )

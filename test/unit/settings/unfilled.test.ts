@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { loadConfig, rotatedConfig } from '../../../src/settings/config.ts'
-import { describeFaults } from '../../../src/settings/errors.ts'
+import { describeIssues } from '../../../src/settings/errors.ts'
 
 const token = '0123456789abcdef0123'
 const kong = { TROOP_KONG_ENV: 'true', KONG_PG_HOST: 'db' }
@@ -24,7 +24,7 @@ describe('settings that were not filled', () => {
   const refusal = (text: string, env = {}) =>
     load(text, env).then(
       () => `accepted: ${text} ${Object.keys(env)}`,
-      ({ faults, hint }) => (faults ? JSON.stringify(describeFaults(faults)) : hint),
+      ({ faults, hint }) => (faults ? JSON.stringify(describeIssues(faults)) : hint),
     )
 
   for (const text of ['${TOKEN}', '${token:-none}', '$(TOKEN)', '{{token}}', '{{ a.b }}', '<no value>'])

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import { findZones } from '../../../src/node/host/identity.ts'
-import { loadDespiteFaults } from '../../../src/settings/config.ts'
+import { loadConfigWithErrors } from '../../../src/settings/config.ts'
 
 const load = (env: Record<string, string>) =>
-  loadDespiteFaults({ path: '/dev/null', env, openFilesMax: undefined })
+  loadConfigWithErrors({ path: '/dev/null', env, openFilesMax: undefined })
 
 describe('the settings of zones', () => {
   const TROOP_ZONES = '{ams: [10.1.0.0/16], fra: [10.2.0.0/16, "fd00:2::/32"]}'
