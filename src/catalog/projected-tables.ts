@@ -1,6 +1,6 @@
 // The tables that a thread has whole. Projections such as the router follow them.
 import type { Json, Row } from '../base/json.ts'
-import { type Table, wholeFilter } from '../model/tables/define.ts'
+import { preloadFilter, type Table } from '../model/tables/define.ts'
 import { idOf } from './apply.ts'
 import { mapRow, type PackedRows, unpackRows } from './packed-rows.ts'
 import { SharedValues } from './shared-values.ts'
@@ -15,7 +15,7 @@ export interface Patch {
 
 /** Whether the threads have this row of a projected table. */
 export function isProjected(entity: Table, row: Row): boolean {
-  return Object.keys(wholeFilter(entity)).every((column) => row[column] == null)
+  return Object.keys(preloadFilter(entity)).every((column) => row[column] == null)
 }
 
 export class ProjectedTables {

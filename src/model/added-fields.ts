@@ -1,6 +1,6 @@
-// A node refuses to change a plugin whose stored `config` has a field that the node does not know, even with
-// the value null. So a field that was added to a released plugin is stored only while it differs from its
-// default.
+// Keeps stored plugins compatible with older nodes. A node rejects changes to a plugin whose stored `config`
+// has a field that its version lacks, even with the value null. So a field that was added to a released
+// plugin is stored only while it differs from its default.
 import { isObject, type Json, mapObject, type Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Fields } from './schema.ts'
@@ -11,9 +11,11 @@ export function withoutAddedDefaults(fields: Fields, row: Row): Row {
   if (defaults.size === 0 || !isObject(row.config)) return row
   const wasRequired = (name: string) => fields.config?.fields?.[name]?.wasRequired
   const { config: given } = row
-  // A node takes a `config` that both lacks one of its fields and has an unknown one for that of a custom
-  // plugin with the same name, and responds with 503 (`isForNamesake`).
-  const hasNewField = [...defaults].some(([name, usual]) => !wasRequired(name) && given[name] !== usual)
+  // If a `config` both lacks a field and has an unknown one, a node treats it as the configuration of a
+  // custom plugin with the same name, and responds with 503 (`isForNamesake`).
+  const hasNewField = [...defaults].some(
+    ([name, defaultValue]) => !wasRequired(name) && given[name] !== defaultValue,
+  )
   const config = mapObject(given, (value, name) =>
     value === defaults.get(name) && !(hasNewField && wasRequired(name)) ? undefined : value,
   )
@@ -21,7 +23,7 @@ export function withoutAddedDefaults(fields: Fields, row: Row): Row {
 }
 
 /**
- * Returns a stored row as replies show it: with each field of its schema, which tools compare with their
+ * Returns a stored row as responses show it: with each field of its schema, which tools compare with their
  * files.
  */
 export function withAddedDefaults(fields: Fields, row: Row): Row {

@@ -1,5 +1,5 @@
-// Former names of fields: accepted in place of the present ones, and shown beside them. Rows have the present
-// ones alone.
+// Deprecated names of fields. They are accepted in place of the current names, and shown next to them. Stored
+// rows have only the current names.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject, memberAt, type Row } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
@@ -7,33 +7,34 @@ import { Fault, type RecordFaults } from './fault.ts'
 import type { Field, Fields } from './schema.ts'
 
 /**
- * Moves values to the present names.
- * @param faults  told of names that are given twice with different values
+ * Moves values to the current names.
+ * @param issues  collects the names that are given twice with different values
  */
-export function replaceAliases(fields: Fields, input: JsonObject, faults: RecordFaults): JsonObject {
+export function replaceAliases(fields: Fields, input: JsonObject, issues: RecordFaults): JsonObject {
   return changeRecords(fields, input, (field, record) => {
-    let moved = replaceAliases(field.fields ?? {}, record, faults)
+    let moved = replaceAliases(field.fields ?? {}, record, issues)
     for (const [alias, path] of aliasesOf(field)) {
       if (!Object.hasOwn(moved, alias)) continue
-      const { [alias]: former = null, ...others } = moved
-      const present = memberAt(others, path)
-      // Clients send back both names of a reply, unset ones as null. Only two different values contradict
-      // each other.
-      const areBothSet = former !== null && present !== null && present !== undefined
-      if (areBothSet && !isDeepStrictEqual(former, present))
-        faults.set(alias, new Fault('alias', alias, former, path.join('.'), present))
-      moved = former === null && present !== undefined ? others : withValueAt(others, path, former)
+      const { [alias]: aliasValue = null, ...others } = moved
+      const currentValue = memberAt(others, path)
+      // Clients send back both names from a response, unset ones as null. Only two different values
+      // contradict each other.
+      const areBothSet = aliasValue !== null && currentValue !== null && currentValue !== undefined
+      if (areBothSet && !isDeepStrictEqual(aliasValue, currentValue))
+        issues.set(alias, new Fault('alias', alias, aliasValue, path.join('.'), currentValue))
+      moved =
+        aliasValue === null && currentValue !== undefined ? others : withValueAt(others, path, aliasValue)
     }
     for (const [alias, { replace }] of Object.entries(field.shorthand_fields ?? {})) {
       if (!replace || !Object.hasOwn(moved, alias)) continue
-      const { [alias]: former = null, ...others } = moved
-      moved = { ...others, ...replace(former) }
+      const { [alias]: aliasValue = null, ...others } = moved
+      moved = { ...others, ...replace(aliasValue) }
     }
     return moved
   })
 }
 
-/** Adds the former names to a row that is shown. */
+/** Adds the deprecated names to a row that is shown. */
 export function showAliases(fields: Fields, row: Row): Row {
   return changeRecords(fields, row, (field, record) => ({
     ...showAliases(field.fields ?? {}, record),

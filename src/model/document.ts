@@ -1,4 +1,5 @@
-// Schema documents, printed from the tables: clients read types and defaults in them.
+// Schema documents, as served by `/schemas`, generated from the field tables. Clients read types and defaults
+// from them.
 import type { Json, JsonObject } from '../base/json.ts'
 import { Fault } from './fault.ts'
 import { LuaPattern } from './regex/lua-pattern.ts'
@@ -14,9 +15,7 @@ function printFields(fields: Fields): Json {
     .map(([name, field]) => ({ [name]: print(withoutAuto(field)) ?? null }))
 }
 
-/**
- * @returns  undefined for what documents leave out: functions, and the faults that are told instead of others
- */
+/** @returns  undefined for values that documents omit: functions, and a field's custom validation issues */
 function print(value: unknown): Json | undefined {
   if (typeof value === 'function' || value instanceof Fault) return undefined
   if (value instanceof LuaPattern) return value.source
@@ -29,7 +28,7 @@ function print(value: unknown): Json | undefined {
   return Object.fromEntries(members)
 }
 
-/** Kong's documents have an example where a default is made for each row. */
+/** Kong's documents have an example where a default is generated for each row. */
 function withoutAuto(field: Field): Field {
   if (field.default === undefined) return field
   const { auto: _, ...others } = field

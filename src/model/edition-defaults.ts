@@ -1,13 +1,14 @@
 // Kong Enterprise and versions after 3.9 store defaults for features that Troop lacks. Users never chose
-// these values, so files and the import drop them. Any other value stays, and the checks refuse it by name.
-// Plugins that exist only in Kong Enterprise declare most such fields as aliases, for the Admin API too.
+// these values, so files and the import drop them. Any other value stays, and the checks reject it with the
+// field's name. Plugins that exist only in Kong Enterprise declare most such fields as aliases, for the Admin
+// API too.
 import { isObject, type Json, type JsonObject, mapObject } from '../base/json.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Warning } from './checks/warnings.ts'
 import type { EditionDefaults, IsHarmless } from './plugin-traits.ts'
 import type { Entity, Field, Fields, Shape } from './schema.ts'
 
-export const onlyUnset: IsHarmless = () => false
+export const harmlessOnlyIfUnset: IsHarmless = () => false
 export const anyValue: IsHarmless = () => true
 export const withoutCloud = whileMemberIs('auth_provider', null)
 
@@ -16,9 +17,13 @@ const defaultsByEntity: Readonly<Record<string, EditionDefaults>> = {
   // Other types are the logins of administrators and developers, which must not become callers.
   consumers: { harmlessValues: { type: equals(0), username_lower: anyValue } },
   consumer_group_consumers: { harmlessValues: { updated_at: anyValue } },
-  keys: { harmlessValues: { x5t: onlyUnset } },
+  keys: { harmlessValues: { x5t: harmlessOnlyIfUnset } },
   plugins: {
-    harmlessValues: { ordering: onlyUnset, partials: onlyUnset, condition: onlyUnset },
+    harmlessValues: {
+      ordering: harmlessOnlyIfUnset,
+      partials: harmlessOnlyIfUnset,
+      condition: harmlessOnlyIfUnset,
+    },
     spareElements: {
       // A WebSocket begins as a request of `http` or `https`, so the plugin still sees it.
       protocols: {
@@ -27,9 +32,11 @@ const defaultsByEntity: Readonly<Record<string, EditionDefaults>> = {
       },
     },
   },
-  services: { harmlessValues: { tls_sans: onlyUnset } },
-  // Only the algorithm `sticky-sessions` reads the path, and the checks refuse that algorithm.
-  upstreams: { harmlessValues: { sticky_sessions_cookie: onlyUnset, sticky_sessions_cookie_path: anyValue } },
+  services: { harmlessValues: { tls_sans: harmlessOnlyIfUnset } },
+  // Only the algorithm `sticky-sessions` reads the path, and the checks reject that algorithm.
+  upstreams: {
+    harmlessValues: { sticky_sessions_cookie: harmlessOnlyIfUnset, sticky_sessions_cookie_path: anyValue },
+  },
   vaults: { harmlessValues: { 'config.base64_decode': equals(false) } },
 }
 
@@ -38,7 +45,7 @@ export interface ReducedInput {
   readonly warnings: readonly Warning[]
 }
 
-/** Keeps each value that `shape` declares, since a Lua plugin can have the name of a shipped one. */
+/** Keeps each value that `shape` declares, since a Lua plugin can have the name of a built-in one. */
 export function withoutEditionDefaults(entity: Entity, shape: Shape, given: JsonObject): ReducedInput {
   const declared = [defaultsByEntity[entity.name], entity.traitsOf?.(given)]
   const rules = declared.flatMap((defaults) => (defaults ? rulesOf(defaults) : []))
@@ -53,7 +60,7 @@ export function withoutEditionDefaults(entity: Entity, shape: Shape, given: Json
   for (const { path, isSpare, effect } of rules.flatMap(({ elements }) => elements)) {
     input = changeAt(input, shape.fields, path, (list, field) => {
       if (!Array.isArray(list)) return list
-      const spare = list.map(nameOf).filter((name) => isSpare(name, list) && refusesElement(field, name))
+      const spare = list.map(nameOf).filter((name) => isSpare(name, list) && rejectsElement(field, name))
       if (effect && spare.length > 0) warnings.push({ path, message: `${effect} ${spare.join(' and ')}` })
       return list.filter((element) => !spare.includes(nameOf(element)))
     })
@@ -93,16 +100,19 @@ function nameOf(element: Json): Json {
   return isObject(element) ? (element.name ?? null) : element
 }
 
-function refusesElement(list: Field | undefined, name: Json): boolean {
+function rejectsElement(list: Field | undefined, name: Json): boolean {
   return (list?.elements?.fields?.name ?? list?.elements)?.one_of?.includes(name) === false
 }
 
-/** A file hands over the value of an alias as a text. */
-export function equals(usual: Json): IsHarmless {
-  return (value) => value === usual || value === String(usual)
+/** Also accepts the value as a string, since that is how a file passes the value of an alias. */
+export function equals(defaultValue: Json): IsHarmless {
+  return (value) => value === defaultValue || value === String(defaultValue)
 }
 
-/** The member turns the feature of a record on. YAML reads an unquoted `off` as false. */
+/**
+ * A record is harmless while `member`, which enables its feature, is `off`. YAML reads an unquoted `off` as
+ * false.
+ */
 export function whileMemberIs(member: string, off: Json): IsHarmless {
   return (value) => isObject(value) && (value[member] || off) === off
 }

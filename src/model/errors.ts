@@ -1,13 +1,13 @@
-// The texts and error bodies of Kong 3.9's Admin API (compared in admin-recordings.test.ts). Clients search
-// them for words, so they are told as Kong tells them.
+// The messages and error bodies of Kong 3.9's Admin API (compared in admin-recordings.test.ts). Clients
+// search them for certain words, so they are worded exactly as in Kong.
 
 import type { Json, JsonObject } from '../base/json.ts'
 import { Fault, type FaultRule, type Faults, type FaultValues, RecordFaults } from './fault.ts'
 import { isMalformed } from './regex/regex.ts'
-import { takesNoMask } from './tables/masks.ts'
-import { takesNoReference } from './tables/reference-text.ts'
+import { maskNotAllowedMessage } from './tables/masks.ts'
+import { referenceNotAllowedMessage } from './tables/reference-text.ts'
 
-export const insteadOfHcv = 'have Vault Agent write files for the fs vault (docs/guides/vault.md)'
+export const hcvAlternativeHint = 'have Vault Agent write files for the fs vault (docs/guides/vault.md)'
 
 export interface ErrorResponse {
   readonly status: number
@@ -16,7 +16,7 @@ export interface ErrorResponse {
 
 const wordCharacters = "allowed characters are A-Z, a-z, 0-9, '_', and '-'"
 
-const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => string } = {
+const messages: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => string } = {
   required: () => 'required field missing',
   'unknown-field': () => 'unknown field',
   type: (expected) => `expected ${/^[aeiou]/.test(expected) ? 'an' : 'a'} ${expected}`,
@@ -38,9 +38,9 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
   uuid: () => 'expected a valid UUID',
   regex: (value) => `not a valid regex: ${value}`,
   'missing-primary-key': () => 'missing primary key',
-  alias: (alias, former, field, present) =>
+  alias: (alias, deprecatedValue, field, newValue) =>
     'both deprecated and new field are used but their values mismatch: ' +
-    `${alias} = ${former} vs ${field} = ${present}`,
+    `${alias} = ${deprecatedValue} vs ${field} = ${newValue}`,
   'unresolved-reference': (entity, field, value) =>
     `the foreign key cannot be resolved with '${keyText({ [field]: value })}' for an existing '${entity}' entity`,
   plugin: (text) => text,
@@ -111,12 +111,13 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
     'certificate and alternative certificate need to have different type (e.g. RSA and ECDSA), ' +
     'the provided certificates were both of the same type',
   'plugin-name': (name) => `plugin '${name}' not enabled; add it to the 'plugins' configuration property`,
-  'secret-reference': () => takesNoReference,
-  'secret-mask': () => takesNoMask,
+  'secret-reference': () => referenceNotAllowedMessage,
+  'secret-mask': () => maskNotAllowedMessage,
   'partial-reference': () => 'a vault reference must be the whole value, such as {vault://env/name}',
   'secret-placeholder': () =>
     'this placeholder was not substituted and would be used literally as the secret',
-  'vault-name': (name) => `vault '${name}' is not installed${name === 'hcv' ? `: ${insteadOfHcv}` : ''}`,
+  'vault-name': (name) =>
+    `vault '${name}' is not installed${name === 'hcv' ? `: ${hcvAlternativeHint}` : ''}`,
   'sni-repeated': (name) => `${name} is duplicated`,
   'sni-taken': (name, certificate) => `${name} already associated with existing certificate '${certificate}'`,
   'route-protocols': () => "must match the associated route's protocols",
@@ -124,26 +125,26 @@ const texts: { readonly [Rule in FaultRule]: (...values: FaultValues[Rule]) => s
     "must match the protocols of at least one route pointing to this Plugin's service",
 }
 
-export function faultText<Rule extends FaultRule>({ rule, values }: Fault<Rule>): string {
-  return texts[rule](...values)
+export function faultMessage<Rule extends FaultRule>({ rule, values }: Fault<Rule>): string {
+  return messages[rule](...values)
 }
 
-/** Code 2: the input has faults. */
-export function schemaViolation(faults: RecordFaults): ErrorResponse {
-  const parts = messageParts(faults)
+/** Code 2: the input is invalid. */
+export function schemaViolation(issues: RecordFaults): ErrorResponse {
+  const parts = messageParts(issues)
   const count = parts.length === 1 ? 'schema violation' : `${parts.length} schema violations`
-  return entityError(400, 2, 'schema violation', `${count} (${parts.join('; ')})`, toJson(faults))
+  return entityError(400, 2, 'schema violation', `${count} (${parts.join('; ')})`, toJson(issues))
 }
 
-/** Code 13: a reference by name leads nowhere. */
-export function unresolvedReference(faults: RecordFaults): ErrorResponse {
-  const message = `foreign key unresolved (${messageParts(faults).join('; ')})`
-  return entityError(400, 13, 'foreign keys unresolved', message, toJson(faults))
+/** Code 13: a reference by name matches no entity. */
+export function unresolvedReference(issues: RecordFaults): ErrorResponse {
+  const message = `foreign key unresolved (${messageParts(issues).join('; ')})`
+  return entityError(400, 13, 'foreign keys unresolved', message, toJson(issues))
 }
 
-/** Code 1: the id in an address is none. */
+/** Code 1: the id in a URL is not a UUID. */
 export function invalidPrimaryKey(): ErrorResponse {
-  const fields = { id: faultText(new Fault('uuid')) }
+  const fields = { id: faultMessage(new Fault('uuid')) }
   return entityError(400, 1, 'invalid primary key', `invalid primary key: '${keyText(fields)}'`, fields)
 }
 
@@ -160,7 +161,7 @@ export function foreignKeyViolation(field: string, reference: string, id: string
   return entityError(400, 4, 'foreign key violation', message, { [field]: { id } })
 }
 
-/** Code 4, of a row that cannot be deleted while rows of `by` refer to it. */
+/** Code 4, for a row that cannot be deleted while rows of `by` refer to it. */
 export function stillReferenced(entity: string, by: string): ErrorResponse {
   const message = `an existing '${by}' entity references this '${entity}' entity`
   return entityError(400, 4, 'foreign key violation', message, { '@referenced_by': by })
@@ -177,19 +178,19 @@ export function uniqueViolation(values: JsonObject): ErrorResponse {
 
 /**
  * Code 6.
- * @param key  the id, or the unique field that was asked for
+ * @param key  the id, or the unique field that was looked up
  */
 export function notFound(key: JsonObject): ErrorResponse {
   const by = 'id' in key ? 'primary key ' : ''
   return entityError(404, 6, 'not found', `could not find the entity with ${by}'${keyText(key)}'`, key)
 }
 
-/** Code 10: the name in an address is none that the field could have. */
-export function invalidUniqueField(field: string, fault: Fault): ErrorResponse {
-  return { status: 400, body: { code: 10, name: `invalid unique ${field}`, message: faultText(fault) } }
+/** Code 10: the name in a URL is not a valid value of the field. */
+export function invalidUniqueField(field: string, issue: Fault): ErrorResponse {
+  return { status: 400, body: { code: 10, name: `invalid unique ${field}`, message: faultMessage(issue) } }
 }
 
-/** Code 11: an option of a list or of a write. */
+/** Code 11: an invalid option of a list or write request. */
 export function invalidOption(option: string, text: string): ErrorResponse {
   const message = `invalid option (${option}: ${text})`
   return { status: 400, body: { code: 11, name: 'invalid options', message, options: { [option]: text } } }
@@ -205,51 +206,54 @@ function entityError(
   return { status, body: { code, name, message, fields } }
 }
 
-function toJson(faults: Faults | null): Json {
-  if (faults === null) return null
-  if (faults instanceof Fault) return faultText(faults)
-  if (!(faults instanceof RecordFaults)) return faults.map(toJson)
-  const { fields, whole } = faults
+function toJson(issues: Faults | null): Json {
+  if (issues === null) return null
+  if (issues instanceof Fault) return faultMessage(issues)
+  if (!(issues instanceof RecordFaults)) return issues.map(toJson)
+  const { fields, whole } = issues
   return Object.fromEntries([
-    ...(whole.length > 0 ? [['@entity', whole.map(faultText)] as const] : []),
-    ...[...fields].map(([name, fault]) => [name, toJson(fault)] as const),
+    ...(whole.length > 0 ? [['@entity', whole.map(faultMessage)] as const] : []),
+    ...[...fields].map(([name, issue]) => [name, toJson(issue)] as const),
   ])
 }
 
-/** One part per fault of the first two levels. What lies deeper is printed in lines, as a table in Lua. */
+/**
+ * Returns one part for each issue in the first two levels. Deeper issues are printed as a multi-line Lua
+ * table, as in Kong.
+ */
 export function messageParts({ fields, whole }: RecordFaults): string[] {
-  const ofFields = sorted(fields).flatMap(([name, fault]) =>
-    fault instanceof Fault
-      ? [`${name}: ${faultText(fault)}`]
-      : members(fault).map(([inner, deeper]) => {
-          const text = deeper instanceof Fault ? faultText(deeper) : printTable(deeper, '')
+  const fieldParts = sorted(fields).flatMap(([name, issue]) =>
+    issue instanceof Fault
+      ? [`${name}: ${faultMessage(issue)}`]
+      : members(issue).map(([inner, deeper]) => {
+          const text = deeper instanceof Fault ? faultMessage(deeper) : printTable(deeper, '')
           return `${name}.${inner}: ${text}`
         }),
   )
-  return [...whole.map(faultText), ...ofFields]
+  return [...whole.map(faultMessage), ...fieldParts]
 }
 
 type Member = readonly [name: string | number, fault: Faults | readonly Fault[]]
 
-/** By name, or by position from 1 without the good elements. */
-function members(faults: Exclude<Faults, Fault>): Member[] {
-  if (faults instanceof RecordFaults) {
-    const whole: Member[] = faults.whole.length > 0 ? [['@entity', faults.whole]] : []
-    return [...whole, ...sorted(faults.fields)]
+/** Returns a record's issues by field name, or a list's by 1-based index. Valid elements are omitted. */
+function members(issues: Exclude<Faults, Fault>): Member[] {
+  if (issues instanceof RecordFaults) {
+    const whole: Member[] = issues.whole.length > 0 ? [['@entity', issues.whole]] : []
+    return [...whole, ...sorted(issues.fields)]
   }
-  return faults.flatMap((fault, at) => (fault === null ? [] : [[at + 1, fault] as const]))
+  return issues.flatMap((issue, at) => (issue === null ? [] : [[at + 1, issue] as const]))
 }
 
-function printTable(faults: Exclude<Faults, Fault>, indent: string): string {
+function printTable(issues: Exclude<Faults, Fault>, indent: string): string {
   const inner = `${indent}  `
-  const lines = members(faults).map(([name, fault], at) => {
-    const value = fault instanceof Fault ? JSON.stringify(faultText(fault)) : printTable(fault, inner)
+  const lines = members(issues).map(([name, issue], at) => {
+    const value = issue instanceof Fault ? JSON.stringify(faultMessage(issue)) : printTable(issue, inner)
     return `${inner}${tableKey(name, at)}${value}`
   })
   return `{\n${lines.join(',\n')}\n${indent}}`
 }
 
-/** Elements that follow each other from 1 have no key. */
+/** As in Lua, consecutive elements from index 1 have no key. */
 function tableKey(name: string | number, at: number): string {
   if (name === at + 1) return ''
   if (typeof name === 'number') return `[${name}] = `

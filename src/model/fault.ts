@@ -1,7 +1,8 @@
-// What is wrong with a value, as data: a rule and what its text needs. errors.ts has the texts.
+// A `Fault` is a validation issue, as data: the violated rule, and the values that its message needs.
+// errors.ts has the messages.
 import type { Json } from '../base/json.ts'
 
-/** Each rule that a value can break, with the values that its text names. */
+/** Each rule that a value can violate, with the values that its message mentions. */
 export interface FaultValues {
   required: []
   'unknown-field': []
@@ -23,10 +24,10 @@ export interface FaultValues {
   uuid: []
   regex: [value: string]
   'missing-primary-key': []
-  /** A former name of a field beside the present one. */
+  /** A field's deprecated name and its current name have different values. */
   alias: [alias: string, former: Json, field: string, present: Json]
   'unresolved-reference': [entity: string, field: string, value: Json]
-  /** Of plugins, which have texts of their own. */
+  /** An issue from a plugin, which supplies its own message. */
   plugin: [text: string]
   // Rules over several fields.
   'at-least-one': [fields: readonly string[], isUpdate: boolean]
@@ -107,26 +108,26 @@ export class Fault<Rule extends FaultRule = FaultRule> {
   }
 }
 
-/** The faults of a value, in lists and records that mirror it: null stands for a good element. */
+/** The issues of a value, in lists and records that mirror its structure. Null is a valid element. */
 export type Faults = Fault | RecordFaults | readonly (Faults | null)[]
 
 export class RecordFaults {
   /** A Map, since clients choose the names of unknown fields. */
   readonly fields = new Map<string, Faults>()
-  /** Of the record as a whole. */
+  /** The issues of the record itself, as opposed to one of its fields. */
   readonly whole: Fault[] = []
 
-  static of(faults: Readonly<Record<string, Faults>>): RecordFaults {
-    const made = new RecordFaults()
-    for (const [name, fault] of Object.entries(faults)) made.fields.set(name, fault)
-    return made
+  static of(issues: Readonly<Record<string, Faults>>): RecordFaults {
+    const result = new RecordFaults()
+    for (const [name, issue] of Object.entries(issues)) result.fields.set(name, issue)
+    return result
   }
 
   get isEmpty(): boolean {
     return this.fields.size === 0 && this.whole.length === 0
   }
 
-  /** @param path  of a field, dots between records: `config.redis.host` */
+  /** @param path  field names joined by dots: `config.redis.host` */
   at(path: string): Faults | undefined {
     if (this.fields.size === 0) return undefined
     const [name, rest] = splitPath(path)
@@ -135,15 +136,15 @@ export class RecordFaults {
     return found instanceof RecordFaults ? found.at(rest) : found
   }
 
-  set(path: string, fault: Faults): void {
+  set(path: string, issue: Faults): void {
     const [name, rest] = splitPath(path)
     if (rest === undefined) {
-      this.fields.set(name, fault)
+      this.fields.set(name, issue)
       return
     }
     const found = this.fields.get(name)
     const inner = found instanceof RecordFaults ? found : new RecordFaults()
-    inner.set(rest, fault)
+    inner.set(rest, issue)
     this.fields.set(name, inner)
   }
 }

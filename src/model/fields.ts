@@ -1,31 +1,31 @@
-// The words that the entities' tables are written in.
+// The builder functions and common fields with which entities declare their field tables.
 
 import { headerName, path, serverName, tag, withoutPartialReference } from './checks/formats.ts'
 import { Fault } from './fault.ts'
 import { LuaPattern } from './regex/lua-pattern.ts'
 import type { Constraints, EntityCheck, Field, Fields, FieldType } from './schema.ts'
 
-/** Refuses the members of `Given` that `Known` lacks, which a plain `extends Known` lets pass. */
+/** Rejects the members of `Given` that `Known` lacks, which a plain `extends Known` lets pass. */
 type Only<Known, Given> = Known & { readonly [Name in Exclude<keyof Given, keyof Known>]: never }
 
 type Attributes = Omit<Field, 'type'>
 
-/** The bound of the attributes that a builder takes. */
+/** The type constraint for the attributes that a builder takes. */
 export type KnownAttributes<Given> = Only<Attributes, Given>
 
-/** The bound of the fields of a record. */
+/** The type constraint for the fields of a record. */
 export type KnownFields<Table> = Fields & { readonly [Name in keyof Table]: Only<Field, Table[Name]> }
 
-/** The default of `Given`. It types the parameters of these functions, and says nothing about the values. */
+/** The default of `Given`. It types the parameters of these functions, and does not constrain the values. */
 type Callbacks = Pick<Attributes, 'format' | 'check' | 'warn' | 'redact' | 'generate'>
 
 /** A field whose literal types stay known, for `ValuesOf`. */
-type Made<Type extends FieldType, Given> = NoInfer<{ readonly type: Type } & Given>
+type BuiltField<Type extends FieldType, Given> = NoInfer<{ readonly type: Type } & Given>
 
 export const required = { required: true } as const
 export const optional = { required: false } as const
 
-/** Gives a field its help: sentences that make sense without those of the fields beside it. */
+/** Adds a field's help text, which must make sense without that of neighboring fields. */
 export function described<const Plain extends Only<Field, Plain>>(
   field: Plain,
   description: string,
@@ -34,7 +34,7 @@ export function described<const Plain extends Only<Field, Plain>>(
 }
 
 /**
- * Marks a field that exists only so that Kong's configurations are accepted, and gives it its help.
+ * Marks a field that exists only so that Kong's configurations are accepted, and adds its help text.
  * @param reason  a clause without a full stop
  */
 export function withoutEffect<const Plain extends Only<Field, Plain>>(
@@ -44,49 +44,52 @@ export function withoutEffect<const Plain extends Only<Field, Plain>>(
   return { ...field, description: `Has no effect: ${reason}.`, isWithoutEffect: true }
 }
 
-/** Marks a field that a released version of its plugin lacks; added-fields.ts says why. */
+/** Marks a field that a released version of its plugin lacks; added-fields.ts explains why. */
 export function added<const Plain extends Only<Field, Plain>>(field: Plain): NoInfer<Plain> {
   return { ...field, isAdded: true }
 }
 
 export function text<const Given extends KnownAttributes<Given> = Callbacks>(
   attributes = {} as Given,
-): Made<'string', Given> {
+): BuiltField<'string', Given> {
   return { type: 'string', ...attributes }
 }
 
 export function integer<const Given extends KnownAttributes<Given> = Callbacks>(
-  least: number,
-  most: number,
+  min: number,
+  max: number,
   attributes = {} as Given,
-): Made<'integer', Given> {
-  return { type: 'integer', between: [least, most], ...attributes }
+): BuiltField<'integer', Given> {
+  return { type: 'integer', between: [min, max], ...attributes }
 }
 
 export function number<const Given extends KnownAttributes<Given> = Callbacks>(
-  least: number,
-  most: number,
+  min: number,
+  max: number,
   attributes = {} as Given,
-): Made<'number', Given> {
-  return { type: 'number', between: [least, most], ...attributes }
+): BuiltField<'number', Given> {
+  return { type: 'number', between: [min, max], ...attributes }
 }
 
 /** A boolean that is never null. */
-export function flag(usual: boolean) {
-  return { type: 'boolean', required: true, default: usual } as const
+export function flag(defaultValue: boolean) {
+  return { type: 'boolean', required: true, default: defaultValue } as const
 }
 
 export function list<
   const Elements extends Only<Field, Elements>,
   const Given extends KnownAttributes<Given> = Callbacks,
->(elements: Elements, attributes = {} as Given): Made<'array', Given & { readonly elements: Elements }> {
+>(
+  elements: Elements,
+  attributes = {} as Given,
+): BuiltField<'array', Given & { readonly elements: Elements }> {
   return { type: 'array', elements, ...attributes }
 }
 
 export function set<
   const Elements extends Only<Field, Elements>,
   const Given extends KnownAttributes<Given> = Callbacks,
->(elements: Elements, attributes = {} as Given): Made<'set', Given & { readonly elements: Elements }> {
+>(elements: Elements, attributes = {} as Given): BuiltField<'set', Given & { readonly elements: Elements }> {
   return { type: 'set', elements, ...attributes }
 }
 
@@ -96,7 +99,7 @@ export function record<
 >(
   fields: Inner,
   attributes = {} as Given,
-): Made<'record', Given & { readonly required: true; readonly fields: Inner }> {
+): BuiltField<'record', Given & { readonly required: true; readonly fields: Inner }> {
   return { type: 'record', required: true, fields, ...attributes }
 }
 
@@ -104,11 +107,11 @@ export function record<
 export function to<const Given extends KnownAttributes<Given> = Callbacks>(
   reference: string,
   attributes = {} as Given,
-): Made<'foreign', Given> {
+): BuiltField<'foreign', Given> {
   return { type: 'foreign', reference, ...attributes }
 }
 
-/** What all entities have. */
+/** The fields that all entities have. */
 export const identity = {
   id: described(text({ auto: true, uuid: true }), "The entity's UUID. Troop generates one if it is not set."),
   created_at: described(
@@ -127,7 +130,7 @@ export const identity = {
 
 const { updated_at: _, ...unchanging } = identity
 
-/** What all entities have that belong to a consumer. */
+/** The fields of all entities that belong to a consumer. */
 export const credential: Fields = {
   ...unchanging,
   consumer: described(
@@ -164,13 +167,13 @@ export const noEmptySegments = { pattern: new LuaPattern('//'), fault: new Fault
 /** The path of a request to an upstream. */
 export function upstreamPath<const Given extends KnownAttributes<Given> = Callbacks>(
   attributes = {} as Given,
-): Made<'string', Given> {
+): BuiltField<'string', Given> {
   return { type: 'string', starts_with: '/', match_none: [noEmptySegments], format: path, ...attributes }
 }
 
 export const header = text({ format: headerName })
 
-/** By name, each with its values. */
+/** A map from header names to lists of values. */
 export function headers(keys: Field, attributes: Omit<Attributes, 'values'> = {}) {
   return { type: 'map', keys, values: list(text()), ...attributes } as const
 }
@@ -184,5 +187,5 @@ export function when(
   return { conditional: { if_field, if_match, then_field, then_match } }
 }
 
-/** Of plugins that run before the consumer is known. */
+/** The fields for plugins that run before the consumer is known, and so cannot be scoped to one. */
 export const notForConsumers = { consumer: to('consumers', { eq: null }) }

@@ -44,7 +44,11 @@ export function describeLimit({ name, config }: Row): LimitDescription | undefin
       return { isLocal, identifiers, periods: limitedPeriods(config) }
     case 'response-ratelimiting': {
       const limits = Object.entries(isObject(config.limits) ? config.limits : {})
-      return { isLocal, identifiers, periods: limits.flatMap(([limit, own]) => limitedPeriods(own, limit)) }
+      return {
+        isLocal,
+        identifiers,
+        periods: limits.flatMap(([limit, periodLimits]) => limitedPeriods(periodLimits, limit)),
+      }
     }
     case 'rate-limiting-advanced': {
       const compound = new Set(listOf(config.compound_identifier).map(String))

@@ -1,7 +1,10 @@
-// Rows as log records show them, with the workspace that Kong's records name.
+// Rows as log records show them, with the workspace that Kong's records contain.
 import type { Json, JsonObject, Row } from '../base/json.ts'
 
-/** The only one. Its id is the same everywhere, so that records of all clusters can be searched alike. */
+/**
+ * Troop's only workspace. Its id is the same everywhere, so that records of all clusters can be searched
+ * alike.
+ */
 export const workspace = { id: 'e3dce452-5242-4dab-bb53-65d592cca0d3', name: 'default' } as const
 
 const references: ReadonlySet<string> = new Set(['service', 'client_certificate'])
@@ -14,7 +17,7 @@ export function loggedRow(row: Row): JsonObject {
   return logged
 }
 
-/** Also names the workspace, as Kong does for routes and services (kong/pdk/log.lua). */
+/** Also includes the workspace, as Kong does for routes and services (kong/pdk/log.lua). */
 export function loggedSubject(row: Row): JsonObject {
   return { ...loggedRow(row), ws_id: workspace.id }
 }

@@ -1,5 +1,6 @@
-// Kong 3's entities, and the passes that turn the input of a write into the row to store. Nothing here asks a
-// database: what only it knows, ids of names, is a `References`, and what it refuses is told by errors.ts.
+// Kong 3's entities, and the passes that turn the input of a write into the row to store. Nothing here
+// queries a database: lookups such as name to id come in through `References`, and errors.ts formats violated
+// database constraints.
 
 import type { Clock } from '../base/clock.ts'
 import type { Json, JsonObject, Row } from '../base/json.ts'
@@ -25,9 +26,11 @@ import type { StreamRole } from './stream-plugins.ts'
 
 export interface Write {
   readonly input: JsonObject
-  /** Whether the values of `input` are texts of a form, to be converted. */
+  /** Whether the values of `input` are strings from a form, which must be converted. */
   readonly isForm?: boolean
-  /** The row that PATCH changes, with all its fields. Absent for POST and PUT, which make a whole row. */
+  /**
+   * The row that PATCH changes, with all its fields. Absent for POST and PUT, which supply a complete row.
+   */
   readonly old?: Row
   /** The row that PUT replaces. */
   readonly replaced?: Row
@@ -38,7 +41,7 @@ export interface Write {
 export type Prepared =
   | { readonly kind: 'valid'; readonly row: Row; readonly warnings: readonly Warning[] }
   | { readonly kind: 'invalid'; readonly faults: RecordFaults }
-  /** References by name that lead nowhere. */
+  /** References by name that match no entity. */
   | { readonly kind: 'unresolved'; readonly faults: RecordFaults }
 
 export interface ModelOptions {
@@ -51,7 +54,7 @@ export interface ModelOptions {
 }
 
 export class GatewayModel {
-  /** By name, in the order that references need: the model's own, then those of plugins. */
+  /** By name, with referenced entities first: the core entities, then those of plugins. */
   readonly entities: ReadonlyMap<string, Entity>
   readonly secrets: SecretHasher
   readonly #options: ModelOptions
@@ -60,10 +63,10 @@ export class GatewayModel {
     this.#options = options
     this.secrets = new SecretHasher(options.random)
     const { plugins } = options
-    const own = Object.values(entitiesWith(plugins)).filter(
-      (one) => !isGroupEntity(one) || hasGroups(plugins),
+    const core = Object.values(entitiesWith(plugins)).filter(
+      (entity) => !isGroupEntity(entity) || hasGroups(plugins),
     )
-    const all = [...own, ...plugins.flatMap(({ entities = [] }) => entities)]
+    const all = [...core, ...plugins.flatMap(({ entities = [] }) => entities)]
     this.entities = new Map(all.map((entity) => [entity.name, entity]))
   }
 
@@ -113,7 +116,7 @@ export class GatewayModel {
 
   /**
    * Checks and completes a write: each pass relies on those before it.
-   * @param references  none to check the input alone, where names of other rows count as missing
+   * @param references  undefined to check the input alone; references by name then count as missing
    */
   async prepare(
     entity: Entity,
@@ -124,10 +127,10 @@ export class GatewayModel {
     const shape = chooseShape(entity, expanded, old)
     if (shape instanceof RecordFaults) return { kind: 'invalid', faults: shape }
 
-    const faults = new RecordFaults()
+    const issues = new RecordFaults()
     const converted = isForm ? convertForm(shape.fields, expanded) : expanded
-    const renamed = replaceAliases(shape.fields, converted, faults)
-    if (!faults.isEmpty) return { kind: 'invalid', faults }
+    const renamed = replaceAliases(shape.fields, converted, issues)
+    if (!issues.isEmpty) return { kind: 'invalid', faults: issues }
     const settled = entity.settle?.(renamed) ?? renamed
     const resolved = references
       ? await resolveReferences(this.entities, shape.fields, settled, references)
@@ -135,23 +138,23 @@ export class GatewayModel {
     if (resolved instanceof RecordFaults) return { kind: 'unresolved', faults: resolved }
 
     const given = old ? mergeRow(shape.fields, old, resolved) : resolved
-    const usual = replaced ? this.#keepOrGenerate(entity, replaced) : this.#generate
+    const generateDefault = replaced ? this.#keepOrGenerate(entity, replaced) : this.#generate
     const generate: Generate = (field) =>
-      field.generate ? field.generate(given, this.#options.random) : usual(field)
+      field.generate ? field.generate(given, this.#options.random) : generateDefault(field)
     const row = fillRow(shape.fields, given, generate)
     const nowMs = this.#options.clock.now()
-    const broken =
+    const violations =
       checkRecord(shape, row, { isUpdate: old !== undefined, ...(!isImported && { nowMs }) }) ??
       (await entity.checkOthers?.(given, references, old ?? replaced, row))
-    if (broken) return { kind: 'invalid', faults: broken }
+    if (violations) return { kind: 'invalid', faults: violations }
     const stored = { ...row, ...(old && { id: old.id ?? null }), ...this.#updatedAt(shape) }
-    const ofOthers = (await entity.warnOfOthers?.(row, undefined)) ?? []
-    const warnings = [...findWarnings(shape.fields, row, nowMs), ...ofOthers]
+    const crossEntityWarnings = (await entity.warnOfOthers?.(row, undefined)) ?? []
+    const warnings = [...findWarnings(shape.fields, row, nowMs), ...crossEntityWarnings]
     const normalized = entity.normalize?.(stored) ?? stored
     return { kind: 'valid', row: withoutAddedDefaults(shape.fields, normalized), warnings }
   }
 
-  /** A stored row as replies show it. */
+  /** A stored row as responses show it. */
   show(entity: Entity, row: Row): Row {
     const shape = chooseShape(entity, row, undefined)
     if (shape instanceof RecordFaults) return withoutUnset(entity.fields, row)
@@ -159,7 +162,7 @@ export class GatewayModel {
     return showAliases(fields, withoutUnset(fields, withAddedDefaults(fields, row)))
   }
 
-  /** Clients may choose when a row was made, not when it was changed. */
+  /** Clients may choose when a row was created, not when it was changed. */
   #updatedAt({ fields: { updated_at } }: Shape): JsonObject {
     return updated_at ? { updated_at: this.#generate(updated_at) } : {}
   }
@@ -180,7 +183,7 @@ export class GatewayModel {
     const { clock, random } = this.#options
     if (uuid) return random.uuid()
     if (!timestamp) return random.hex(16)
-    // Seconds since 1970, with milliseconds where the field has room for them.
+    // Seconds since 1970, with milliseconds unless the field is an integer.
     return type === 'integer' ? Math.floor(clock.now() / 1000) : clock.now() / 1000
   }
 }
@@ -191,7 +194,7 @@ function withoutUnset(fields: Fields, row: Row): Row {
   return members.every(isShown) ? row : Object.fromEntries(members.filter(isShown))
 }
 
-/** @returns  faults where the fields cannot be known: nothing else is checked then */
+/** @returns  issues if the fields cannot be determined; nothing else is checked then */
 export function chooseShape(entity: Entity, input: JsonObject, old: Row | undefined): Shape | RecordFaults {
   const { variants } = entity
   if (!variants) return entity

@@ -3,7 +3,10 @@
 import type { Json } from '../base/json.ts'
 import type { PluginRow, Unchecked } from './entity-rows.ts'
 
-/** By the callers. Each list has the ranks for: anywhere, a service, a route, and a route with a service. */
+/**
+ * The ranks by the callers that a configuration applies to. Each list has the ranks for these scopes: global,
+ * a service, a route, and a route with a service.
+ */
 const ranks = {
   all: [0, 1, 2, 5],
   group: [3, 6, 7, 10],

@@ -1,5 +1,6 @@
-// The facts that a shipped plugin declares for masks, undo, files and the import from Kong. Custom plugins
-// get the defaults, unless they replace a shipped one (node/host/plugins.ts).
+// The facts that a built-in plugin declares about itself, for secret masking, undo, configuration files and
+// the import from Kong. Custom plugins get the defaults, unless they replace a built-in one
+// (node/host/plugins.ts). A shadow run compares live requests with a planned change.
 import type { Json, JsonObject } from '../base/json.ts'
 
 export interface PluginTraits extends EditionDefaults {
@@ -11,11 +12,12 @@ export interface PluginTraits extends EditionDefaults {
    */
   readonly distinctiveFields?: readonly string[]
   /**
-   * The texts of `config` that are no secrets. All other free texts are masked, so a new field stays hidden
-   * until it is listed. Paths have dots between records, and the path of a record stands for all its fields.
+   * The string fields of `config` that are not secrets. All other free-form strings are masked, so a new
+   * field stays hidden until it is listed. Paths are field names joined by dots, and the path of a record
+   * covers all its fields.
    *
-   * A text is plain if it names something, such as a header or a host, or if the gateway sends it to clients.
-   * A text that goes only to another service can be a key for that service.
+   * A string is plain if it identifies something, such as a header or a host, or if the gateway sends it to
+   * clients. A string that goes only to another service can be a key for that service.
    */
   readonly plainFields?: readonly string[]
   /** True if the secrets of `config` let callers in. Default: they are for servers that Troop calls. */
@@ -27,13 +29,13 @@ export interface PluginTraits extends EditionDefaults {
   readonly credentialNames?: (config: JsonObject) => readonly string[]
   /** True if the plugin runs code that the operator has written. */
   readonly isCustomCode?: boolean
-  /** True if earlier requests decide its answer, as with a limit or a cache. A shadow run skips it. */
+  /** True if earlier requests determine its result, as with a limit or a cache. A shadow run skips it. */
   readonly dependsOnTraffic?: boolean
   /** Returns the number of requests that a limit lets one caller make within `seconds`. */
   readonly allowance?: (config: JsonObject, seconds: number) => number
-  /** The kind of stand-in that its `access` sets (plugins/api/stand-in.ts). Forecasts skip that phase. */
+  /** The kind of substitute for the upstream that its `access` phase sets. Dry runs skip that phase. */
   readonly standIn?: 'function' | 'providers'
-  /** True if its edits of a request depend on chance. A shadow run compares its settings instead. */
+  /** True if its edits of a request are random. A shadow run compares its settings instead. */
   readonly usesChance?: boolean
   /**
    * Returns the headers of a service's response that `headers` removes or replaces. With this member, that
@@ -42,23 +44,32 @@ export interface PluginTraits extends EditionDefaults {
   readonly editedResponseHeaders?: (config: JsonObject) => readonly string[]
   /** True if `access` sets `NotedRequest.validation`. A shadow run that changes it copies request bodies. */
   readonly validatesRequests?: boolean
-  /** Lua can log and count, so a shadow run does not judge a configuration with it. */
+  /**
+   * Lua can have side effects such as logging and counting, so a shadow run does not evaluate a configuration
+   * that runs it.
+   */
   readonly runsLua?: (config: JsonObject) => boolean
 }
 
-/** Says how a plugin bears on who is let in. */
+/**
+ * Describes how a plugin affects which requests are admitted. A security plugin is one that can reject a
+ * request.
+ */
 export type PluginRole =
-  /** The plugin decides about no request. */
+  /** The plugin never affects whether a request is admitted. */
   | 'harmless'
-  /** The plugin refuses nothing, but edits or answers a request before guards of a lower priority see it. */
+  /**
+   * The plugin rejects nothing, but edits or responds to a request before security plugins of a lower
+   * priority see it.
+   */
   | 'intercepts'
-  /** The guard can only refuse, so adding it admits no further request. */
+  /** The plugin can only reject, so adding it admits no further request. */
   | 'refuses'
-  /** The guard identifies the caller. It reads only credentials and the rows that its settings name. */
+  /** The plugin identifies the caller. It reads only credentials and the rows that its settings refer to. */
   | 'identifies'
-  /** The guard identifies the caller, and can take it for a consumer that has no credential. */
+  /** The plugin identifies the caller, and can map it to a consumer that has no credential. */
   | 'finds-consumers'
-  /** The plugin can do anything, as the code of users can. */
+  /** The plugin can do anything, like user-written code. */
   | 'unknown'
 
 export function declaredRole(traits: PluginTraits | undefined, config: JsonObject): PluginRole {
@@ -67,8 +78,8 @@ export function declaredRole(traits: PluginTraits | undefined, config: JsonObjec
   return typeof role === 'function' ? role(config) : role
 }
 
-/** A guard is a plugin that can refuse a request. */
-export function isGuardRole(role: PluginRole): boolean {
+/** Returns true for a security plugin: one that can reject a request. */
+export function isSecurityRole(role: PluginRole): boolean {
   return role !== 'harmless' && role !== 'intercepts'
 }
 
@@ -79,11 +90,11 @@ export interface EditionDefaults {
   readonly spareElements?: Readonly<Record<string, SpareElements>>
 }
 
-/** Tells whether a value that is set has no effect. `record` holds the value. */
+/** Returns true if a value that is set has no effect. `record` holds the value. */
 export type IsHarmless = (value: Json, record: JsonObject) => boolean
 
 interface SpareElements {
-  /** Tells whether a list can do without one of its elements. */
+  /** Returns true if a list can do without one of its elements. */
   readonly isSpare: (name: Json, list: readonly Json[]) => boolean
   /** With an effect, the element is dropped with a warning. */
   readonly effect?: string

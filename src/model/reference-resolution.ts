@@ -1,4 +1,4 @@
-// References to other rows: clients may name a row by a unique field, rows store its id.
+// References to other rows: clients may identify a row by a unique field, rows store its id.
 import { isObject, type Json, type JsonObject } from '../base/json.ts'
 import { Fault, RecordFaults } from './fault.ts'
 import type { References } from './references.ts'
@@ -6,7 +6,7 @@ import type { Entity, Fields } from './schema.ts'
 
 /**
  * Replaces references such as `{ name: … }` by `{ id: … }`. An id that is given wins.
- * @returns  faults for names that no row has
+ * @returns  issues for names that no row has
  */
 export async function resolveReferences(
   entities: ReadonlyMap<string, Entity>,
@@ -15,7 +15,7 @@ export async function resolveReferences(
   references: References,
 ): Promise<JsonObject | RecordFaults> {
   const ids: Record<string, Json> = {}
-  const faults = new RecordFaults()
+  const issues = new RecordFaults()
   for (const [name, { reference }] of Object.entries(fields)) {
     const given = reference === undefined ? undefined : input[name]
     if (reference === undefined || !isObject(given)) continue
@@ -24,10 +24,10 @@ export async function resolveReferences(
     const value = given[key] as string
     const id = key === 'id' ? value : await references.idOf(reference, key, value)
     if (id === undefined)
-      faults.set(`${name}.${key}`, new Fault('unresolved-reference', reference, key, value))
+      issues.set(`${name}.${key}`, new Fault('unresolved-reference', reference, key, value))
     else ids[name] = { id }
   }
-  return faults.isEmpty ? { ...input, ...ids } : faults
+  return issues.isEmpty ? { ...input, ...ids } : issues
 }
 
 /** The unique field of `entity` that `given` has. */

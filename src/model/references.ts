@@ -1,4 +1,4 @@
-// What only the datastore knows.
+// The lookups of other rows that validation needs from the datastore.
 
 export interface References {
   /** The id of the row of `entity` whose unique `field` is `value`. */
@@ -8,7 +8,7 @@ export interface References {
   /** Undefined where the route does not exist. */
   protocolsOfRoute(id: string): Promise<readonly string[] | undefined>
   /**
-   * Ends a transaction by throwing, unless `prepare` has run for this key. The write is then repeated after
+   * Aborts a transaction by throwing, unless `prepare` has run for this key. The write is then retried after
    * `prepare`, which must make the slow check that follows this call quick.
    */
   readonly requirePrepared?: ((key: string, prepare: () => Promise<unknown>) => void) | undefined

@@ -1,5 +1,5 @@
-// A node can have a row and yet be unable to run it, for lack of a plugin or of a vault's value. Writes and
-// plans name such nodes.
+// What a node needs in order to run a row. A node can have a row and yet be unable to run it, because it
+// lacks a plugin or a vault's value. Writes and plans report such nodes.
 import { TroopError } from '../base/errors.ts'
 import { type Row, stringsIn } from '../base/json.ts'
 import { referencesIn } from '../base/vault-reference.ts'
@@ -15,7 +15,7 @@ interface ChangedRow {
 }
 
 export interface RowNeeds {
-  /** The table that configures `plugins`. Each model ships other plugins. */
+  /** The table that configures `plugins`. Each model (Kong 3 and Kong 0.8) has different built-in plugins. */
   readonly table: string
   readonly plugins: readonly string[]
   readonly references: readonly string[]
@@ -38,11 +38,14 @@ export interface NodeAbilities {
    * are read beforehand, since the transaction may hold the node's only connection.
    * @throws {DatastoreAway} {DatastoreError}
    */
-  guardWrite(table: Table): Promise<{ readonly beforeCommit?: (rows: readonly ChangedRow[]) => void }>
+  pluginCheckOptions(table: Table): Promise<{ readonly beforeCommit?: (rows: readonly ChangedRow[]) => void }>
 }
 
-/** For writers that have no cluster to ask. */
-export const uncheckedAbilities: NodeAbilities = { findUnmet: async () => [], guardWrite: async () => ({}) }
+/** For writers that have no cluster to query. */
+export const uncheckedAbilities: NodeAbilities = {
+  findUnmet: async () => [],
+  pluginCheckOptions: async () => ({}),
+}
 
 export class PluginUnavailable extends TroopError {
   static readonly hint =
@@ -58,11 +61,11 @@ export function needsOf(written: readonly ChangedRow[], table = gatewayTables.pl
   const active = written.filter(({ operation, row }) => operation !== 'delete' && row.enabled !== false)
   const rowsOf = (name: string) => active.filter(({ entity }) => entity === name).map(({ row }) => row)
   // Kong 0.8's model has no vaults.
-  const texts = table === gatewayTables.plugins.name ? active.flatMap(({ row }) => stringsIn(row)) : []
+  const strings = table === gatewayTables.plugins.name ? active.flatMap(({ row }) => stringsIn(row)) : []
   return {
     table,
     plugins: [...new Set(rowsOf(table).map(({ name }) => String(name)))],
-    references: [...new Set(texts.flatMap(neededReferences))],
+    references: [...new Set(strings.flatMap(neededReferences))],
     vaults: rowsOf(gatewayTables.vaults.name),
   }
 }

@@ -1,4 +1,5 @@
-// What makes a whole row of an input: form text converted, defaults filled in, or the old row changed.
+// Builds a complete row from an input: converts form strings, fills in defaults, or merges the input into the
+// old row.
 
 import {
   blankObject,
@@ -14,7 +15,10 @@ import { memoize } from '../base/memoize.ts'
 import { isSealed } from '../base/sealed-row.ts'
 import type { Field, Fields } from './schema.ts'
 
-/** Converts the texts of a form; what cannot be converted stays a text, which the checks refuse. */
+/**
+ * Converts the strings of a form. A value that cannot be converted stays a string, which validation then
+ * rejects.
+ */
 export function convertForm(fields: Fields, input: JsonObject): JsonObject {
   return mapObject(input, (value, name) => {
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined
@@ -61,30 +65,31 @@ export function mergeRow(fields: Fields, old: Row, input: JsonObject): JsonObjec
   return { ...old, ...changes }
 }
 
-/** Makes the value of an `auto` field. */
+/** Generates the value of an `auto` field. */
 export type Generate = (field: Field) => Json
 
 const blankRow = memoize((fields: Fields) => blankObject(Object.keys(fields)))
 
 /**
- * All fields, absent ones by their defaults or as null, records within records included. Unknown names stay.
+ * Returns a row with all fields, including those of nested records. Absent fields get their default, or null.
+ * Unknown members are kept.
  */
 export function fillRow(fields: Fields, input: JsonObject, generate: Generate): Row {
-  // Loops and assignments: imports make many thousand rows.
+  // Uses loops and assignments for speed, since imports build many thousands of rows.
   const row = { ...blankRow(fields) }
   for (const name in fields) {
     const field = fields[name] as Field
     const given = Object.hasOwn(input, name) ? input[name] : undefined
     const value = isPlaceholder(field, given) ? generate(field) : given
-    row[name] = fillValue(field, value ?? usualValue(field, value, generate), generate)
+    row[name] = fillValue(field, value ?? defaultValueOf(field, value, generate), generate)
   }
   for (const name in input) if (!Object.hasOwn(fields, name)) setMember(row, name, input[name] as Json)
   return row
 }
 
 /**
- * The default of a generated field only stands for its value. Tools send it back, and it must not become a
- * secret.
+ * The default of a generated field is only a placeholder for its value. Tools send it back, and it must not
+ * become a secret.
  */
 export function isPlaceholder(field: Field, given: Json | undefined): boolean {
   return field.auto === true && given !== undefined && given === field.default
@@ -106,7 +111,7 @@ export function valuesBehindPlaceholders(fields: Fields, row: Row): (readonly [F
 }
 
 /** Null is a value, which defaults leave alone. Only ids and times are never null. */
-function usualValue(field: Field, given: null | undefined, generate: Generate): Json {
+function defaultValueOf(field: Field, given: null | undefined, generate: Generate): Json {
   if (field.auto && (given === undefined || field.uuid || field.timestamp)) return generate(field)
   if (given === null) return null
   return field.default ?? (field.type === 'record' && field.required ? {} : null)

@@ -26,7 +26,7 @@ export const tableOf = memoize((entity: Entity): Table => entity.table ?? stored
 
 const entities = entitiesWith([])
 
-/** The tables of the model's own entities by the names of these, in the order that references need. */
+/** The tables of the model's core entities by entity name, with referenced tables first. */
 export const gatewayTables = Object.fromEntries(
   Object.entries(entities).map(([name, entity]) => [name, tableOf(entity)]),
 ) as Readonly<Record<keyof typeof entities, Table>>
@@ -34,14 +34,14 @@ export const gatewayTables = Object.fromEntries(
 export const usersTable = tableOf(users)
 
 /**
- * Returns the names of the entities that are configuration, and so can stand in files, in the order that
- * references need.
+ * Returns the names of the entities that are configuration, and so can appear in files, with referenced
+ * entities first.
  */
 export const configuredKinds = memoize((all: ReadonlyMap<string, Entity>): readonly string[] =>
   [...all.values()].filter(({ isIssued }) => !isIssued).map(({ name }) => name),
 )
 
-/** True for a row that a plugin has made in a table of the configuration. */
+/** True for a row that a plugin has created in a configuration table. */
 export function isIssuedRow({ issuedTag }: Entity, { tags }: Row): boolean {
   return issuedTag !== undefined && Array.isArray(tags) && tags.includes(issuedTag)
 }
@@ -66,7 +66,7 @@ function storedEntity(entity: Entity): Table {
   }
 }
 
-/** @param nowMs  a `ttl` counts from it */
+/** @param nowMs  the time from which a `ttl` counts */
 export function toStored(entity: Entity, row: Row, nowMs: number): Row {
   const stored: Record<string, Json> = {}
   for (const [name, { type }] of columnsOf(entity)) {
@@ -77,7 +77,7 @@ export function toStored(entity: Entity, row: Row, nowMs: number): Row {
   return stored
 }
 
-/** @param nowMs  a `ttl` is what is left then */
+/** @param nowMs  the time for which the remaining `ttl` is computed */
 export function fromStored(entity: Entity, stored: Row, nowMs: number): Row {
   const row: Record<string, Json> = {}
   for (const [name, { type }] of columnsOf(entity)) {
@@ -106,7 +106,7 @@ function columnOf(entity: Entity, name: string, field: Field): TableField {
     ...(field.isShownIfSet && { mayBeAbsent: true }),
     ...(reference !== undefined && {
       references: tableNameOf(reference),
-      // Rows that cannot be without the other one go with it.
+      // Rows that cannot exist without the referenced row are deleted with it.
       restricts: !required && on_delete !== 'cascade',
     }),
     secret: Boolean(encrypted || entity.secrets?.includes(name)),

@@ -1,16 +1,17 @@
-// Decides which configurations of plugins concern the connections of stream routes, and which of them close
-// these routes. Workers, `troop status` and the checks of files all ask here.
+// Decides which plugin configurations apply to the connections of stream (TCP and TLS) routes, and which of
+// them make these routes close their connections. Workers, `troop status` and the checks of files all use
+// this module.
 import type { JsonObject } from '../base/json.ts'
 import type { PluginRow, RouteRow, Unchecked } from './entity-rows.ts'
 import { isStreamProtocol } from './fields.ts'
 
 /**
- * See `Plugin.streams`. Undefined for a plugin that says nothing about connections or is not installed: it
- * may be a guard.
+ * See `Plugin.streams`. `guards` marks a security plugin, which can reject connections. Undefined for a
+ * plugin that declares nothing about connections or is not installed: it may be a security plugin.
  */
 export type StreamRole = 'guards' | 'logs' | 'skips' | undefined
 
-export interface StreamFault {
+export interface StreamConflict {
   readonly reason: string
   readonly closes: boolean
 }
@@ -21,14 +22,14 @@ type AnyRoute = Unchecked<RouteRow>
 
 export const cannotRunOnStreams = 'the plugin cannot run on tcp and tls connections'
 
-/** True for the routes that take connections. */
+/** True for the routes that accept TCP or TLS connections. */
 export function isStreamRoute({ protocols }: AnyRoute): boolean {
   return Array.isArray(protocols) && protocols.some((one) => isStreamProtocol(one) && one !== 'udp')
 }
 
 /**
- * A guard on a route or a service concerns their connections regardless of its `protocols`, because most
- * guards can list only the protocols of HTTP. Connections have no consumer.
+ * A security plugin on a route or a service applies to their connections regardless of its `protocols`,
+ * because most security plugins can list only HTTP protocols. Connections have no consumer.
  */
 export function concernsStreams(
   { enabled, protocols, route, service, consumer, consumer_group }: AnyPlugin,
@@ -39,7 +40,10 @@ export function concernsStreams(
   return isListed || (role !== 'logs' && (route ?? service) != null)
 }
 
-/** Only a logger stays away from requests because of its `protocols`. Any other plugin may be their guard. */
+/**
+ * Only a logging plugin skips HTTP requests because of its `protocols`. Any other plugin may be what protects
+ * them.
+ */
 export function concernsRequests(row: AnyPlugin, role: StreamRole): boolean {
   return role !== 'logs' || row.route != null || !listsOnlyStreams(row)
 }
@@ -53,21 +57,21 @@ export function runsOnStreams(role: StreamRole): boolean {
 }
 
 /**
- * For a configuration that concerns connections and can't run on them. A limit with `fault_tolerant` is no
- * guard.
+ * Whether a configuration that applies to connections, but can't run on them, closes them. A limit with
+ * `fault_tolerant` does not count as a security plugin.
  */
 export function closesStreams({ config }: AnyPlugin): boolean {
   return (config as JsonObject | null)?.fault_tolerant !== true
 }
 
-/** Names the first of the routes on which a configuration should run, and can't. */
-export function findStreamFault(
+/** Reports the first of the routes on which a configuration should run, and can't. */
+export function findStreamConflict(
   row: AnyPlugin,
   role: StreamRole,
   streamRoutes: readonly AnyRoute[],
-): StreamFault | undefined {
+): StreamConflict | undefined {
   const route = failsOnStreams(row, role) && streamRoutes.find((route) => isOnRoute(row, route))
-  return route ? streamFault(row, `route ${route.name ?? route.id}`) : undefined
+  return route ? streamConflict(row, `route ${route.name ?? route.id}`) : undefined
 }
 
 /** True for a configuration that concerns connections and can't run on them. */
@@ -75,13 +79,13 @@ export function failsOnStreams(row: AnyPlugin, role: StreamRole): boolean {
   return !runsOnStreams(role) && concernsStreams(row, role)
 }
 
-/** @param route  names the route on which the configuration fails */
-export function streamFault(row: AnyPlugin, route: string): StreamFault {
+/** @param route  describes the route on which the configuration fails */
+export function streamConflict(row: AnyPlugin, route: string): StreamConflict {
   const closes = closesStreams(row)
   const effect = closes ? 'closes them' : 'runs without it'
   return { reason: `${cannotRunOnStreams}, so ${route} ${effect}`, closes }
 }
 
-function isOnRoute({ route, service }: AnyPlugin, { id, service: ofRoute }: AnyRoute): boolean {
-  return (route ?? id) === id && (service ?? ofRoute) === ofRoute
+function isOnRoute({ route, service }: AnyPlugin, { id, service: routeService }: AnyRoute): boolean {
+  return (route ?? id) === id && (service ?? routeService) === routeService
 }

@@ -21,7 +21,7 @@ export type RowOf<Table extends Fields> = Merged<
 
 type AlwaysSet = { readonly required: true } | { readonly auto: true } | { readonly abstract: true }
 
-/** Makes one object type of an intersection, so that editors and errors show its fields. */
+/** Flattens an intersection into one object type, so that editors and errors show its fields. */
 type Merged<Parts> = { [Name in keyof Parts]: Parts[Name] }
 
 /** A reference is stored as the id of the other row. */

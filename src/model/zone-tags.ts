@@ -1,4 +1,5 @@
-// The tags that concern zones. They are no fields, since decK and Kong's other clients drop unknown fields.
+// The tags that concern zones. They are tags and not fields, since decK and Kong's other clients drop unknown
+// fields.
 
 interface Tagged {
   readonly tags?: readonly string[] | null

@@ -21,7 +21,7 @@ import type {
   WriteResult,
   WrittenRow,
 } from '../datastore/rows/store.ts'
-import { type Lookup, type Table, wholeFilter } from '../model/tables/define.ts'
+import { type Lookup, preloadFilter, type Table } from '../model/tables/define.ts'
 
 export interface MemoryStoreOptions {
   /** All entities, for cascading deletes. Default: none. */
@@ -113,7 +113,7 @@ export class MemoryStore extends MemoryReader implements Store {
   }
 
   async scan(entities: readonly Table[], take: TakeRows): Promise<Stamped<number>> {
-    const tables = entities.map((entity) => [entity, this.matching(entity, wholeFilter(entity))] as const)
+    const tables = entities.map((entity) => [entity, this.matching(entity, preloadFilter(entity))] as const)
     const stamp = this.#stamp()
     for (const [entity, rows] of tables) await take(entity, rows)
     return { value: tables.reduce((sum, [, rows]) => sum + rows.length, 0), stamp }

@@ -36,7 +36,7 @@ import type {
   WrittenRow,
 } from '../../src/datastore/rows/store.ts'
 import { type LogPage, type LogRequest, toLoggedChange } from '../../src/event-log/event-pages.ts'
-import { type Lookup, type Table, wholeFilter } from '../../src/model/tables/define.ts'
+import { type Lookup, preloadFilter, type Table } from '../../src/model/tables/define.ts'
 import type { MeshDatastore } from '../../src/node/agent/agent-datastore.ts'
 import type { Committed, Datastore, NodeRow, State } from './datastore.ts'
 import type { Session, SessionWatcher, Statement } from './session.ts'
@@ -185,7 +185,7 @@ export class SimulatedStore extends SimulatedReader implements Store {
     })
     let count = 0
     for (const entity of entities) {
-      const rows = rowsOf(state.tables, entity.name, wholeFilter(entity))
+      const rows = rowsOf(state.tables, entity.name, preloadFilter(entity))
       const half = Math.ceil(rows.length / 2)
       take(entity, rows.slice(0, half))
       take(entity, await this.#session.ask(() => rows.slice(half)))

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { LoggedChange } from '../../event-log/event-pages.ts'
-import { readersColumns } from '../../model/secrets/masked-table.ts'
+import { columnsForReaders } from '../../model/secrets/masked-table.ts'
 import { usersTable } from '../../model/stored.ts'
 import { commonFields, type Table, type TableFields } from '../../model/tables/define.ts'
 import { holdsSecret, maskTable } from '../../model/tables/masks.ts'
@@ -76,7 +76,7 @@ export class Redaction {
 
   /** Returns one of `columns` that some table hides from a token that can only read. */
   findSecret(columns: readonly string[]): string | undefined {
-    const tables = this.entities.map(readersColumns)
+    const tables = this.entities.map(columnsForReaders)
     return columns.find((column) => tables.some((fields) => holdsSecret(fields[column])))
   }
 
@@ -99,7 +99,7 @@ export class Redaction {
     if (!entity || schema > (entity.version ?? 1)) return undefined
     const fields =
       this.#configurations.find(({ table }) => table === name)?.fieldsOf(row, isReader) ?? entity.fields
-    return isReader ? readersColumns({ name, fields }) : fields
+    return isReader ? columnsForReaders({ name, fields }) : fields
   }
 }
 

@@ -3,7 +3,7 @@
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import { decryptLiveRow, decryptRow } from '../../base/sealed-row.ts'
-import { type Table, wholeFilter } from '../../model/tables/define.ts'
+import { preloadFilter, type Table } from '../../model/tables/define.ts'
 import type { Database } from '../postgres/database.ts'
 import { hasValues } from './postgres-reader.ts'
 
@@ -48,7 +48,7 @@ export async function readSuspects(
   tables: readonly SuspectTable[],
 ): Promise<ReadonlyMap<string, readonly Row[]>> {
   const parts = tables.map(({ table, suspects }) => {
-    const isInMemory = table.whole ? hasValues(wholeFilter(table)) : sql`false`
+    const isInMemory = table.whole ? hasValues(preloadFilter(table)) : sql`false`
     return sql`(select ${table.name}::text as name, to_jsonb(entity) as image from ${sql.table(table.name)} entity
       where (${conditionOf(suspects)}) and not (${isInMemory}) limit ${rowsMax})`
   })

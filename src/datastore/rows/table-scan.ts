@@ -7,7 +7,7 @@ import type { Json } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import { decryptValue, recordIfSealed } from '../../base/sealed-row.ts'
 import type { Stamped } from '../../base/stamp.ts'
-import { type Table, wholeFilter } from '../../model/tables/define.ts'
+import { preloadFilter, type Table } from '../../model/tables/define.ts'
 import type { ReadBatch } from '../postgres/database.ts'
 import { type Activation, newestActivation, noActivation, Sealing } from '../postgres/sealing.ts'
 import { selectedOwners, selectOwners } from './owner-selection.ts'
@@ -96,7 +96,7 @@ class Cursor {
     // Selected rows keep the order of a whole scan, in which plans list their deletions and warnings.
     this.#condition = owner
       ? sql`${sql.ref(`entity.${owner}`)} in ${selectedOwners} order by entity.ctid`
-      : hasValues(wholeFilter(entity))
+      : hasValues(preloadFilter(entity))
     this.entity = entity
     this.#name = sql.id(name)
     this.#columns = columns

@@ -68,7 +68,7 @@ export class ClusterAbilities implements NodeAbilities {
     return [...findLacking(needs, nodes, own), ...unresolved, ...down]
   }
 
-  async guardWrite({ name: table }: Table) {
+  async pluginCheckOptions({ name: table }: Table) {
     const hasPlugins = table === gatewayTables.plugins.name || table === apiPlugin.name
     // A node writes only plugins that it has itself.
     const own = hasPlugins ? customNames(this.#deps.plugins()) : []

@@ -7,7 +7,7 @@ import { Fault, RecordFaults } from '../../model/fault.ts'
 import { chooseShape, type GatewayModel } from '../../model/model.ts'
 import type { References } from '../../model/references.ts'
 import type { Entity, Field, Shape } from '../../model/schema.ts'
-import { admits } from '../../model/secrets/placeholder-secrets.ts'
+import { secretsGrantAccess } from '../../model/secrets/placeholder-secrets.ts'
 import { toStored } from '../../model/stored.ts'
 import { withoutFormerFields } from './former-fields.ts'
 
@@ -25,7 +25,7 @@ export async function convertRow(
   const fields = withoutUnset(entity, fieldsOf(entity, kongRow))
   const encrypted = findEncrypted(fields, [])
   // The encrypted text, which each backup of Kong has, would itself become the secret.
-  if (encrypted.length > 0 && admits(entity, fields))
+  if (encrypted.length > 0 && secretsGrantAccess(entity, fields))
     return { fault: encrypted.map(describeWarning).join('; ') }
   const shape = chooseShape(entity, fields, undefined)
   if (shape instanceof RecordFaults) return { fault: describeFaults(shape) }

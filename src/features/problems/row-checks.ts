@@ -8,11 +8,11 @@ import { pairKey, pathInVault } from '../../base/vault-files.ts'
 import type { Suspects } from '../../datastore/rows/suspect-rows.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import { isKeyPair, pairFields } from '../../model/entities/certificates.ts'
-import { declaredRole, isGuardRole } from '../../model/plugin-traits.ts'
-import { findPatternFault } from '../../model/regex/route-patterns.ts'
+import { declaredRole, isSecurityRole } from '../../model/plugin-traits.ts'
+import { findPatternError } from '../../model/regex/route-patterns.ts'
 import { findUnusableCredential, needsSecret, secretColumns } from '../../model/secrets/unusable-secrets.ts'
 import { gatewayTables } from '../../model/stored.ts'
-import { findStreamFault } from '../../model/stream-plugins.ts'
+import { findStreamConflict } from '../../model/stream-plugins.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { referenceStart } from '../../model/tables/reference-text.ts'
 import { entitiesOf, isForNamesake, routePlugins } from '../../node/host/plugins.ts'
@@ -79,7 +79,7 @@ export function withoutVaults(checks: readonly RowCheck[]): RowCheck[] {
 }
 
 function checkRoute(route: Row): Finding[] {
-  const fault = findPatternFault(route) ?? findAddressFault(route as Route)
+  const fault = findPatternError(route) ?? findAddressFault(route as Route)
   return fault ? [{ field: fault.field, closes: true, reason: fault.reason }] : []
 }
 
@@ -112,7 +112,7 @@ function pluginCheck(
       if (withCertificates.includes(plugin.name)) return endOf('config.cert', (row.config as Row).cert)
       if (table === apiPlugin) return checkConfig(plugin, row, undefined)
       const reason = onLateFinding && compileErrors.find(plugin, row.config as Row, onLateFinding)
-      const closes = () => isGuardRole(declaredRole(plugin[traitsKey], row.config as Row))
+      const closes = () => isSecurityRole(declaredRole(plugin[traitsKey], row.config as Row))
       if (reason) return [{ field: 'config', closes: closes(), reason }]
       return [...checkConfig(plugin, row, vaults), ...checkStreams(plugin, row, streamRoutes)]
     },
@@ -120,7 +120,7 @@ function pluginCheck(
 }
 
 function checkStreams({ streams }: Plugin, row: Row, streamRoutes: readonly Row[]): Finding[] {
-  const fault = findStreamFault(row, streams, streamRoutes)
+  const fault = findStreamConflict(row, streams, streamRoutes)
   return fault ? [{ field: 'protocols', ...fault }] : []
 }
 

@@ -3,8 +3,8 @@
 import type { ClusterZones } from '../../base/net/zones.ts'
 import {
   findMisspeltTags,
+  findUndersizedZone,
   findUnknownZones,
-  findWeakSide,
   type Mistake,
 } from '../../model/warnings/zone-preference.ts'
 import { defineFeature, type FeatureNode } from '../../node/steps/feature.ts'
@@ -63,7 +63,7 @@ export function zoneProblems(upstream: UpstreamState, known: ClusterZones): RowP
   const primaries = addresses.filter(({ tier }) => !tier)
   return problemsOf(upstream, [
     ...findUnknownZones(addresses, known),
-    ...findWeakSide(primaries, preference.zone),
+    ...findUndersizedZone(primaries, preference.zone),
   ])
 }
 

@@ -28,7 +28,7 @@ import type {
   WriteResult,
 } from '../../datastore/rows/store.ts'
 import { describeUnmet, type NodeAbilities, needsOf } from '../../model/row-needs.ts'
-import { readersColumns } from '../../model/secrets/masked-table.ts'
+import { columnsForReaders } from '../../model/secrets/masked-table.ts'
 import { SecretHasher } from '../../model/secrets/secret-hasher.ts'
 import type { Table, TableField, TableFields } from '../../model/tables/define.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
@@ -110,7 +110,10 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
     keys: Row,
     work: (rows: StoreTransaction) => Promise<unknown>,
   ) =>
-    store.write(actorOf(ctx), work, { ...oneRow(ctx, entity, keys), ...(await abilities.guardWrite(entity)) })
+    store.write(actorOf(ctx), work, {
+      ...oneRow(ctx, entity, keys),
+      ...(await abilities.pluginCheckOptions(entity)),
+    })
 
   const insert = (ctx: RouterContext, { entity }: Collection, row: Row) =>
     write(ctx, entity, row, (rows) => rows.insert(entity, row))
@@ -163,7 +166,7 @@ export function createCrud(options: CrudOptions, redaction: Redaction): Crud {
       const request = parseListing(entity, await parametersOf(ctx))
       const { size, page, filter } = request
       const secret =
-        isReader(ctx) && Object.keys(filter).find((name) => holdsSecret(readersColumns(entity)[name]))
+        isReader(ctx) && Object.keys(filter).find((name) => holdsSecret(columnsForReaders(entity)[name]))
       if (secret) throw notBySecret(secret)
       const { rows, total } = await store.list(entity, { ...filter, ...scope }, { size, page })
       const next = nextUrl(addressOf(ctx), request, total)

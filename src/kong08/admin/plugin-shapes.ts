@@ -1,6 +1,6 @@
 // Shapes of plugin configurations: the entity `plugins` with the fields of the named plugin in `config`.
 import type { JsonObject, Row } from '../../base/json.ts'
-import { readersConfig } from '../../model/secrets/masked-table.ts'
+import { configForReaders } from '../../model/secrets/masked-table.ts'
 import { isForRoutes, refersToApis, type TableFields } from '../../model/tables/define.ts'
 import type { Shape } from '../../model/tables/validate.ts'
 import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
@@ -32,7 +32,7 @@ export class PluginShapes {
     const fields = this.#shapes.get(String(name))?.fields ?? unknownPluginFields
     if (!isReader) return fields
     const traits = this.#plugins.find((loaded) => loaded.name === name)?.[traitsKey]
-    const shown = readersConfig(traits, fields.config?.fields ?? {})
+    const shown = configForReaders(traits, fields.config?.fields ?? {})
     return { ...fields, config: { type: 'table', secret: false, fields: shown } }
   }
 }

@@ -1,5 +1,5 @@
-// Checks a value by its field: type, inner values, then the other attributes. The first fault of a field
-// counts.
+// Validates a value against its field definition: the type, the inner values, then the other attributes. Only
+// the first error of a field is reported.
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import { Fault, type Faults, RecordFaults } from '../fault.ts'
 import type { Field, FieldType, Shape } from '../schema.ts'
@@ -8,29 +8,31 @@ import { type CheckOptions, checkEntity } from './entity-checks.ts'
 import { isVaultReference, literalSecret, unmaskedSecret } from './formats.ts'
 
 /**
- * @param row  with all fields of `shape`; what else it has is unknown
+ * @param row  with all fields of `shape`; any other member is reported as an unknown field
  * @returns    undefined for a valid row
  */
 export function checkRecord(shape: Shape, row: Row, options: CheckOptions): RecordFaults | undefined {
-  const faults = new RecordFaults()
+  const issues = new RecordFaults()
   for (const name in row) {
     // `constructor` is not a field.
     const field = Object.hasOwn(shape.fields, name) ? shape.fields[name] : undefined
-    const fault = field
+    const issue = field
       ? checkValue(field, row[name] as Json, options)
       : (shape.shorthand_fields?.[name]?.fault ?? new Fault('unknown-field'))
-    if (fault) faults.fields.set(name, fault)
+    if (issue) issues.fields.set(name, issue)
   }
-  for (const check of shape.entity_checks ?? []) checkEntity(check, row, faults, options)
-  return faults.isEmpty ? undefined : faults
+  for (const check of shape.entity_checks ?? []) checkEntity(check, row, issues, options)
+  return issues.isEmpty ? undefined : issues
 }
 
 function checkValue(field: Field, value: Json, options: CheckOptions): Faults | undefined {
   if (value === null) return field.required ? new Fault('required') : field.nullFault
   if (field.eq === null) return field.fault ?? new Fault('equal', null)
   if (field.referenceable && isVaultReference(value)) return undefined
-  const exposed = checkSecret(field, value)
-  return exposed ?? checkType(field, value, options) ?? checkConstraints(field, value) ?? field.check?.(value)
+  const secretError = checkSecret(field, value)
+  return (
+    secretError ?? checkType(field, value, options) ?? checkConstraints(field, value) ?? field.check?.(value)
+  )
 }
 
 function checkSecret({ referenceable, encrypted }: Field, value: Json): Fault | undefined {
@@ -75,23 +77,23 @@ function checkReference(value: Json): Faults | undefined {
   return RecordFaults.of({ id: new Fault(id === undefined || id === null ? 'missing-primary-key' : 'uuid') })
 }
 
-/** The fault of an entry stands for the whole map, as Kong tells it (kong/db/schema/init.lua). */
+/** An entry's error is reported for the entire map, as in Kong (kong/db/schema/init.lua). */
 function checkMap(field: Field, value: Row, options: CheckOptions): Faults | undefined {
   for (const [key, entry] of Object.entries(value)) {
-    const fault =
+    const issue =
       (field.keys && checkValue(field.keys, key, options)) ??
       (field.values && checkPresent(field.values, entry, options))
-    if (fault) return fault
+    if (issue) return issue
   }
   return undefined
 }
 
 function checkElements(field: Field, values: readonly Json[], options: CheckOptions): Faults | undefined {
-  const faults = values.map((value) => checkPresent(field, value, options) ?? null)
-  return faults.some((fault) => fault !== null) ? faults : undefined
+  const issues = values.map((value) => checkPresent(field, value, options) ?? null)
+  return issues.some((issue) => issue !== null) ? issues : undefined
 }
 
-/** Lists and maps have no nulls, whatever the field says. */
+/** Lists and maps have no nulls, even if the field is optional. */
 function checkPresent(field: Field, value: Json, options: CheckOptions): Faults | undefined {
   return value === null ? new Fault('required') : checkValue(field, value, options)
 }

@@ -1,5 +1,5 @@
-// The attributes of a field besides its type, in the order in which Kong looks at them: the first broken one
-// is told.
+// Checks the attributes of a field other than its type, in the same order as Kong. Only the first violated
+// one is reported.
 import { isObject, type Json } from '../../base/json.ts'
 import { Fault } from '../fault.ts'
 import { validateRegex } from '../regex/regex.ts'
@@ -7,13 +7,13 @@ import type { Constraints } from '../schema.ts'
 
 /** @param value  not null, and of the type that the constraints are for */
 export function checkConstraints(limits: Constraints, value: Json): Fault | undefined {
-  const fault =
+  const issue =
     checkAnyValue(limits, value) ??
     (typeof value === 'number' ? checkNumber(limits, value) : undefined) ??
-    (typeof value === 'string' ? checkText(limits, value) : undefined) ??
+    (typeof value === 'string' ? checkString(limits, value) : undefined) ??
     (Array.isArray(value) ? checkList(limits, value) : undefined) ??
     (isObject(value) ? checkLength(limits, Object.keys(value).length, 0) : undefined)
-  return fault && (limits.fault ?? fault)
+  return issue && (limits.fault ?? issue)
 }
 
 function checkAnyValue({ eq, ne, one_of, not_one_of }: Constraints, value: Json): Fault | undefined {
@@ -31,12 +31,12 @@ function checkNumber({ gt, timestamp, between }: Constraints, value: number): Fa
   return undefined
 }
 
-function checkText(limits: Constraints, value: string): Fault | undefined {
+function checkString(limits: Constraints, value: string): Fault | undefined {
   const { uuid, is_regex, starts_with, format } = limits
   if (uuid && !isUuid(value)) return new Fault('uuid')
   if (is_regex && validateRegex(value) !== undefined) return new Fault('regex', value)
-  const fault = checkLength(limits, Buffer.byteLength(value), 1)
-  if (fault) return fault
+  const issue = checkLength(limits, Buffer.byteLength(value), 1)
+  if (issue) return issue
   if (starts_with !== undefined && !value.startsWith(starts_with))
     return new Fault('starts-with', starts_with)
   return checkPatterns(limits, value) ?? format?.(value)
@@ -46,25 +46,25 @@ function checkPatterns(
   { match_none, match, match_all, match_any }: Constraints,
   value: string,
 ): Fault | undefined {
-  const broken =
+  const violated =
     match_none?.find(({ pattern }) => pattern.isIn(value)) ??
     (match && !match.isIn(value) ? { fault: undefined } : undefined) ??
     match_all?.find(({ pattern }) => !pattern.isIn(value)) ??
     (match_any?.patterns.some((pattern) => pattern.isIn(value)) ? undefined : match_any)
-  return broken && (broken.fault ?? new Fault('pattern', value))
+  return violated && (violated.fault ?? new Fault('pattern', value))
 }
 
 function checkList(limits: Constraints, values: readonly Json[]): Fault | undefined {
   const { contains, mutually_exclusive_subsets: subsets } = limits
-  const fault = checkLength(limits, values.length, 0)
-  if (fault) return fault
+  const issue = checkLength(limits, values.length, 0)
+  if (issue) return issue
   if (contains !== undefined && !values.includes(contains)) return new Fault('contains', contains)
   const sets = subsets?.filter((subset) => subset.some((member) => values.includes(member))) ?? []
   return sets.length > 1 ? new Fault('exclusive-sets', sets) : undefined
 }
 
-function checkLength(limits: Constraints, length: number, usualMin: number): Fault | undefined {
-  const { len_eq, len_min = usualMin, len_max } = limits
+function checkLength(limits: Constraints, length: number, defaultMin: number): Fault | undefined {
+  const { len_eq, len_min = defaultMin, len_max } = limits
   if (len_eq !== undefined && length !== len_eq) return new Fault('length-equal', len_eq)
   if (length < len_min) return new Fault('length-min', len_min)
   if (len_max !== undefined && length > len_max) return new Fault('length-max', len_max)

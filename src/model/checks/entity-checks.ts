@@ -1,34 +1,35 @@
-// Rules over several fields. They run after the checks of the fields, see their faults and add to them.
+// Validation rules over several fields. They run after the checks of single fields, see the issues that those
+// have found, and add to them.
 import { type Json, memberAt, type Row } from '../../base/json.ts'
 import { Fault, type RecordFaults } from '../fault.ts'
 import type { Constraints, EntityCheck } from '../schema.ts'
 import { checkConstraints } from './constraints.ts'
 
 export interface CheckOptions {
-  /** Whether the row exists already: a few texts say so. */
+  /** True if the row already exists. A few messages mention that. */
   readonly isUpdate: boolean
-  /** Without it, nothing has expired. */
+  /** The current time. If undefined, nothing counts as expired. */
   readonly nowMs?: number
 }
 
 export function checkEntity(
   check: EntityCheck,
   row: Row,
-  faults: RecordFaults,
+  issues: RecordFaults,
   { isUpdate, nowMs = 0 }: CheckOptions,
 ): void {
-  const report = (fault: Fault | undefined) => fault && faults.whole.push(fault)
+  const report = (issue: Fault | undefined) => issue && issues.whole.push(issue)
   const isSet = (path: string) => !isEmpty(valueAt(row, path))
-  const areValid = (paths: readonly string[]) => paths.every((path) => faults.at(path) === undefined)
+  const areValid = (paths: readonly string[]) => paths.every((path) => issues.at(path) === undefined)
 
-  // These two run although a field has a fault: the client hears of both.
+  // These two checks run even if a field is invalid, so that the client gets both errors.
   if ('at_least_one_of' in check) {
     const names = check.at_least_one_of
     if (!hasAny(row, names)) report(new Fault('at-least-one', names, isUpdate))
   } else if ('conditional_at_least_one_of' in check) {
-    report(checkChoice(check, row, faults))
+    report(checkConditionalAtLeastOne(check, row, issues))
   } else if ('conditional' in check) {
-    report(checkConditional(check, row, faults))
+    report(checkConditional(check, row, issues))
   } else if ('only_one_of' in check) {
     const names = check.only_one_of
     if (areValid(names) && names.filter(isSet).length !== 1) report(new Fault('exactly-one', names))
@@ -47,33 +48,36 @@ export function checkEntity(
   }
 }
 
-/** The second field has to fulfil more when the first one matches. What it breaks replaces its own fault. */
+/**
+ * If `if_field` matches, `then_field` must meet additional constraints. A violation of those replaces that
+ * field's own issue.
+ */
 function checkConditional(
-  { conditional, fault }: Extract<EntityCheck, { conditional: unknown }>,
+  { conditional, fault: issue }: Extract<EntityCheck, { conditional: unknown }>,
   row: Row,
-  faults: RecordFaults,
+  issues: RecordFaults,
 ): Fault | undefined {
   const { if_field, if_match, then_field, then_match } = conditional
-  if (faults.at(if_field) || !matches(if_match, valueAt(row, if_field))) return undefined
-  const broken = checkMore(then_match, valueAt(row, then_field)) ?? faults.at(then_field)
-  if (!broken) return undefined
-  faults.set(then_field, broken)
-  return fault ?? new Fault('condition', if_field)
+  if (issues.at(if_field) || !matches(if_match, valueAt(row, if_field))) return undefined
+  const violation = checkAdditionalConstraints(then_match, valueAt(row, then_field)) ?? issues.at(then_field)
+  if (!violation) return undefined
+  issues.set(then_field, violation)
+  return issue ?? new Fault('condition', if_field)
 }
 
-function checkMore(limits: Constraints, value: Json): Fault | undefined {
+function checkAdditionalConstraints(limits: Constraints, value: Json): Fault | undefined {
   if (value === null) return limits.required ? new Fault('required') : undefined
   return limits.eq === null ? new Fault('equal', null) : checkConstraints(limits, value)
 }
 
-function checkChoice(
+function checkConditionalAtLeastOne(
   check: Extract<EntityCheck, { conditional_at_least_one_of: unknown }>,
   row: Row,
-  faults: RecordFaults,
+  issues: RecordFaults,
 ): Fault | undefined {
   const { if_field, if_match, then_at_least_one_of, else_match, else_then_at_least_one_of } =
     check.conditional_at_least_one_of
-  if (faults.at(if_field)) return undefined
+  if (issues.at(if_field)) return undefined
   const value = valueAt(row, if_field)
   if (matches(if_match, value)) {
     if (hasAny(row, then_at_least_one_of)) return undefined
@@ -84,7 +88,7 @@ function checkChoice(
   return check.elseFault ?? new Fault('at-least-one', else_then_at_least_one_of, false)
 }
 
-/** Null fulfils no condition. */
+/** Null never matches. */
 function matches(limits: Constraints, value: Json): boolean {
   if (value === null || checkConstraints(limits, value) !== undefined) return false
   const { elements } = limits
@@ -99,7 +103,10 @@ export function isEmpty(value: Json): boolean {
   return value === null || value === '' || (typeof value === 'object' && Object.keys(value).length === 0)
 }
 
-/** @param path  dots between records; null where one of them is missing */
+/**
+ * Returns null if a record on the path is missing.
+ * @param path  field names joined by dots
+ */
 export function valueAt(row: Row, path: string): Json {
   if (!path.includes('.')) return row[path] ?? null
   return memberAt(row, path.split('.')) ?? null

@@ -1,4 +1,4 @@
-// Checks of texts that the attributes of a schema document cannot express.
+// String format checks that the attributes of a schema document cannot express.
 
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { describeError } from '../../base/errors.ts'
@@ -12,7 +12,7 @@ import { isMask } from '../tables/masks.ts'
 import { isMeantAsReference } from '../tables/reference-text.ts'
 import { type Host, parseHost } from './host.ts'
 
-/** RFC 3986, 2.3, and letters of any script: names stand in paths of the Admin API. */
+/** RFC 3986, 2.3, and letters of any script: names appear in Admin API paths. */
 export const name: Format = (value) =>
   /^[\w.~\x80-\u{10ffff}-]+$/u.test(value) ? undefined : new Fault('name', value)
 
@@ -32,7 +32,10 @@ export const hostWithOptionalPort: Format = (value) => {
   return parsed instanceof Fault ? parsed : undefined
 }
 
-/** Of a route: a wildcard stands for a whole label. Its place is checked by patterns. */
+/**
+ * A route's host, in which a wildcard replaces an entire label. The wildcard's position is checked by
+ * patterns.
+ */
 export const wildcardHost: Format = (value) =>
   hostWithOptionalPort(value.replace(/^\*\./, 'wildcard.').replace(/\.\*$/, '.wildcard'))
 
@@ -59,11 +62,11 @@ export const target: Format = (value) =>
 export const ipRange: Format = (value) =>
   validateRange(value) === undefined ? undefined : new Fault('ip-range', value)
 
-/** Of a request to an upstream, percent-encoded (RFC 3986, 3.3). */
+/** The path of a request to an upstream, percent-encoded (RFC 3986, 3.3). */
 export const path: Format = (value) => {
   if (!/^[\w.~%:@!$&'()*+,;=/-]*$/.test(value)) return new Fault('path-characters', value)
-  const broken = /%(?![0-9A-Fa-f]{2}).{0,2}/.exec(value)
-  return broken ? new Fault('url-encoding', broken[0]) : undefined
+  const badEscape = /%(?![0-9A-Fa-f]{2}).{0,2}/.exec(value)
+  return badEscape ? new Fault('url-encoding', badEscape[0]) : undefined
 }
 
 /** `/prefix` in the form in which requests are compared with it, or `~/regex`. */
@@ -85,18 +88,18 @@ export const cookieName: Format = (value) =>
   /^[\w-]+$/.test(value) ? undefined : new Fault('cookie-name', value)
 
 export const certificate: Format = (value) => {
-  const parsed = parseOr(() => new X509Certificate(value))
+  const parsed = parseOrMessage(() => new X509Certificate(value))
   return typeof parsed === 'string' ? new Fault('certificate', parsed) : undefined
 }
 
 export const privateKey: Format = (value) => {
-  const parsed = parseOr<KeyObject>(() => createPrivateKey(value))
+  const parsed = parseOrMessage<KeyObject>(() => createPrivateKey(value))
   return typeof parsed === 'string' ? new Fault('key', parsed) : undefined
 }
 
-/** Takes a private key as well, since that contains the public one. */
+/** Accepts a private key as well, since that contains the public one. */
 export const publicKey: Format = (value) =>
-  typeof parseOr<KeyObject>(() => createPublicKey(value)) === 'string'
+  typeof parseOrMessage<KeyObject>(() => createPublicKey(value)) === 'string'
     ? new Fault('plugin', 'invalid key')
     : undefined
 
@@ -125,11 +128,11 @@ export function unmaskedSecret(value: Json): Fault | undefined {
   return isMask(value) ? new Fault('secret-mask') : undefined
 }
 
-/** For a secret that takes references. Formats see only the values that are not one. */
+/** For a secret that accepts vault references. Formats only see values that are not references. */
 export const withoutPartialReference: Format = (value) =>
   isMeantAsReference(value) ? new Fault('partial-reference') : undefined
 
-function parseOr<T>(parse: () => T): T | string {
+function parseOrMessage<T>(parse: () => T): T | string {
   try {
     return parse()
   } catch (error) {
@@ -138,12 +141,12 @@ function parseOr<T>(parse: () => T): T | string {
 }
 
 /**
- * What keeps its percent-encoding, since decoded it would mean something else (RFC 3986, 2.2), and `%`
- * itself.
+ * The characters that stay percent-encoded, since decoding would change their meaning (RFC 3986, 2.2), and
+ * `%` itself.
  */
 const reserved = "!#$%&'()*+,/:;=?@[]"
 
-/** Decodes what needs no encoding and removes dot segments (RFC 3986, 6.2.2). */
+/** Decodes the characters that need no encoding and removes dot segments (RFC 3986, 6.2.2). */
 export function normalizePath(value: string): string {
   if (/^\/[\w/-]*$/.test(value)) return value
   const bytes = Buffer.from(

@@ -10,13 +10,13 @@ export interface Host {
   readonly port: number | undefined
 }
 
-/** @returns  the host, or what keeps `text` from being one */
+/** @returns  the host, or the reason why `text` is not a host */
 export function parseHost(text: string): Host | Fault {
   if (text.split(':').length > 2) return parseIPv6(text)
   const [, host = '', digits] = /^(.*?)(?::(\d*))?$/s.exec(text) ?? []
   const isAddress = /^[\d.]+$/.test(host)
-  const fault = isAddress ? validateIPv4(host) : validateName(host)
-  if (fault) return fault
+  const issue = isAddress ? validateIPv4(host) : validateName(host)
+  if (issue) return issue
   return withPort(isAddress ? 'ipv4' : 'name', host, digits)
 }
 

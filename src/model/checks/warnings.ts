@@ -1,4 +1,5 @@
-// Finds values that are valid, but will not do what their author means. A write stores them, and says so.
+// Finds values that are valid, but will not do what their author intends. A write stores them, and returns a
+// warning.
 
 import { isObject, type Json, type Row } from '../../base/json.ts'
 import type { Field, Fields } from '../schema.ts'
@@ -11,7 +12,7 @@ export interface Warning {
   readonly message: string
 }
 
-/** @param row  valid by `fields` */
+/** @param row  a row that is valid according to `fields` */
 export function findWarnings(fields: Fields, row: Row, nowMs: number): Warning[] {
   const warnings: Warning[] = []
   // Few values have a warning, so only these get a copy of the path.
@@ -21,8 +22,8 @@ export function findWarnings(fields: Fields, row: Row, nowMs: number): Warning[]
     const isReference = isVaultReference(value)
     if (isReference && field.referenceable) return
     path.push(step)
-    const own = isReference ? undefined : field.warn?.(value, nowMs)
-    const message = own ?? warnOfReference(field, value)
+    const fieldWarning = isReference ? undefined : field.warn?.(value, nowMs)
+    const message = fieldWarning ?? warnOfReference(field, value)
     if (message !== undefined) warnings.push({ path: [...path], message })
     if (Array.isArray(value)) {
       for (let index = 0; index < value.length; index++) visit(field.elements, value[index], index)

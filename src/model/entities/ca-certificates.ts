@@ -14,7 +14,7 @@ export const caCertificates: Entity = {
   fields: {
     ...identity,
     cert: described(
-      text({ ...required, format: certificate, warn: warnOfRefusal }),
+      text({ ...required, format: certificate, warn: warnIfTlsRejects }),
       'The CA certificate in PEM format. It must be a single certificate that has not expired.',
     ),
     cert_digest: described(
@@ -38,7 +38,7 @@ function validateAuthority(pem: string, nowMs: number): Fault | undefined {
   return ca ? undefined : new Fault('no-authority')
 }
 
-function warnOfRefusal(pem: string, nowMs: number): string | undefined {
+function warnIfTlsRejects(pem: string, nowMs: number): string | undefined {
   const hasExpired = new X509Certificate(pem).validToDate.getTime() < nowMs
   const reason = hasExpired ? 'it has expired' : tlsRejectionReason(pem)
   return reason && `TLS rejects this CA (${reason}), so no certificate signed by it is trusted`

@@ -7,11 +7,11 @@ import { Fault } from '../fault.ts'
 import { described, identity, list, optional, required, sni, text } from '../fields.ts'
 import type { Entity, EntityCheck } from '../schema.ts'
 
-const cert = text({ mayHoldKey: true, referenceable: true, format: certificate, warn: warnOfRefusal })
+const cert = text({ mayHoldKey: true, referenceable: true, format: certificate, warn: warnIfTlsRejects })
 const key = text({ referenceable: true, encrypted: true, format: privateKey })
 
 /**
- * Marks the certificates and server names that the plugin acme has made, as in Kong
+ * Marks the certificates and server names that the acme plugin has created, as in Kong
  * (kong/plugins/acme/client.lua).
  */
 export const acmeTag = 'managed-by-acme'
@@ -63,7 +63,7 @@ export const certificates: Entity = {
   ],
 }
 
-/** Also false if one of the texts is no PEM. */
+/** Also false if one of the strings is not PEM. */
 export function isKeyPair([cert, key]: PemPair): boolean {
   try {
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
@@ -72,7 +72,7 @@ export function isKeyPair([cert, key]: PemPair): boolean {
   }
 }
 
-function warnOfRefusal(pem: string): string | undefined {
+function warnIfTlsRejects(pem: string): string | undefined {
   const reason = tlsRejectionReason(pem)
   return reason && `TLS rejects this certificate (${reason}), so every connection that uses it fails`
 }
@@ -96,7 +96,7 @@ function keyType(cert: string): string | undefined {
   return new X509Certificate(cert).publicKey.asymmetricKeyType
 }
 
-/** What a vault holds is unknown here. */
+/** False for a vault reference, whose value is not available here. */
 function isPem(value: Json | undefined): value is string {
   return typeof value === 'string' && !isVaultReference(value)
 }

@@ -13,7 +13,7 @@ import { targets } from './targets.ts'
 import { upstreams } from './upstreams.ts'
 import { vaults } from './vaults.ts'
 
-/** The model's own entities by their names, in the order that references need. Plugins declare the others. */
+/** The model's core entities by name, with referenced entities first. Plugins declare the others. */
 export function entitiesWith(plugins: readonly PluginType[]) {
   return {
     vaults,

@@ -58,24 +58,26 @@ export const keys: Entity = {
 
 function validateJwk(text: string): Fault | undefined {
   const jwk = tryParseObject(text)
-  const key = jwk && keyOr(() => createPublicKey({ key: jwk as JsonWebKey, format: 'jwk' }))
+  const key = jwk && tryCreateKey(() => createPublicKey({ key: jwk as JsonWebKey, format: 'jwk' }))
   return key ? undefined : new Fault('jwk')
 }
 
 function validatePair({ public_key, private_key }: Row): Fault | undefined {
   if (isVaultReference(public_key ?? null) || isVaultReference(private_key ?? null)) return undefined
   const load = (pem: Json | undefined, create: (pem: string) => KeyObject) =>
-    typeof pem === 'string' ? keyOr(() => create(pem)) : null
-  // Node would take a private key or a certificate for a public key as well.
-  const shown = load(public_key, (pem) => createPublicKey(/BEGIN (?:\w+ )?PUBLIC KEY/.test(pem) ? pem : ''))
-  if (shown === undefined) return new Fault('pem', 'public')
-  const hidden = load(private_key, createPrivateKey)
-  if (hidden === undefined) return new Fault('pem', 'private')
-  if (!shown || !hidden || createPublicKey(hidden).equals(shown)) return undefined
+    typeof pem === 'string' ? tryCreateKey(() => create(pem)) : null
+  // Node would accept a private key or a certificate as a public key as well.
+  const publicKey = load(public_key, (pem) =>
+    createPublicKey(/BEGIN (?:\w+ )?PUBLIC KEY/.test(pem) ? pem : ''),
+  )
+  if (publicKey === undefined) return new Fault('pem', 'public')
+  const privateKey = load(private_key, createPrivateKey)
+  if (privateKey === undefined) return new Fault('pem', 'private')
+  if (!publicKey || !privateKey || createPublicKey(privateKey).equals(publicKey)) return undefined
   return new Fault('pem-pair')
 }
 
-function keyOr(create: () => KeyObject): KeyObject | undefined {
+function tryCreateKey(create: () => KeyObject): KeyObject | undefined {
   try {
     return create()
   } catch {

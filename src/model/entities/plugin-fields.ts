@@ -3,7 +3,7 @@ import { name } from '../checks/formats.ts'
 import { described, flag, httpProtocols, identity, protocols, required, set, text, to } from '../fields.ts'
 import type { Fields } from '../schema.ts'
 
-const subject = { default: null, on_delete: 'cascade' } as const
+const scopeReference = { default: null, on_delete: 'cascade' } as const
 
 export const pluginFields = {
   ...identity,
@@ -12,14 +12,20 @@ export const pluginFields = {
     text({ unique: true, format: name }),
     "A name that you can use instead of this configuration's id.",
   ),
-  route: described(to('routes', subject), 'Applies the configuration only to requests for this route.'),
-  service: described(to('services', subject), 'Applies the configuration only to requests for this service.'),
+  route: described(
+    to('routes', scopeReference),
+    'Applies the configuration only to requests for this route.',
+  ),
+  service: described(
+    to('services', scopeReference),
+    'Applies the configuration only to requests for this service.',
+  ),
   consumer: described(
-    to('consumers', subject),
+    to('consumers', scopeReference),
     'Applies the configuration only to requests from this consumer. If no route, service, consumer or group is set, it applies to all requests.',
   ),
   consumer_group: described(
-    to('consumer_groups', { ...subject, isShownIfSet: true }),
+    to('consumer_groups', { ...scopeReference, isShownIfSet: true }),
     'Applies the configuration only to requests from members of this group. It cannot be combined with `consumer`.',
   ),
   config: described(

@@ -9,19 +9,20 @@ import {
   isStreamRoute,
   listsOnlyStreams,
   type StreamRole,
-  streamFault,
+  streamConflict,
 } from '../stream-plugins.ts'
 import { isGroupEntity } from './consumer-groups.ts'
 import { pluginFields } from './plugin-fields.ts'
 
-/** Says how the Admin UI presents a plugin. */
+/** Describes how the Admin UI presents a plugin. */
 export interface PluginAbout {
   /** The purpose of the plugin, in one sentence. */
   readonly purpose?: string
   /** The heading under which the plugin is offered, such as `Limit`. */
   readonly group?: string
   /**
-   * The fields of `config` that a form shows at once, in this order, with dots between records. Default: all.
+   * The fields of `config` that a form shows initially, in this order, with dots between records. Default:
+   * all.
    */
   readonly usualFields?: readonly string[]
 }
@@ -36,11 +37,11 @@ export interface PluginType extends Shape {
   readonly priority?: number
   readonly streams?: StreamRole
   readonly traits?: PluginTraits | undefined
-  /** The entities that the plugin adds to the model, in the order that references need. */
+  /** The entities that the plugin adds to the model, with referenced entities first. */
   readonly entities?: readonly Entity[]
   /** Brings a valid `config` into the form that is stored. */
   readonly normalize?: (config: JsonObject) => JsonObject
-  /** Checks the files on this machine that `config` names. */
+  /** Checks the files on this machine that `config` refers to. */
   readonly checkFiles?: (config: JsonObject) => Promise<RecordFaults | undefined>
   /** Compiles a valid `config` with the code that will run it, without blocking the thread. */
   readonly compile?: (config: JsonObject) => Promise<CompileResult>
@@ -59,10 +60,10 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
   const shapes = new Map<Json, Shape>(types.map((type) => [type.name, shapeOf(type, fields)]))
   const byName = new Map<Json | undefined, PluginType>(types.map((type) => [type.name, type]))
   const checkFiles = async ({ name, enabled, config }: JsonObject) => {
-    // A plugin whose file is gone can still be switched off.
+    // A plugin whose file was deleted can still be disabled.
     if (enabled === false || !isObject(config)) return undefined
-    const faults = await byName.get(name)?.checkFiles?.(config)
-    return faults && RecordFaults.of({ config: faults })
+    const issues = await byName.get(name)?.checkFiles?.(config)
+    return issues && RecordFaults.of({ config: issues })
   }
   const compile = async ({ name, enabled, config }: Row, references?: References) => {
     const type = byName.get(name)
@@ -76,7 +77,7 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
       'A plugin configuration enables a plugin for all requests, or for a specific route, service, consumer, consumer group or combination of these.',
     plainFields: ['instance_name'],
     key: 'instance_name',
-    // The client hears of the first group that is taken.
+    // The error reports the first of these field groups whose values are already taken.
     uniqueTogether: [['name', 'route', 'service', 'consumer', 'consumer_group']],
     whole: { unset: 'consumer' },
     lookups: ['consumer'],
@@ -108,8 +109,8 @@ export function pluginsOf(types: readonly PluginType[]): Entity {
 
 function errorOf(result: CompileResult): RecordFaults | undefined {
   const error = result.find(({ isError }) => isError)
-  const faults = error && RecordFaults.of({ [error.field]: new Fault('plugin', error.message) })
-  return faults && RecordFaults.of({ config: faults })
+  const issues = error && RecordFaults.of({ [error.field]: new Fault('plugin', error.message) })
+  return issues && RecordFaults.of({ config: issues })
 }
 
 /** See `isGroupEntity`. */
@@ -120,7 +121,7 @@ export function hasGroups(types: readonly PluginType[]): boolean {
 function shapeOf(type: PluginType, common: Fields): Shape {
   const fields = { ...common }
   for (const [name, field] of Object.entries(type.fields)) fields[name] = { ...common[name], ...field }
-  // A plugin that runs before the consumer is known does not know its groups either.
+  // A plugin that runs before the consumer is known cannot depend on its groups either.
   if (fields.consumer_group && fields.consumer?.eq === null)
     fields.consumer_group = { ...fields.consumer_group, eq: null }
   const entity_checks = [
@@ -130,7 +131,10 @@ function shapeOf(type: PluginType, common: Fields): Shape {
   return { fields, entity_checks }
 }
 
-/** Protocols that are given have to be those of some request that the plugin is for. */
+/**
+ * If `protocols` is given, it must overlap with the protocols of the plugin's route, or of one of its
+ * service's routes.
+ */
 async function checkProtocols(
   { protocols, route, service }: JsonObject,
   references: References | undefined,
@@ -138,14 +142,14 @@ async function checkProtocols(
   if (!references || !Array.isArray(protocols)) return undefined
   const isShared = (others: readonly string[]) => others.some((protocol) => protocols.includes(protocol))
   if (isObject(route)) {
-    const ofRoute = await references.protocolsOfRoute(route.id as string)
-    return !ofRoute || isShared(ofRoute)
+    const routeProtocols = await references.protocolsOfRoute(route.id as string)
+    return !routeProtocols || isShared(routeProtocols)
       ? undefined
       : RecordFaults.of({ protocols: new Fault('route-protocols') })
   }
   if (!isObject(service)) return undefined
-  const ofRoutes = await references.protocolsOfService(service.id as string)
-  const isServed = ofRoutes.length === 0 || ofRoutes.some(isShared)
+  const protocolsByRoute = await references.protocolsOfService(service.id as string)
+  const isServed = protocolsByRoute.length === 0 || protocolsByRoute.some(isShared)
   return isServed ? undefined : RecordFaults.of({ protocols: new Fault('service-protocols') })
 }
 
@@ -155,7 +159,9 @@ function warnOfRequests(row: Row, role: StreamRole): string | undefined {
   return 'the plugin also runs on HTTP requests: to apply it only to connections, attach it to their routes or services'
 }
 
-/** Serves the import of Kong's tables, which sees one row at a time. Writes use warnings/stream-routes.ts. */
+/**
+ * Only for the import of Kong's tables, which sees one row at a time. Writes use warnings/stream-routes.ts.
+ */
 async function warnOfStreams(
   row: Row,
   role: StreamRole,
@@ -165,10 +171,10 @@ async function warnOfStreams(
   const { route, service } = row
   if (isObject(route)) {
     const protocols = (await references.protocolsOfRoute(route.id as string)) ?? []
-    return isStreamRoute({ protocols }) ? streamFault(row, 'its route').reason : undefined
+    return isStreamRoute({ protocols }) ? streamConflict(row, 'its route').reason : undefined
   }
-  if (!isObject(service)) return streamFault(row, 'each stream route').reason
-  const ofRoutes = await references.protocolsOfService(service.id as string)
-  const hasStreams = ofRoutes.some((protocols) => isStreamRoute({ protocols }))
-  return hasStreams ? streamFault(row, 'each stream route of its service').reason : undefined
+  if (!isObject(service)) return streamConflict(row, 'each stream route').reason
+  const protocolsByRoute = await references.protocolsOfService(service.id as string)
+  const hasStreams = protocolsByRoute.some((protocols) => isStreamRoute({ protocols }))
+  return hasStreams ? streamConflict(row, 'each stream route of its service').reason : undefined
 }

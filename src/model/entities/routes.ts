@@ -21,7 +21,7 @@ import {
 } from '../fields.ts'
 import { LuaPattern } from '../regex/lua-pattern.ts'
 import { validateLinearRegex } from '../regex/regex.ts'
-import { findPatternFault, warnOfPath } from '../regex/route-patterns.ts'
+import { findPatternError, warnOfPath } from '../regex/route-patterns.ts'
 import type { Constraints, Entity, EntityCheck, Field, Fields, Shape } from '../schema.ts'
 
 const withServerName = ['grpcs', 'https', 'tls', 'tls_passthrough']
@@ -191,7 +191,7 @@ const entityChecks: readonly EntityCheck[] = [
   },
 ]
 
-/** What a route may have depends on the group that its protocols are from. */
+/** The fields that a route may have depend on the group that its protocols belong to. */
 const groups: readonly { readonly protocols: readonly string[]; readonly shape: Shape }[] = [
   group(
     ['http', 'https'],
@@ -226,7 +226,7 @@ export const routes: Entity = {
   name: 'routes',
   description:
     'A route defines which requests are sent to a service. It requires at least one condition, such as `paths` or `hosts`, and matches requests that meet all of its conditions.',
-  // The manual says that the conditions of a route are no place for a secret. With masks there, decK would
+  // The manual says that a route's conditions must not contain secrets. If they were masked, decK would
   // find a difference in most rows.
   plainFields: ['methods', 'hosts', 'paths', 'headers', 'snis', 'sources', 'destinations', 'expression'],
   whole: true,
@@ -236,12 +236,12 @@ export const routes: Entity = {
   variants: { by: 'protocols', shapeOf },
 }
 
-/** Kong's Ingress Controller writes such routes beside others, and would stop at a refusal. */
+/** Kong's Ingress Controller writes such routes along with others, and would stop if they were rejected. */
 function warnOfUdp(protocols: readonly string[]): string | undefined {
   return protocols.includes('udp') ? 'routes for udp are stored, but not served' : undefined
 }
 
-/** By the first protocol that is known: the others are checked with the field. */
+/** Chooses the shape by the first known protocol. The other protocols are validated with the field. */
 function shapeOf(value: Json): Shape | Fault {
   const given = Array.isArray(value) ? value : [value]
   for (const protocol of given) {
@@ -253,12 +253,12 @@ function shapeOf(value: Json): Shape | Fault {
 
 function group(
   protocols: readonly string[],
-  refused: readonly (keyof typeof routeFields)[],
+  forbiddenFields: readonly (keyof typeof routeFields)[],
   ...checks: EntityCheck[]
 ) {
-  const refuse = (field: string) => new Fault('protocols-refuse', field, protocols)
-  const changed = refused.map(
-    (name) => [name, { ...routeFields[name], eq: null, fault: refuse(name) } as Field] as const,
+  const forbiddenIssue = (field: string) => new Fault('protocols-refuse', field, protocols)
+  const changed = forbiddenFields.map(
+    (name) => [name, { ...routeFields[name], eq: null, fault: forbiddenIssue(name) } as Field] as const,
   )
   const shape: Shape = {
     fields: {
@@ -266,7 +266,7 @@ function group(
       ...Object.fromEntries(changed),
       // The path of a gRPC request names its method.
       ...(protocols.includes('grpc') && {
-        strip_path: { ...flag(false), ne: true, fault: refuse('strip_path') },
+        strip_path: { ...flag(false), ne: true, fault: forbiddenIssue('strip_path') },
       }),
     },
     entity_checks: [...entityChecks, ...checks],
@@ -276,7 +276,7 @@ function group(
 
 /**
  * A route needs something to match by. The messages follow Kong's default router
- * (kong/db/schema/entities/routes_subschemas.lua), so they do not name `expression`.
+ * (kong/db/schema/entities/routes_subschemas.lua), so they do not mention `expression`.
  * @param secure  the protocol of routes that can match by server name too
  */
 function matcher(
@@ -319,6 +319,9 @@ function checkMatching(route: Row): Fault | undefined {
   if (priority) return new Fault('priority-without-expression')
   const values = isObject(headers) ? Object.values(headers).map((list) => list as readonly string[]) : []
   if (values.some((list) => list.length === 0)) return new Fault('route-expression', 'expected term')
-  const fault = findPatternFault(route)
-  return fault && new Fault('route-expression', validateLinearRegex(fault.pattern) ?? fault.reason)
+  const patternError = findPatternError(route)
+  return (
+    patternError &&
+    new Fault('route-expression', validateLinearRegex(patternError.pattern) ?? patternError.reason)
+  )
 }

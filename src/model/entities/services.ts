@@ -22,7 +22,7 @@ export const services = {
   name: 'services',
   description:
     'A service is an application that Troop forwards requests to. When you create or update one, you can use `url` as shorthand for `protocol`, `host`, `port` and `path`.',
-  // The manual says that the path of a service is no place for a secret. With masks there, decK would
+  // The manual says that a service's path must not contain secrets. If it were masked, decK would
   // find a difference in most rows.
   plainFields: ['host', 'path', 'ca_certificates'],
   whole: true,
@@ -95,18 +95,18 @@ const urlParts = new RegExp(
   'i',
 )
 
-/** `url` stands for protocol, host, port and path together, and beats them. */
+/** `url` is shorthand for protocol, host, port and path together, and overrides them. */
 function splitUrl({ url, ...input }: JsonObject): JsonObject {
   if (url === undefined || url === null) return input
   if (typeof url !== 'string') return { ...input, url }
   const { scheme, host, port, path } = urlParts.exec(url)?.groups ?? {}
   const protocol = scheme ?? (Number(port) === 443 ? 'https' : 'http')
-  const usualPort = protocol === 'https' ? 443 : 80
+  const defaultPort = protocol === 'https' ? 443 : 80
   return {
     ...input,
     protocol,
     host: host || null,
-    port: port === undefined ? usualPort : Number(port),
+    port: port === undefined ? defaultPort : Number(port),
     path: path || null,
   }
 }

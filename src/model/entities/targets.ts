@@ -6,7 +6,7 @@ import type { Entity } from '../schema.ts'
 
 const defaultPort = 8000
 
-/** With fractions: the newest of several targets is the one that counts. */
+/** Timestamps have fractional seconds, because the newest of several targets takes precedence. */
 const time = { type: 'number', auto: true, timestamp: true } as const
 
 export const targets = {
@@ -42,7 +42,10 @@ export const targets = {
   normalize: (row) => ({ ...row, target: formatTarget(row.target as string) }),
 } satisfies Entity
 
-/** Always with a port, and IPv6 addresses in full, so that equal addresses are equal texts. */
+/**
+ * Returns the canonical form: always with a port, and with IPv6 addresses in full, so that equal addresses
+ * are equal strings.
+ */
 export function formatTarget(address: string): string {
   const parsed = parseHost(address)
   if (parsed instanceof Fault) return address

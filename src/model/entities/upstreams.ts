@@ -25,15 +25,16 @@ import type { Constraints, Entity, Fields } from '../schema.ts'
 import { maskAll } from '../tables/masks.ts'
 
 const sources = ['none', 'consumer', 'ip', 'header', 'cookie', 'path', 'query_arg', 'uri_capture'] as const
-const sourceOf = text({ default: 'none', one_of: sources })
+const hashSource = text({ default: 'none', one_of: sources })
 
-/** Ways to balance that do not look at the request. */
+/** Load balancing algorithms that do not look at the request. */
 const unhashed: readonly Json[] = ['least-connections', 'latency']
 
 const checkTypes = text({ default: 'http', one_of: ['tcp', 'http', 'https', 'grpc', 'grpcs'] })
 const counter = integer(0, 255, { default: 0 })
-const seconds = (usual: number) => number(0, 65_535, { default: usual })
-const statuses = (...usual: number[]) => list({ type: 'integer', between: [100, 999] }, { default: usual })
+const seconds = (defaultValue: number) => number(0, 65_535, { default: defaultValue })
+const statuses = (...defaultValue: number[]) =>
+  list({ type: 'integer', between: [100, 999] }, { default: defaultValue })
 
 const activeChecks = withDefault({
   type: described(checkTypes, 'The protocol to use for probes.'),
@@ -149,11 +150,11 @@ export const upstreams = {
       'The load balancing algorithm that selects a target for each request.',
     ),
     hash_on: described(
-      sourceOf,
+      hashSource,
       'The part of the request to hash, so that requests with the same value go to the same target. Any value other than `none` selects `consistent-hashing`.',
     ),
     hash_fallback: described(
-      sourceOf,
+      hashSource,
       'What to hash if the request does not have the value specified by `hash_on`.',
     ),
     hash_on_header: described(header, 'The header to hash if `hash_on` is `header`.'),
@@ -218,7 +219,7 @@ export const upstreams = {
     when('hash_on', is('cookie'), 'hash_on_cookie', required),
     when('hash_fallback', is('cookie'), 'hash_on_cookie', required),
     when('hash_on', is('none'), 'hash_fallback', { one_of: ['none'] }),
-    // The cookie is set where it is missing, so a fallback would never be asked.
+    // The gateway sets the cookie if it is missing, so a fallback would never be used.
     when('hash_on', is('cookie'), 'hash_fallback', { one_of: ['none'] }),
     when('hash_on', is('consumer'), 'hash_fallback', {
       one_of: ['none', 'ip', 'header', 'cookie', 'path', 'query_arg', 'uri_capture'],
@@ -241,8 +242,8 @@ export const upstreams = {
 } satisfies Entity
 
 /**
- * Only consistent hashing looks at `hash_on`, so each of the two decides about the other. An algorithm that
- * is given beside `none` stays: what a reply shows can be sent again without a change.
+ * Only consistent hashing uses `hash_on`, so `algorithm` and `hash_on` each affect the other. An algorithm
+ * that is given together with `none` is kept, so that a response can be sent back unchanged.
  */
 function chooseAlgorithm(input: JsonObject): JsonObject {
   const { algorithm = 'round-robin', hash_on } = input
@@ -256,7 +257,7 @@ function is(source: string): Constraints {
   return { match: new LuaPattern(`^${source}$`) }
 }
 
-/** Documents repeat the defaults of a record's fields as one object. */
+/** Schema documents repeat the defaults of a record's fields as one object. */
 function withDefault<const Inner extends KnownFields<Inner>>(fields: Inner) {
   return record(fields, { default: defaultsOf(fields) })
 }

@@ -1,5 +1,5 @@
 // The administrators of a gateway. They are not among the model's entities, so files, exports and undo do not
-// know them.
+// include them.
 import { hash } from 'node:crypto'
 import type { Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
@@ -34,7 +34,7 @@ export interface UserRow extends Row {
   readonly name: string
   readonly token_hash: string
   readonly enabled: boolean
-  /** A later version may have stored roles that this one does not know. */
+  /** A later version may have stored roles that this one does not have. */
   readonly roles: readonly string[]
   readonly comment: string | null
   /** Both are null unless the user is a sign-in by OpenID Connect. */

@@ -4,14 +4,14 @@ import { validateLinearRegex } from '../regex/regex.ts'
 import { comparisonsOf, type Expression } from './expression.ts'
 import { parseExpression } from './parser.ts'
 
-/** Says why the router can't run the expression. */
+/** Returns the reason why the router can't run the expression. */
 export function validateExpression(text: string): string | undefined {
   const expression = parseExpression(text)
   if (expression instanceof SyntaxError) return expression.message
   for (const { operator, operand, source } of comparisonsOf(expression)) {
-    const fault = operator === '~' && operand.fault
-    if (fault)
-      return `the regular expression in ${source} cannot be run: ${validateLinearRegex(source) ?? fault}`
+    const regexError = operator === '~' && operand.fault
+    if (regexError)
+      return `the regular expression in ${source} cannot be run: ${validateLinearRegex(source) ?? regexError}`
   }
   return undefined
 }
@@ -19,26 +19,31 @@ export function validateExpression(text: string): string | undefined {
 export function warnOfExpression(text: string): string | undefined {
   const expression = parseExpression(text)
   if (expression instanceof SyntaxError) return undefined
-  const ofPath = comparisonsOf(expression).filter(({ subject }) => subject.name.startsWith('http.path'))
-  return warnOfOrder(expression) ?? warnOfEscapes(ofPath.map(({ source }) => source).join(' '))
+  const pathComparisons = comparisonsOf(expression).filter(({ subject }) =>
+    subject.name.startsWith('http.path'),
+  )
+  return warnOfOrder(expression) ?? warnOfEscapes(pathComparisons.map(({ source }) => source).join(' '))
 }
 
 /** Most languages read `a && b || c` as `(a && b) || c`, and Kong does not. */
 function warnOfOrder(expression: Expression): string | undefined {
-  const choice = findBareChoice(expression)
+  const choice = findUnparenthesizedOr(expression)
   return (
     choice && `|| binds tighter than &&, as in Kong, so this is read as (${choice.source}): add parentheses`
   )
 }
 
-/** Returns an `||` that stands beside `&&` without parentheses of its own. */
-function findBareChoice(expression: Expression): Expression | undefined {
+/** Returns an `||` that is next to an `&&` without its own parentheses. */
+function findUnparenthesizedOr(expression: Expression): Expression | undefined {
   if (expression.kind === 'comparison') return undefined
-  if (expression.kind === 'not') return findBareChoice(expression.part)
+  if (expression.kind === 'not') return findUnparenthesizedOr(expression.part)
   const { kind, parts } = expression
-  return (kind === 'and' ? parts.find(isBareChoice) : undefined) ?? parts.map(findBareChoice).find(Boolean)
+  return (
+    (kind === 'and' ? parts.find(isUnparenthesizedOr) : undefined) ??
+    parts.map(findUnparenthesizedOr).find(Boolean)
+  )
 }
 
-function isBareChoice(expression: Expression): boolean {
+function isUnparenthesizedOr(expression: Expression): boolean {
   return expression.kind === 'or' && !expression.isEnclosed
 }

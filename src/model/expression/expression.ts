@@ -1,4 +1,4 @@
-// The `expression` of a route, in the language of Kong's router, as a tree. parser.ts makes it, and the
+// The `expression` of a route, in the language of Kong's router, as a tree. parser.ts builds it, and the
 // router evaluates it.
 import type { Subject } from './subjects.ts'
 import type { ValueRegex } from './value-regex.ts'
@@ -6,7 +6,7 @@ import type { ValueRegex } from './value-regex.ts'
 export type Expression = Comparison | Junction | Negation
 
 interface Part {
-  /** As it is written. */
+  /** The source text of this part. */
   readonly source: string
 }
 
@@ -28,11 +28,11 @@ export type Comparison = Part &
     readonly subject: Subject
     /** `lower(…)`: the request's values are compared in lower case. */
     readonly isLower: boolean
-    /** `any(…)`: one of the request's values has to pass the test, in place of all. */
+    /** `any(…)`: one of the request's values has to pass the test, instead of all of them. */
     readonly isAny: boolean
   }
 
-/** Addresses and ranges are texts of bits (base/net/address-bits.ts). */
+/** Addresses and ranges are bit strings (base/net/address-bits.ts). */
 export type Test =
   | { readonly operator: '==' | '!='; readonly operand: string | number }
   | { readonly operator: '^=' | '=^' | 'contains' | 'in' | 'not in'; readonly operand: string }

@@ -41,8 +41,8 @@ const escapes: Readonly<Record<string, string>> = { '"': '"', '\\': '\\', n: '\n
 function parseText(written: string): string {
   if (written.startsWith('r#')) return written.slice('r#"'.length, -'"#'.length)
   return written.slice(1, -1).replace(/\\(.)/gsu, (sequence, char: string) => {
-    const meant = escapes[char]
-    if (meant !== undefined) return meant
+    const unescaped = escapes[char]
+    if (unescaped !== undefined) return unescaped
     throw new SyntaxError(
       `${sequence} is not a valid escape: write \\${sequence}, or write the whole string as r#"…"#`,
     )

@@ -13,7 +13,7 @@ import { parseSubject, type Subject, type ValueType } from './subjects.ts'
 import { valueRegexOf } from './value-regex.ts'
 
 /**
- * Parentheses within each other. Parsing and matching recurse, so a deeper expression could exhaust the
+ * The maximum nesting of parentheses. Parsing and matching recurse, so a deeper expression could exhaust the
  * stack.
  */
 const depthMax = 200
@@ -26,7 +26,7 @@ const operators: Readonly<Record<ValueType, readonly Operator[]>> = {
 
 const word = /[a-zA-Z][\w.]*/y
 
-/** Returns the tree, or the first fault. Regular expressions are compiled later, at their first use. */
+/** Returns the tree, or the first error. Regular expressions are compiled later, at their first use. */
 export function parseExpression(text: string): Expression | SyntaxError {
   const scanner = new Scanner(text)
   try {
@@ -45,30 +45,30 @@ function readExpression(scanner: Scanner, depth: number): Expression {
 }
 
 function readJunction(scanner: Scanner, kind: Junction['kind'], readPart: () => Expression): Expression {
-  const { place } = scanner
+  const { position } = scanner
   const parts = [readPart()]
   while (scanner.take(kind === 'and' ? '&&' : '||')) parts.push(readPart())
   if (parts.length === 1) return parts[0] as Expression
-  return { kind, parts, source: scanner.textSince(place), isEnclosed: false }
+  return { kind, parts, source: scanner.textSince(position), isEnclosed: false }
 }
 
 function readTerm(scanner: Scanner, depth: number): Expression {
-  const { place } = scanner
+  const { position } = scanner
   const isNegated = scanner.take('!') !== undefined
   if (isNegated) scanner.require('(', '( after !')
   else if (!scanner.take('(')) return readComparison(scanner)
   const part = readExpression(scanner, depth + 1)
   scanner.require(')', '&&, || or )')
-  const source = scanner.textSince(place)
+  const source = scanner.textSince(position)
   if (isNegated) return { kind: 'not', part, source }
   return 'parts' in part ? { ...part, source, isEnclosed: true } : part
 }
 
 function readComparison(scanner: Scanner): Comparison {
-  const { place } = scanner
+  const { position } = scanner
   const { subject, isLower, isAny } = readLeft(scanner)
   const test = readTest(scanner, subject)
-  return { kind: 'comparison', subject, isLower, isAny, ...test, source: scanner.textSince(place) }
+  return { kind: 'comparison', subject, isLower, isAny, ...test, source: scanner.textSince(position) }
 }
 
 function readLeft(scanner: Scanner): Pick<Comparison, 'subject' | 'isLower' | 'isAny'> {
@@ -92,7 +92,7 @@ function readLeft(scanner: Scanner): Pick<Comparison, 'subject' | 'isLower' | 'i
 
 function readTest(scanner: Scanner, { name, type }: Subject): Test {
   const possible = operators[type]
-  const operator = possible.find((one) => scanner.take(one))
+  const operator = possible.find((candidate) => scanner.take(candidate))
   if (!operator) throw scanner.unexpected(`one of ${possible.join(', ')}`)
   const literal = readLiteral(scanner, operator === 'in' || operator === 'not in' ? 'range' : type)
   const isName = name === 'http.host' || name === 'tls.sni'
@@ -101,13 +101,16 @@ function readTest(scanner: Scanner, { name, type }: Subject): Test {
   return { operator, operand: isName ? nameOperand(operator, String(literal)) : literal } as Test
 }
 
-/** The flag is only added for capitals, since the index can't use the texts of an expression that has it. */
+/**
+ * Makes the regex for a host name case-insensitive. The flag is only added if it has capitals, since the
+ * router's index can't use the literals of an expression with that flag.
+ */
 function nameRegex(regex: string): string {
   return /[A-Z]/.test(regex.replace(/\\./g, '')) ? `(?i)${regex}` : regex
 }
 
 /**
- * The names in a request are compared in lower case and without the dot of the root, so the operand gets the
+ * A request's host names are compared in lower case and without a trailing dot, so the operand gets the
  * same form.
  */
 function nameOperand(operator: Operator, text: string): string {

@@ -1,63 +1,63 @@
-// Reads the text of an expression piece by piece, and names the place of a fault.
+// Reads a route's expression token by token, and reports the position of a syntax error.
 
-/** Characters of the rest that a message quotes. */
+/** The most characters of the remaining input that an error message quotes. */
 const quotedMax = 20
 
-const blanks = /[ \t\r\n]*/y
+const whitespace = /[ \t\r\n]*/y
 
 export class Scanner {
   readonly #text: string
-  /** The end of the last piece. */
+  /** The end of the last token. */
   #end = 0
 
   constructor(text: string) {
     this.#text = text
   }
 
-  /** Where the next piece begins. */
-  get place(): number {
-    blanks.lastIndex = this.#end
-    blanks.test(this.#text)
-    return blanks.lastIndex
+  /** Where the next token begins. */
+  get position(): number {
+    whitespace.lastIndex = this.#end
+    whitespace.test(this.#text)
+    return whitespace.lastIndex
   }
 
   get isAtEnd(): boolean {
-    return this.place === this.#text.length
+    return this.position === this.#text.length
   }
 
   /**
-   * Returns the next piece if it is `wanted`, and moves past it.
-   * @param wanted  a text, or a sticky pattern
+   * Returns the next token if it is `wanted`, and moves past it.
+   * @param wanted  a string, or a sticky pattern
    */
   take(wanted: string | RegExp): string | undefined {
-    const { place } = this
-    const piece = this.#pieceAt(place, wanted)
-    if (piece !== undefined) this.#end = place + piece.length
-    return piece
+    const { position } = this
+    const token = this.#tokenAt(position, wanted)
+    if (token !== undefined) this.#end = position + token.length
+    return token
   }
 
   /** @throws {SyntaxError} */
   require(wanted: string | RegExp, description: string): string {
-    const piece = this.take(wanted)
-    if (piece === undefined) throw this.unexpected(description)
-    return piece
+    const token = this.take(wanted)
+    if (token === undefined) throw this.unexpected(description)
+    return token
   }
 
-  textSince(place: number): string {
-    return this.#text.slice(place, this.#end)
+  textSince(position: number): string {
+    return this.#text.slice(position, this.#end)
   }
 
   unexpected(description: string): SyntaxError {
-    const { place } = this
+    const { position } = this
     if (this.isAtEnd) return new SyntaxError(`expected ${description} at the end`)
-    const rest = this.#text.slice(place).replace(/\s+/g, ' ')
+    const rest = this.#text.slice(position).replace(/\s+/g, ' ')
     const quoted = rest.length > quotedMax ? `${rest.slice(0, quotedMax).toWellFormed()}…` : rest
-    return new SyntaxError(`expected ${description} at character ${place + 1}, got ${quoted}`)
+    return new SyntaxError(`expected ${description} at character ${position + 1}, got ${quoted}`)
   }
 
-  #pieceAt(place: number, wanted: string | RegExp): string | undefined {
-    if (typeof wanted === 'string') return this.#text.startsWith(wanted, place) ? wanted : undefined
-    wanted.lastIndex = place
+  #tokenAt(position: number, wanted: string | RegExp): string | undefined {
+    if (typeof wanted === 'string') return this.#text.startsWith(wanted, position) ? wanted : undefined
+    wanted.lastIndex = position
     return wanted.exec(this.#text)?.[0]
   }
 }

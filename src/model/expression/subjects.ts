@@ -1,5 +1,5 @@
-// The fields of a request that an expression can compare. "Subject" keeps them apart from the fields of a
-// row.
+// The fields of a request that an expression can compare. They are called subjects to distinguish them from
+// the fields of a row.
 import { nearest } from '../../base/text.ts'
 
 export type ValueType = 'text' | 'integer' | 'address'
@@ -32,7 +32,7 @@ const plainSubjects: ReadonlyMap<string, Subject> = new Map(
 
 /** @throws {SyntaxError} */
 export function parseSubject(written: string): Subject {
-  // Kong accepts the former name too (kong/router/transform.lua).
+  // Kong accepts the deprecated name `net.port` too (kong/router/transform.lua).
   const plain = plainSubjects.get(written === 'net.port' ? 'net.dst.port' : written)
   if (plain) return plain
   const [, name, key = ''] = /^(http\.(?:headers|queries|path\.segments))\.([^.]+)$/.exec(written) ?? []

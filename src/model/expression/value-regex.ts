@@ -2,46 +2,46 @@
 // `^`.
 import { capturesOf, PathRegex, type RegexMatch } from '../regex/path-regex.ts'
 import { withRe2Spelling } from '../regex/regex-dialect.ts'
-import { hasTexts, literalsOf } from '../regex/regex-literals.ts'
+import { containsInOrder, literalsOf } from '../regex/regex-literals.ts'
 import { regexProgram, validateProgram } from '../regex/regex-programs.ts'
 
 export interface ValueRegex {
-  /** All values that match begin with this text. */
+  /** All values that match begin with this literal prefix. */
   readonly beginning: string
   /** Why the expression can't run. */
   readonly fault: string | undefined
   /**
-   * True also if the expression can't run and the value could be meant.
+   * True also if the expression can't run but the value contains its literals, so that it might have matched.
    * @param value  starts with `beginning`
    */
   matches(value: string): boolean
   /**
    * Takes several times as long as `matches`.
-   * @param value  one that matches
+   * @param value  a value that matches
    */
   match(value: string): RegexMatch
 }
 
 /**
- * Anchored expressions run like regexes in `paths`, so that routes which differ only in their beginning share
- * one program.
+ * Anchored expressions run like regexes in `paths`, so that routes which differ only in their literal prefix
+ * share one program.
  */
 export function valueRegexOf(regex: string): ValueRegex {
   const anchored = regex.startsWith('^') ? new PathRegex(PathRegex.mark + regex.slice(1)) : undefined
-  // Without a beginning, the anchor may belong to the first alternative alone.
+  // Without a literal prefix, the anchor may belong to the first alternative alone.
   return anchored?.beginning ? anchored : new SearchingRegex(withRe2Spelling(regex))
 }
 
 class SearchingRegex implements ValueRegex {
   readonly beginning = ''
   readonly #regex: string
-  /** All matches have these. */
-  readonly #texts: readonly string[]
+  /** The literal strings that every match contains. */
+  readonly #literals: readonly string[]
 
   constructor(regex: string) {
     const { beginning, others } = literalsOf(regex)
     this.#regex = regex
-    this.#texts = [beginning, ...others]
+    this.#literals = [beginning, ...others]
   }
 
   get fault(): string | undefined {
@@ -49,7 +49,7 @@ class SearchingRegex implements ValueRegex {
   }
 
   matches(value: string): boolean {
-    return hasTexts(value, this.#texts) && (regexProgram(this.#regex, value)?.test(value) ?? true)
+    return containsInOrder(value, this.#literals) && (regexProgram(this.#regex, value)?.test(value) ?? true)
   }
 
   match(value: string): RegexMatch {

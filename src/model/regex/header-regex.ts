@@ -1,6 +1,6 @@
 // A regular expression for the value of a header. It matches anywhere in the value, and ignores case.
 import { withRe2Spelling } from './regex-dialect.ts'
-import { hasTexts, literalsOf } from './regex-literals.ts'
+import { containsInOrder, literalsOf } from './regex-literals.ts'
 import { regexProgram, validateProgram } from './regex-programs.ts'
 
 export class HeaderRegex {
@@ -8,15 +8,15 @@ export class HeaderRegex {
   static readonly mark = '~*'
 
   readonly #regex: string
-  /** All matches have these, in lower case. */
-  readonly #texts: readonly string[]
+  /** The literal strings that every match contains, in lower case. */
+  readonly #literals: readonly string[]
 
-  /** @param value  begins with the mark */
+  /** @param value  begins with `~*` */
   constructor(value: string) {
     const regex = withRe2Spelling(value.slice(HeaderRegex.mark.length))
     const { beginning, others } = literalsOf(regex)
-    // Other letters have more than two cases.
-    this.#texts = [beginning, ...others]
+    // Only ASCII literals are used, since other letters can have more than two cases.
+    this.#literals = [beginning, ...others]
       .filter((text) => /^[ -~]+$/.test(text))
       .map((text) => text.toLowerCase())
     // Kong lowercases value and expression instead, which turns `\D` into `\d`.
@@ -29,13 +29,15 @@ export class HeaderRegex {
   }
 
   /**
-   * True also if the expression can't run and the value could be meant: its route then refuses the request.
+   * True also if the expression can't run but the value contains its literals, so that it might have matched.
+   * Its route then rejects the request.
    * @param bytes  as sent, each byte one character
    */
   matches(bytes: string): boolean {
     const value = /[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
     return (
-      hasTexts(value.toLowerCase(), this.#texts) && (regexProgram(this.#regex, value)?.test(value) ?? true)
+      containsInOrder(value.toLowerCase(), this.#literals) &&
+      (regexProgram(this.#regex, value)?.test(value) ?? true)
     )
   }
 }

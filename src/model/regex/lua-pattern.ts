@@ -1,5 +1,5 @@
-// Patterns of Lua (its 5.1 manual, 5.4.1), as Kong's schemas have them (kong/db/schema/init.lua). Tables keep
-// them in this form, since the documents are printed from the tables.
+// Patterns of Lua (its 5.1 manual, 5.4.1), as Kong's schemas have them (kong/db/schema/init.lua). Field
+// tables keep them in this form, since the schema documents are generated from those tables.
 
 const classes: Readonly<Record<string, string>> = {
   a: 'A-Za-z',

@@ -1,10 +1,13 @@
 // A regular expression for the beginning of a path.
 import type { Matcher } from 're2js'
 import { withRe2Spelling } from './regex-dialect.ts'
-import { hasTexts, literalsOf } from './regex-literals.ts'
+import { containsInOrder, literalsOf } from './regex-literals.ts'
 import { regexProgram, validateProgram } from './regex-programs.ts'
 
-/** By number from 0, which is the whole match, and by name. Groups that took no part are absent. */
+/**
+ * By number from 0, which is the whole match, and by name. Groups that did not participate in the match are
+ * absent.
+ */
 export type Captures = Readonly<Record<string, string>>
 
 export interface RegexMatch {
@@ -13,7 +16,7 @@ export interface RegexMatch {
   readonly captures: Captures | undefined
 }
 
-/** Assertions about the text before them, which the program does not get. */
+/** Assertions that look at the preceding text. With one of them, the literal prefix cannot be skipped. */
 const looksBehind = /\\[bBA]|(?<!\[)\^/
 
 /** Opens a group, which keeps `|` from ending the anchor: Kong's `~/a|/b` matches /b anywhere. */
@@ -23,25 +26,28 @@ export class PathRegex {
   /** Marks the values of `paths` that are regular expressions. */
   static readonly mark = '~'
 
-  /** All matches begin with this text. */
+  /** All matches begin with this literal prefix. */
   readonly beginning: string
-  /** Length of what the program does not get: it is in all matches. */
+  /** The length of the literal prefix that is skipped before the compiled program runs. */
   readonly #skipped: number
-  /** Without the beginning, so that many routes share one program. Undefined if nothing is left. */
+  /**
+   * The expression without its literal prefix, so that many routes share one program. Undefined if nothing is
+   * left.
+   */
   readonly #regex: string | undefined
-  /** What else is in all matches. */
-  readonly #texts: readonly string[]
+  /** The other literal strings that every match contains. */
+  readonly #literals: readonly string[]
 
-  /** @param value  begins with the mark */
+  /** @param value  begins with `~` */
   constructor(value: string) {
     const regex = withRe2Spelling(value.slice(PathRegex.mark.length))
     const { beginning, length, others } = literalsOf(regex)
     const rest = regex.slice(length)
-    const isWhole = looksBehind.test(rest)
+    const needsPrefix = looksBehind.test(rest)
     this.beginning = beginning
-    this.#skipped = isWhole ? 0 : beginning.length
-    this.#texts = others
-    this.#regex = rest === '' ? undefined : `${anchor}${isWhole ? regex : rest})`
+    this.#skipped = needsPrefix ? 0 : beginning.length
+    this.#literals = others
+    this.#regex = rest === '' ? undefined : `${anchor}${needsPrefix ? regex : rest})`
   }
 
   /** Why the expression can't run. */
@@ -55,18 +61,19 @@ export class PathRegex {
   }
 
   /**
-   * True also if the expression can't run and the path could be meant: its route then refuses the request.
+   * True also if the expression can't run but the path contains its literals, so that it might have matched.
+   * Its route then rejects the request.
    * @param path  starts with `beginning`
    */
   matches(path: string): boolean {
     if (this.#regex === undefined) return true
     const text = path.slice(this.#skipped)
-    return hasTexts(text, this.#texts) && (regexProgram(this.#regex, text)?.test(text) ?? true)
+    return containsInOrder(text, this.#literals) && (regexProgram(this.#regex, text)?.test(text) ?? true)
   }
 
   /**
    * Takes several times as long as `matches`.
-   * @param path  one that matches
+   * @param path  a path that matches
    */
   match(path: string): RegexMatch {
     const text = path.slice(this.#skipped)

@@ -1,5 +1,5 @@
-// RE2 refuses counts above 1,000, and multiplies nested ones. PCRE and Rust take larger counts, so this file
-// spells them as several small ones.
+// RE2 rejects repetition counts above 1,000, and multiplies nested ones. PCRE and Rust accept larger counts,
+// so this file rewrites them as several small ones.
 import { tokensOf } from './regex-tokens.ts'
 
 /** A part of an expression. */
@@ -23,7 +23,7 @@ interface Count {
 
 const productMax = 1000
 
-/** Leaves room for PCRE's largest count, 65,535. A program of this size takes half a second to compile. */
+/** Large enough for PCRE's largest count, 65,535. A program of this size takes half a second to compile. */
 const stepsMax = 70_000
 
 /** The opening of a group: with a name, with flags, or plain. `(?i)` is an opening that is closed at once. */
@@ -34,10 +34,10 @@ const noAtom = /^[|*+?]$|^\(\?[a-zA-Z-]*\)$/
 const quantifier = /^[*+?]|^\{\d/
 
 /**
- * Returns an expression that matches the same texts, with counts that RE2 takes. Faults of syntax are left
+ * Returns an expression that matches the same strings, with counts that RE2 accepts. Syntax errors are left
  * for RE2 to report.
- * @param lengthMax  of these texts. An upper count that they cannot exceed is left out, which keeps the
- *   program small.
+ * @param lengthMax  the maximum length of those strings. An upper count that they cannot exceed is left out,
+ *   which keeps the program small.
  * @throws {RangeError} if the program would be too large
  */
 export function withSmallCounts(regex: string, lengthMax: number): string {
@@ -102,7 +102,7 @@ function repeat(piece: Piece, count: Count): Piece {
   const chunk = Math.floor(productMax / piece.product)
   const product = piece.product * Math.min(times, chunk)
   if (times <= chunk)
-    return { text: piece.text + spell(count), copy: piece.copy + spell(count), product, steps }
+    return { text: piece.text + formatCount(count), copy: piece.copy + formatCount(count), product, steps }
   const copy = inChunks(piece.copy, count, chunk)
   if (piece.text === piece.copy) return { text: copy, copy, product, steps }
   // A repeated group captures its last repetition.
@@ -118,22 +118,22 @@ function repeat(piece: Piece, count: Count): Piece {
 /**
  * `a{0,2500}` becomes `a{1000}(?:a{1000}a{0,500}|a{0,999})|a{0,999}`. In the shorter
  * `a{0,1000}a{0,1000}a{0,500}`, each character could belong to any of the parts, and matching would follow a
- * thousand ways at once.
+ * thousand paths at once.
  */
 function inChunks(atom: string, { least, most, laziness }: Count, chunk: number): string {
-  const counts = (from: number, to: number) => atom + spell({ least: from, most: to, laziness })
-  const whole = counts(chunk, chunk)
-  const required = whole.repeat(Math.floor(least / chunk)) + counts(least % chunk, least % chunk)
+  const counts = (from: number, to: number) => atom + formatCount({ least: from, most: to, laziness })
+  const fullChunk = counts(chunk, chunk)
+  const required = fullChunk.repeat(Math.floor(least / chunk)) + counts(least % chunk, least % chunk)
   if (most === Infinity) return required + counts(0, most)
   let optional = counts(0, (most - least) % chunk)
   for (let rest = most - least; rest >= chunk; rest -= chunk) {
-    const [more, fewer] = [whole + optional, counts(0, chunk - 1)]
+    const [more, fewer] = [fullChunk + optional, counts(0, chunk - 1)]
     optional = laziness ? `(?:${fewer}|${more})` : `(?:${more}|${fewer})`
   }
   return required + optional
 }
 
-function spell({ least, most, laziness }: Count): string {
+function formatCount({ least, most, laziness }: Count): string {
   return `{${least},${most === Infinity ? '' : most}}${laziness}`
 }
 

@@ -1,5 +1,5 @@
-// Files of Kong have regular expressions for the Rust crate `regex`, and Troop runs them with RE2. The two
-// are nearly the same; this file has the differences.
+// Kong configurations have regular expressions for the Rust crate `regex`, and Troop runs them with RE2. The
+// two are nearly the same; this file has the differences.
 import { type Token, tokensOf } from './regex-tokens.ts'
 
 /** Rewrites what RE2 spells in another way: `\u0061`, `\p{Script=Latin}`, `a++`, `a{1, 3}`. */
@@ -24,8 +24,8 @@ function respell(token: string): string {
 }
 
 /**
- * Names a construct that RE2 would compile with another meaning than it has in Kong, or than its author can
- * mean.
+ * Returns an error message for a construct to which RE2 would give a different meaning than Kong does, or
+ * than its author can have intended.
  */
 export function findOtherMeaning(regex: string): string | undefined {
   const tokens = tokensOf(regex)
@@ -48,7 +48,7 @@ function isClassOperator(tokens: readonly Token[], i: number): boolean {
   return second?.text === first.text && after?.text !== ']'
 }
 
-/** RE2 takes the inner `[` of `[[a-c][x-z]]` for a character, and so leaves the last `]` over. */
+/** RE2 reads the inner `[` of `[[a-c][x-z]]` as a literal character, and so leaves the last `]` over. */
 function hasNestedClass(tokens: readonly Token[]): boolean {
   const opened = tokens.findIndex(({ text, inClass }) => inClass && text === '[')
   return opened >= 0 && tokens.some(({ text, inClass }, i) => i > opened && !inClass && text === ']')

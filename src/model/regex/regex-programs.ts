@@ -9,42 +9,42 @@ import { findOtherMeaning, withUnicodeClasses } from './regex-dialect.ts'
 
 interface Program {
   readonly program: RE2JS
-  /** True if the program is right only for texts up to the length that it was compiled for. */
+  /** True if the program is correct only for inputs up to the length that it was compiled for. */
   readonly omitsCounts: boolean
 }
 
 /** A program, or the reason why there is none. */
 type Compiled = Program | string
 
-/** By their text: 18 KB and 0.2 ms each. QuickLRU keeps up to twice its size. */
-const usualPrograms = new QuickLRU<string, Compiled>({ maxSize: 500 })
+/** Compiled programs by their source: 18 KB and 0.2 ms each. QuickLRU keeps up to twice its size. */
+const commonPrograms = new QuickLRU<string, Compiled>({ maxSize: 500 })
 const rarePrograms = new QuickLRU<string, Compiled>({ maxSize: 50 })
 
 /**
  * Nearly all paths and values of headers are shorter than the first length, and all are shorter than the
  * second.
  */
-const usualLength = 512
+const commonLength = 512
 const lengthMax = 65_535
 
-/** Says why the router can't run `regex`. */
+/** Returns the reason why the router can't run `regex`. */
 export function validateProgram(regex: string): string | undefined {
-  const compiled = usualProgram(regex)
+  const compiled = commonProgram(regex)
   return typeof compiled === 'string' ? compiled : undefined
 }
 
 /**
- * Returns the program that searches `text`; undefined if `regex` has a fault.
- * Programs in which `\d`, `\w` and `\s` know all of Unicode are larger and slower, so they serve only text
+ * Returns the program that searches `text`; undefined if `regex` is invalid.
+ * Programs in which `\d`, `\w` and `\s` cover all of Unicode are larger and slower, so they serve only text
  * outside ASCII. Likewise, a large count is written out only for a text that is long enough to exceed it.
  */
 export function regexProgram(regex: string, text: string): RE2JS | undefined {
-  const usual = usualProgram(regex)
-  if (typeof usual === 'string') return undefined
+  const common = commonProgram(regex)
+  if (typeof common === 'string') return undefined
   const isAscii = !/[^ -~]/.test(text)
-  const isLong = usual.omitsCounts && text.length > usualLength
-  if (isAscii && !isLong) return usual.program
-  const length = isLong ? Math.min(2 ** Math.ceil(Math.log2(text.length)), lengthMax) : usualLength
+  const isLong = common.omitsCounts && text.length > commonLength
+  if (isAscii && !isLong) return common.program
+  const length = isLong ? Math.min(2 ** Math.ceil(Math.log2(text.length)), lengthMax) : commonLength
   const key = `${isAscii} ${length} ${regex}`
   let rare = rarePrograms.get(key)
   if (rare === undefined) {
@@ -54,18 +54,18 @@ export function regexProgram(regex: string, text: string): RE2JS | undefined {
   return typeof rare === 'string' ? undefined : rare.program
 }
 
-function usualProgram(regex: string): Compiled {
-  let compiled = usualPrograms.get(regex)
+function commonProgram(regex: string): Compiled {
+  let compiled = commonPrograms.get(regex)
   if (compiled === undefined) {
-    compiled = findOtherMeaning(regex) ?? compile(regex, usualLength)
-    usualPrograms.set(regex, compiled)
+    compiled = findOtherMeaning(regex) ?? compile(regex, commonLength)
+    commonPrograms.set(regex, compiled)
   }
   return compiled
 }
 
-/** @param length  of the longest text that the program must be right for */
+/** @param length  the length of the longest input for which the program must be correct */
 function compile(regex: string, length: number): Compiled {
-  // A failure to load the engine must not be cached as a fault of the expression.
+  // A failure to load the engine must not be cached as an error in the expression.
   const engine = loadRe2().RE2JS
   // `.` matches a line end too. Otherwise `/admin/%0A` would get past the plugins of `~/admin/.+`.
   const programOf = (text: string) => engine.compile(text, engine.DOTALL)
@@ -75,10 +75,10 @@ function compile(regex: string, length: number): Compiled {
     if (!reasonOf(error).startsWith('invalid repeat count')) return reasonOf(error)
   }
   try {
-    // An expression is refused at once if it is too large for the longest text.
-    const whole = withSmallCounts(regex, lengthMax)
+    // An expression is rejected at once if it is too large for the longest text.
+    const forLongestInput = withSmallCounts(regex, lengthMax)
     const needed = withSmallCounts(regex, length)
-    return { program: programOf(needed), omitsCounts: needed !== whole }
+    return { program: programOf(needed), omitsCounts: needed !== forLongestInput }
   } catch (error) {
     return reasonOf(error)
   }

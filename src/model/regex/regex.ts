@@ -1,7 +1,7 @@
-// Regular expressions in what people configure: whether they compile, and whether they can run in linear
+// Checks the regular expressions in a configuration: whether they compile, and whether they can run in linear
 // time.
 
-/** Why `regex` does not compile; undefined when it does. */
+/** Returns why `regex` does not compile; undefined when it does. */
 export function validateRegex(regex: string): string | undefined {
   try {
     // Named groups and flags as PCRE and Rust write them.
@@ -13,15 +13,16 @@ export function validateRegex(regex: string): string | undefined {
 }
 
 /**
- * True if PCRE refuses `regex` too, as far as that can be told without it.
- * @param reason  RE2's. Its other reasons are limits, or syntax that it lacks.
+ * True if PCRE rejects `regex` too, as far as that can be determined without PCRE.
+ * @param reason  RE2's error message. Apart from syntax errors, its reasons are limits, or syntax that it
+ *   lacks.
  */
 export function isMalformed(regex: string, reason: string): boolean {
-  const ofSyntax = /^(missing|unexpected|trailing|duplicate|invalid (repeat count|character class range))/
-  return ofSyntax.test(reason) && validateRegex(regex) !== undefined
+  const syntaxErrors = /^(missing|unexpected|trailing|duplicate|invalid (repeat count|character class range))/
+  return syntaxErrors.test(reason) && validateRegex(regex) !== undefined
 }
 
-/** What `regex` uses that linear time rules out. */
+/** Returns an error if `regex` uses a feature that cannot run in linear time. */
 export function validateLinearRegex(regex: string): string | undefined {
   const escaped = regex.replace(/\\[^1-9k]/gs, '')
   if (/\(\?<?[=!]/.test(escaped))

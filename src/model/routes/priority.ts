@@ -1,5 +1,5 @@
-// Which of two matching routes wins, in the order of docs/reference/proxying.md. Kong 3.9.3 packs the same
-// criteria into bits that overlap, so that a `regex_priority` of -1 beats every route there.
+// Decides which of two matching routes wins, in the order of docs/reference/proxying.md. Kong 3.9.3 packs the
+// same criteria into bits that overlap, so that a `regex_priority` of -1 beats every route there.
 
 export interface PriorityInput {
   /** How many of methods, hosts, headers, snis and paths the route sets. */
@@ -9,7 +9,7 @@ export interface PriorityInput {
   readonly hasPlainHosts: boolean
   readonly isRegex: boolean
   readonly regexPriority: number
-  /** Of a prefix, in bytes. */
+  /** The length of a path prefix, in bytes. */
   readonly pathLength: number
 }
 
@@ -58,11 +58,13 @@ export function attributesOf({ tier }: Priority): number {
 
 export type Criterion = keyof typeof tierBits | 'priority' | 'regex-priority' | 'path-length' | 'id'
 
-/** Returns what tells two priorities apart: their ids if nothing else does. */
+/** Returns the first criterion in which two priorities differ, or `id` if they are equal. */
 export function decisiveCriterion(a: Priority, b: Priority): Criterion {
   const criteria = Object.keys(tierBits) as (keyof typeof tierBits)[]
-  const ofTier = criteria.find((criterion) => a.tier >> tierBits[criterion] !== b.tier >> tierBits[criterion])
-  if (ofTier) return ofTier
+  const tierCriterion = criteria.find(
+    (criterion) => a.tier >> tierBits[criterion] !== b.tier >> tierBits[criterion],
+  )
+  if (tierCriterion) return tierCriterion
   if (a.withinTier === b.withinTier) return 'id'
   if (a.tier >> tierBits.expression === 1) return 'priority'
   const isRegex = ((a.tier >> tierBits.regex) & 1) === 1

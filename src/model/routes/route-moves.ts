@@ -1,15 +1,16 @@
-// Tells whether requests can go to one route before a change, and to another after it.
+// Determines whether requests can go to one route before a change, and to another after it. A `Reach` is one
+// combination of a route's hosts and paths (route-reach.ts).
 import { isDeepStrictEqual } from 'node:util'
 import { memoize } from '../../base/memoize.ts'
 import type { RouteRow } from '../entity-rows.ts'
 import { isStreamRoute } from '../stream-plugins.ts'
-import { areApart } from './route-overlap.ts'
+import { areMutuallyExclusive } from './route-overlap.ts'
 import { pairsOf, type Reach, ReachIndex, reachesOf } from './route-reach.ts'
 
 const otherConditions = ['headers', 'snis', 'sources', 'destinations', 'expression'] as const
 
 export class RouteMoves {
-  /** The work so far, for a caller that bounds it. */
+  /** The number of comparisons so far, for a caller that bounds it. */
   comparisons = 0
   readonly #before: readonly Reach[]
   readonly #after: readonly Reach[]
@@ -25,8 +26,8 @@ export class RouteMoves {
     const { old = [], kept = [] } = Object.groupBy(this.#before, ({ route }) =>
       isChanged(route) ? 'old' : 'kept',
     )
-    const fresh = this.#after.filter(({ route }) => isChanged(route))
-    for (const pairs of [pairsOf(old, this.#after), pairsOf(kept, fresh)])
+    const changed = this.#after.filter(({ route }) => isChanged(route))
+    for (const pairs of [pairsOf(old, this.#after), pairsOf(kept, changed)])
       for (const pair of pairs) {
         this.comparisons++
         yield pair
@@ -35,7 +36,7 @@ export class RouteMoves {
 
   /** True unless a route of higher rank takes all common requests of the pair, before or after the change. */
   canMove(from: Reach, to: Reach): boolean {
-    if (!sharesListener(from, to) || areApart(from.route, to.route)) return false
+    if (!sharesListener(from, to) || areMutuallyExclusive(from.route, to.route)) return false
     const methods = [...(from.route.methods ?? []), ...(to.route.methods ?? []), 'any other']
     return methods
       .filter((method) => takesMethod(from, method) && takesMethod(to, method))
@@ -48,7 +49,7 @@ export class RouteMoves {
   #wins(reach: Reach, other: Reach, rivals: readonly Reach[], method: string): boolean {
     const { beginning } = reach.beginning.length > other.beginning.length ? reach : other
     const common = { ...(reach.host.includes('*') ? other : reach), beginning }
-    for (const rival of this.#indexOf(rivals).around(common)) {
+    for (const rival of this.#indexOf(rivals).overlapping(common)) {
       this.comparisons++
       if (outranks(rival, reach) && takesMethod(rival, method) && covers(rival, [reach, other])) return false
     }
@@ -56,9 +57,9 @@ export class RouteMoves {
   }
 }
 
-function sharesListener({ route: one }: Reach, { route: other }: Reach): boolean {
-  return isStreamRoute(one)
-    ? one.protocols.some((name) => other.protocols.includes(name))
+function sharesListener({ route: reach }: Reach, { route: other }: Reach): boolean {
+  return isStreamRoute(reach)
+    ? reach.protocols.some((name) => other.protocols.includes(name))
     : !isStreamRoute(other)
 }
 
@@ -67,22 +68,23 @@ function takesMethod({ route: { methods } }: Reach, method: string): boolean {
 }
 
 /** Stream routes have another ranking, so any overlap of two of them counts. */
-function outranks(one: Reach, other: Reach): boolean {
-  const lead = one.tier - other.tier || one.withinTier - other.withinTier
+function outranks(reach: Reach, other: Reach): boolean {
+  const lead = reach.tier - other.tier || reach.withinTier - other.withinTier
   return (
-    !isStreamRoute(one.route) &&
+    !isStreamRoute(reach.route) &&
     !isStreamRoute(other.route) &&
-    (lead === 0 ? one.route.id > other.route.id : lead > 0)
+    (lead === 0 ? reach.route.id > other.route.id : lead > 0)
   )
 }
 
-/** Whether each condition of a rival from `ReachIndex.around` follows from a condition of the pair. */
+/** Whether each condition of a rival from `ReachIndex.around` is implied by a condition of the pair. */
 function covers({ route, host, path }: Reach, pair: readonly Reach[]): boolean {
   const follows = (field: (typeof otherConditions)[number] | 'hosts') =>
     Object.keys(route[field] ?? {}).length === 0 ||
-    pair.some((one) => isDeepStrictEqual(one.route[field], route[field]))
-  // The host of a reach lacks the port that its route may demand.
-  const hasHost = pair.some((one) => one.host === host) && !route.hosts?.some((name) => name.includes(':'))
-  const hasPath = !path?.startsWith('~') || pair.some((one) => one.path === path)
+    pair.some((reach) => isDeepStrictEqual(reach.route[field], route[field]))
+  // The host of a reach lacks the port that its route may require.
+  const hasHost =
+    pair.some((reach) => reach.host === host) && !route.hosts?.some((name) => name.includes(':'))
+  const hasPath = !path?.startsWith('~') || pair.some((reach) => reach.path === path)
   return hasPath && (hasHost || follows('hosts')) && otherConditions.every(follows)
 }

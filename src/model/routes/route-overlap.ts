@@ -1,4 +1,4 @@
-// Estimates whether two routes compete for requests. Patterns, wildcards and expressions are taken to match
+// Estimates whether two routes compete for requests. Patterns, wildcards and expressions are assumed to match
 // everything.
 
 import { normalizeHostName } from '../../base/net/host-name.ts'
@@ -9,7 +9,7 @@ const conditions = ['hosts', 'methods', 'headers', 'snis', 'sources', 'destinati
 
 /** Whether `winner` can take requests that would go to `loser` without it. */
 export function canShadow(winner: RouteRow, loser: RouteRow): boolean {
-  // Routes with an expression win over all others. Two states of one route do not compete.
+  // Routes with an expression win over all others. Two versions of one route do not compete.
   if (loser.expression && !winner.expression && winner.id !== loser.id) return false
   if (!somePair(winner, loser, 'protocols', (one, other) => isWeb(one) === isWeb(other))) return false
   if (!somePair(winner, loser, 'hosts', isSameHost)) return false
@@ -34,10 +34,10 @@ function somePair(
   one: RouteRow,
   other: RouteRow,
   field: 'protocols' | 'hosts' | 'methods' | 'paths',
-  fits: (a: string, b: string) => boolean,
+  matches: (a: string, b: string) => boolean,
 ): boolean {
   if (!isSet(one, field) || !isSet(other, field)) return true
-  return (one[field] ?? []).some((a) => other[field]?.some((b) => fits(a, b)))
+  return (one[field] ?? []).some((a) => other[field]?.some((b) => matches(a, b)))
 }
 
 function isSet(route: RouteRow, field: keyof RouteRow): boolean {
@@ -59,8 +59,8 @@ function liesWithin(path: string, prefix: string): boolean {
   return path.startsWith(prefix) || path.startsWith('~') || prefix.startsWith('~')
 }
 
-/** True if the routes demand different server names, ports or values of a header. */
-export function areApart(one: RouteRow, other: RouteRow): boolean {
+/** True if the routes require different server names, ports or values of a header. */
+export function areMutuallyExclusive(one: RouteRow, other: RouteRow): boolean {
   const portsOf = ({ destinations }: RouteRow) => destinations?.map(({ port }) => String(port ?? '*'))
   const headersOf = ({ headers }: RouteRow) =>
     Object.entries((headers ?? {}) as Record<string, readonly string[]>)

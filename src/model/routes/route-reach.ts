@@ -1,5 +1,5 @@
-// Splits routes into pairs of one host and one path, and finds the pairs that a request can match together.
-// An index spares the comparison of each route with all others.
+// Splits routes into "reaches", each one combination of a host and a path, and finds the reaches that one
+// request can match together. An index avoids comparing each route with all others.
 import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { RouteRow } from '../entity-rows.ts'
 import { type Expression, termsOf } from '../expression/expression.ts'
@@ -13,10 +13,10 @@ export interface Reach extends Priority {
   readonly host: string
   /** The prefix or the regular expression. Undefined for a route with an expression. */
   readonly path?: string
-  /** The path of each matching request begins with this text. */
+  /** The path of each matching request begins with this literal prefix. */
   readonly beginning: string
   /** True if the path has to equal `beginning`. */
-  readonly isWhole: boolean
+  readonly isExact: boolean
 }
 
 const anyHost = '*'
@@ -37,8 +37,8 @@ export function reachesOf(route: RouteRow): Reach[] {
       regexPriority: route.regex_priority ?? 0,
       pathLength: Buffer.byteLength(path),
     })
-    const isWhole = path === `~${beginning}$`
-    return hosts.map((host) => ({ route, host, path, beginning, isWhole, tier, withinTier }))
+    const isExact = path === `~${beginning}$`
+    return hosts.map((host) => ({ route, host, path, beginning, isWhole: isExact, tier, withinTier }))
   })
 }
 
@@ -51,12 +51,12 @@ function expressionReaches(route: RouteRow, source: string): Reach[] {
   const expression = parseExpression(source)
   if (expression instanceof SyntaxError) return []
   return (expression.kind === 'or' ? expression.parts : [expression]).map((part) => {
-    const whole = operandIn(part, 'http.path', '==')
+    const exactPath = operandIn(part, 'http.path', '==')
     return {
       route,
       host: nameOfHost(operandIn(part, 'http.host', '==') ?? anyHost),
-      beginning: whole ?? operandIn(part, 'http.path', '^=') ?? '',
-      isWhole: whole !== undefined,
+      beginning: exactPath ?? operandIn(part, 'http.path', '^=') ?? '',
+      isWhole: exactPath !== undefined,
       ...expressionPriority(route.priority ?? 0),
     }
   })
@@ -75,7 +75,7 @@ function operandIn(expression: Expression, name: string, operator: '==' | '^='):
 }
 
 export class ReachIndex {
-  /** By beginning, then by host. All hosts with a wildcard share one list. */
+  /** By path prefix, then by host. All hosts with a wildcard share one list. */
   readonly #reaches = new Map<string, ReadonlyMap<string, readonly Reach[]>>()
 
   constructor(reaches: readonly Reach[]) {
@@ -86,15 +86,17 @@ export class ReachIndex {
       )
   }
 
-  /** Yields the reaches that share a host with the given one, and have its beginning or a shorter one. */
-  *around({ host, beginning }: Reach): Generator<Reach> {
+  /**
+   * Yields the reaches that share a host with the given one, and have the same path prefix or a shorter one.
+   */
+  *overlapping({ host, beginning }: Reach): Generator<Reach> {
     for (let length = beginning.length; length >= 0; length--) {
       const byHost = this.#reaches.get(beginning.slice(0, length))
       if (!byHost) continue
       const lists = host.includes('*') ? byHost.values() : [byHost.get(host), byHost.get(anyHost)]
       for (const list of lists)
         for (const other of list ?? [])
-          if ((!other.isWhole || length === beginning.length) && sharesHost(host, other.host)) yield other
+          if ((!other.isExact || length === beginning.length) && sharesHost(host, other.host)) yield other
     }
   }
 }
@@ -109,11 +111,12 @@ function sharesHost(one: string, other: string): boolean {
 
 /** Yields the pairs of reaches that share a host and a path. */
 export function* pairsOf(
-  own: readonly Reach[],
+  reaches: readonly Reach[],
   others: readonly Reach[],
 ): Generator<readonly [own: Reach, other: Reach]> {
-  const [ownIndex, otherIndex] = [new ReachIndex(own), new ReachIndex(others)]
-  for (const mine of own) for (const other of otherIndex.around(mine)) yield [mine, other]
+  const [index, otherIndex] = [new ReachIndex(reaches), new ReachIndex(others)]
+  for (const reach of reaches) for (const other of otherIndex.overlapping(reach)) yield [reach, other]
   for (const other of others)
-    for (const mine of ownIndex.around(other)) if (mine.beginning !== other.beginning) yield [mine, other]
+    for (const reach of index.overlapping(other))
+      if (reach.beginning !== other.beginning) yield [reach, other]
 }

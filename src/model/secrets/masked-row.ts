@@ -8,25 +8,28 @@ import type { PluginTraits } from '../plugin-traits.ts'
 import type { Entity, Field, Fields } from '../schema.ts'
 import { mask, maskAll, maskStraySecrets, maskWithNames, namingColumns } from '../tables/masks.ts'
 
-/** Rows that expire have one of these, which are no fields. */
+/** Rows that expire have one of these, which are not declared fields. */
 const expiryNames = ['ttl', 'expires_at']
 
-/** Says which free texts are shown. Undefined in its place shows all that are not declared as secrets. */
-interface PlainTexts {
+/**
+ * Defines which free-form strings are shown unmasked. Where it is undefined, all strings are shown that are
+ * not declared as secrets.
+ */
+interface UnmaskedStrings {
   readonly paths: readonly string[]
-  /** False for custom plugins, whose maps may have keys of clients as their names. */
+  /** False for custom plugins, whose maps may have clients' API keys as their keys. */
   readonly showsNames: boolean
 }
 
 /**
  * @param row       as it is stored, or as the model has it, but without aliases
- * @param isReader  false for a token that can write, which sees the texts that custom plugins do not declare
- *   as secrets
+ * @param isReader  false for a token that can write, which sees the strings that custom plugins do not
+ *   declare as secrets
  */
 export function maskRow(entity: Entity, row: Row, isReader = true): Row {
   const shape = chooseShape(entity, row, undefined)
   const { fields } = shape instanceof RecordFaults ? entity : shape
-  const plain = plainTextsOf(entity, isReader)
+  const plain = unmaskedStringsOf(entity, isReader)
   return mapObject(row, (value, name) => {
     if (expiryNames.includes(name)) return value
     if (isSecretField(entity, name))
@@ -34,8 +37,8 @@ export function maskRow(entity: Entity, row: Row, isReader = true): Row {
     const declared = fields[name]
     if (entity.name === 'plugins' && name === 'config' && declared?.fields && isObject(value))
       return maskConfig(entity.traitsOf?.(row), declared.fields, value, isReader)
-    const field = declared && hiding(declared, name, plain)
-    // Certificates can come from a vault, and are public all the same.
+    const field = declared && withRedaction(declared, name, plain)
+    // Certificates can come from a vault, and are still public.
     return field?.referenceable && !field.redact ? maskStraySecrets(value) : maskField(field, value)
   })
 }
@@ -44,7 +47,7 @@ export function isSecretField({ fields, secrets = [] }: Entity, name: string): b
   return secrets.includes(name) || fields[name]?.encrypted === true
 }
 
-/** Whether a token that can only read gets a mask in place of the whole field. */
+/** Whether a token that can only read gets a mask instead of the entire field. */
 export function isHiddenField(entity: Entity, name: string): boolean {
   const field = entity.fields[name]
   return (
@@ -52,9 +55,9 @@ export function isHiddenField(entity: Entity, name: string): boolean {
   )
 }
 
-/** Returns a field of an entity with `redact` at each text that a token that can only read must not see. */
+/** Returns a field of an entity with `redact` on each string that a read-only token must not see. */
 export function asShown(entity: Entity, name: string, field: Field): Field {
-  return hiding(field, name, plainTextsOf(entity, true))
+  return withRedaction(field, name, unmaskedStringsOf(entity, true))
 }
 
 /** @param isReader  as for `maskRow` */
@@ -65,50 +68,50 @@ export function maskConfig(
   isReader = true,
 ): JsonObject {
   const listed = traits && (traits.plainFields ?? [])
-  return maskRecord(hidingAll(fields, '', plainTexts(listed, [], isReader)), config)
+  return maskRecord(withRedactionAll(fields, '', unmaskedStrings(listed, [], isReader)), config)
 }
 
-function plainTextsOf({ plainFields }: Entity, isReader: boolean): PlainTexts | undefined {
-  return plainTexts(plainFields && [...namingColumns, ...plainFields], namingColumns, isReader)
+function unmaskedStringsOf({ plainFields }: Entity, isReader: boolean): UnmaskedStrings | undefined {
+  return unmaskedStrings(plainFields && [...namingColumns, ...plainFields], namingColumns, isReader)
 }
 
-/** @param listed  undefined for the parts of custom plugins, of which the paths `usual` are plain */
-function plainTexts(
+/** @param listed  undefined for the parts of custom plugins, for which `defaultPaths` are shown */
+function unmaskedStrings(
   listed: readonly string[] | undefined,
-  usual: readonly string[],
+  defaultPaths: readonly string[],
   isReader: boolean,
-): PlainTexts | undefined {
+): UnmaskedStrings | undefined {
   if (listed) return { paths: listed, showsNames: true }
-  return isReader ? { paths: usual, showsNames: false } : undefined
+  return isReader ? { paths: defaultPaths, showsNames: false } : undefined
 }
 
-function hidingAll(fields: Fields, prefix: string, plain: PlainTexts | undefined): Fields {
+function withRedactionAll(fields: Fields, prefix: string, plain: UnmaskedStrings | undefined): Fields {
   return Object.fromEntries(
-    Object.entries(fields).map(([name, field]) => [name, hiding(field, prefix + name, plain)]),
+    Object.entries(fields).map(([name, field]) => [name, withRedaction(field, prefix + name, plain)]),
   )
 }
 
 /**
- * Gives `redact` to all free texts that are neither among the plain paths nor declared with
+ * Adds `redact` to all free-form strings that are neither among the plain paths nor declared with
  * `encrypted: false`.
  */
-function hiding(field: Field, path: string, plain: PlainTexts | undefined): Field {
+function withRedaction(field: Field, path: string, plain: UnmaskedStrings | undefined): Field {
   if (!plain || plain.paths.includes(path) || field.encrypted === false) return field
   if (field.redact || field.abstract) return field
   const { type, fields, elements, values } = field
   // The default is in the schema, which every token can read.
-  const unlessUsual = (hide: (value: Json) => Json) => (value: Json) =>
+  const unlessDefault = (hide: (value: Json) => Json) => (value: Json) =>
     isDeepStrictEqual(value, field.default) ? value : hide(value)
   if (type === 'map' && !plain.showsNames)
     return {
       type,
-      redact: field.encrypted || field.referenceable ? maskWithNames : unlessUsual(maskWithNames),
+      redact: field.encrypted || field.referenceable ? maskWithNames : unlessDefault(maskWithNames),
     }
-  if (fields) return { ...field, fields: hidingAll(fields, `${path}.`, plain) }
+  if (fields) return { ...field, fields: withRedactionAll(fields, `${path}.`, plain) }
   if (elements?.fields || elements?.type === 'map')
-    return { ...field, elements: hiding(elements, path, plain) }
-  if (values?.fields) return { ...field, values: hiding(values, path, plain) }
-  return takesFreeText(field) ? { ...field, redact: unlessUsual(maskAll) } : field
+    return { ...field, elements: withRedaction(elements, path, plain) }
+  if (values?.fields) return { ...field, values: withRedaction(values, path, plain) }
+  return takesFreeText(field) ? { ...field, redact: unlessDefault(maskAll) } : field
 }
 
 function takesFreeText({ type, one_of, elements, values, encrypted }: Field): boolean {
@@ -124,8 +127,7 @@ function maskRecord(fields: Fields, record: JsonObject): JsonObject {
 }
 
 /**
- * A field that takes references to a vault may hold a secret, and so may a field that this node does not
- * know.
+ * A field that accepts vault references may hold a secret, and so may a field that is unknown to this node.
  */
 export function maskField(field: Field | undefined, value: Json): Json {
   if (value === null) return null

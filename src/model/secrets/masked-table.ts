@@ -5,7 +5,7 @@ import type { PluginTraits } from '../plugin-traits.ts'
 import type { Table, TableField, TableFields } from '../tables/define.ts'
 import { holdsSecret, maskWithNames, namingColumns } from '../tables/masks.ts'
 
-/** The columns of Kong 0.8's tables that are no secrets, besides `namingColumns`. */
+/** The columns of Kong 0.8's tables that are not secrets, besides `namingColumns`. */
 const plainApiColumns = new Map(
   Object.entries({
     apis: ['request_host', 'request_path'],
@@ -16,22 +16,22 @@ const plainApiColumns = new Map(
   }),
 )
 
-export function readersColumns({ name, fields }: Pick<Table, 'name' | 'fields'>): TableFields {
-  return hidingTexts(fields, [...namingColumns, ...(plainApiColumns.get(name) ?? [])])
+export function columnsForReaders({ name, fields }: Pick<Table, 'name' | 'fields'>): TableFields {
+  return withRedaction(fields, [...namingColumns, ...(plainApiColumns.get(name) ?? [])])
 }
 
-export function readersConfig(traits: PluginTraits | undefined, fields: TableFields): TableFields {
-  return hidingTexts(fields, traits?.plainFields ?? [])
+export function configForReaders(traits: PluginTraits | undefined, fields: TableFields): TableFields {
+  return withRedaction(fields, traits?.plainFields ?? [])
 }
 
 /**
- * Gives `redact` to each free text that lacks `secret: false`.
- * @param plain  the paths of further texts that are shown, with dots between tables
+ * Adds `redact` to each free-form string that lacks `secret: false`.
+ * @param plain  the paths of further strings that are shown, with dots between tables
  */
-function hidingTexts(fields: TableFields, plain: readonly string[], prefix = ''): TableFields {
-  const hiding = (field: TableField, path: string): TableField => {
+function withRedaction(fields: TableFields, plain: readonly string[], prefix = ''): TableFields {
+  const redactField = (field: TableField, path: string): TableField => {
     if (field.secret === false || holdsSecret(field) || plain.includes(path)) return field
-    if (field.fields) return { ...field, fields: hidingTexts(field.fields, plain, `${path}.`) }
+    if (field.fields) return { ...field, fields: withRedaction(field.fields, plain, `${path}.`) }
     if (field.enum || field.references || ['number', 'boolean', 'timestamp'].includes(field.type))
       return field
     // The default is in the schema, which every token can read.
@@ -41,6 +41,6 @@ function hidingTexts(fields: TableFields, plain: readonly string[], prefix = '')
     }
   }
   return Object.fromEntries(
-    Object.entries(fields).map(([name, field]) => [name, hiding(field, prefix + name)]),
+    Object.entries(fields).map(([name, field]) => [name, redactField(field, prefix + name)]),
   )
 }

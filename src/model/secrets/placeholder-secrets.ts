@@ -1,5 +1,5 @@
-// Finds secrets that are placeholders which nobody has filled, such as `${KEY}`. Whoever guesses such a text
-// gets in.
+// Finds secrets that are placeholders which nobody has filled, such as `${KEY}`. Anyone who guesses such a
+// string gets access.
 import { isObject, type Row } from '../../base/json.ts'
 import { isPlaceholder, looksLikePlaceholder } from '../../base/placeholder.ts'
 import { RecordFaults } from '../fault.ts'
@@ -17,7 +17,7 @@ export interface PlaceholderSecret {
 
 /** @param row  with its defaults */
 export function findPlaceholderSecrets(entity: Entity, row: Row): PlaceholderSecret[] {
-  if (!admits(entity, row)) return []
+  if (!secretsGrantAccess(entity, row)) return []
   const shape = chooseShape(entity, row, undefined)
   return shape instanceof RecordFaults ? [] : findInRecord(shape.fields, row, [], entity.secrets)
 }
@@ -37,8 +37,8 @@ function findInRecord(
   })
 }
 
-/** Whether the secrets of a row let callers in. */
-export function admits(entity: Entity, row: Row): boolean {
+/** Whether the secrets of a row grant callers access. */
+export function secretsGrantAccess(entity: Entity, row: Row): boolean {
   if (entity.name === 'plugins') return entity.traitsOf?.(row)?.admitsBySecret === true
   // The fields of a custom plugin's table do not mean what those of jwt and oauth2 mean.
   if (entity.table) return true

@@ -5,25 +5,25 @@ import type { JsonObject, Row } from '../../base/json.ts'
 import type { Random } from '../../base/random.ts'
 import type { Entity, HashedField } from '../schema.ts'
 
-/** By secret. */
+/** Maps each secret to its hash. */
 export type Hashes = ReadonlyMap<string, string>
 
-/** File access and DNS lookups use the same four threads. */
-const usualAtOnce = 2
+/** The number of concurrent hashes. File access and DNS lookups use the same four threads. */
+const defaultConcurrency = 2
 
 export class SecretHasher {
   readonly #random: Random
   readonly #limiter: ConcurrencyLimiter
 
-  constructor(random: Random, atOnce = usualAtOnce) {
+  constructor(random: Random, concurrency = defaultConcurrency) {
     this.#random = random
-    this.#limiter = new ConcurrencyLimiter(atOnce)
+    this.#limiter = new ConcurrencyLimiter(concurrency)
   }
 
   /** Hashes the secret of an input, before any row is locked. */
   async hashInput({ hashed }: Entity, input: JsonObject): Promise<Hashes> {
     const text = hashed && input[hashed.name]
-    // Values of forms are texts.
+    // Form values are strings.
     const isNeeded = typeof text === 'string' && text !== '' && !hashed?.isHash(text) && hashed?.isUsed(input)
     return new Map(isNeeded && hashed ? [[text, await this.hash(hashed, text)]] : [])
   }
@@ -31,7 +31,7 @@ export class SecretHasher {
   /**
    * Returns a valid row with its secret hashed. A hash that clients send back is not hashed again.
    * @param stored  the row that is changed
-   * @param hashes  what is missing there takes its time here
+   * @param hashes  from `hashInput`; a secret that is missing there is hashed now
    */
   async hideSecret({ hashed }: Entity, row: Row, stored: Row | undefined, hashes: Hashes): Promise<Row> {
     const text = hashed && row[hashed.name]

@@ -1,27 +1,27 @@
-// Finds stored secrets that let nobody in, because a reference to a vault stands in their place and has no
-// value. Writes refuse most of them, but older versions did not, and only a node knows its variables.
+// Finds stored secrets that authenticate nobody, because they are a vault reference that has no value. Writes
+// reject most of them, but older versions did not, and only a node can check its own variables.
 import { isObject, type Json, type JsonObject, type Row } from '../../base/json.ts'
 import { checkConstraints } from '../checks/constraints.ts'
 import { isVaultReference } from '../checks/formats.ts'
 import { sharedSecret } from '../fields.ts'
 import type { Field, Fields } from '../schema.ts'
-import { isMeantAsReference, takesNoReference } from '../tables/reference-text.ts'
+import { isMeantAsReference, referenceNotAllowedMessage } from '../tables/reference-text.ts'
 import type { VaultValue } from './vault-values.ts'
 
 export interface UnusableSecret {
   /** For example `secret`, or `redis.password` in a configuration. */
   readonly field: string
-  /** Continues a sentence that begins with the field. */
+  /** The rest of a message that begins with the field's name. */
   readonly reason: string
 }
 
 /**
  * The columns in which a reference can be seen, by the name that the tables of both models have without
- * `gateway_`. A hash hides it; the plugins refuse its text when a client sends it.
+ * `gateway_`. A hash hides it; the plugins reject the reference's literal text when a client sends it.
  *
  * The list does not follow from the fields that are declared secret, because it states how these plugins
- * behave. A custom plugin may accept such a text, or work without that secret, so a report that its row lets
- * nobody in could be false.
+ * behave. A custom plugin may accept such a string, or work without that secret, so a report that its row
+ * authenticates nobody could be false.
  */
 export const secretColumns: Readonly<Record<string, readonly string[]>> = {
   keyauth_credentials: ['key'],
@@ -34,11 +34,11 @@ export const secretColumns: Readonly<Record<string, readonly string[]>> = {
 const tablesWithVaults = ['gateway_hmacauth_credentials', 'gateway_jwt_secrets']
 
 /**
- * Says why a stored credential lets nobody in. Returns undefined if its secrets work, and for rows of other
- * tables.
+ * Returns why a stored credential authenticates nobody. Returns undefined if its secrets work, and for rows
+ * of other tables.
  *
  * @param table  as in Postgres, e.g. `gateway_jwt_secrets` or `keyauth_credentials`
- * @param read   returns what a reference stands for on this node, see `readReference`
+ * @param read   returns the value of a reference on this node, see `readReference`
  */
 export function findUnusableCredential(
   table: string,
@@ -48,7 +48,8 @@ export function findUnusableCredential(
   const field = secretColumns[table.replace(/^gateway_/, '')]?.find((name) => isMeantAsReference(row[name]))
   if (field === undefined || !needsSecret(row)) return undefined
   const text = row[field] as string
-  if (!tablesWithVaults.includes(table) || !isVaultReference(text)) return { field, reason: takesNoReference }
+  if (!tablesWithVaults.includes(table) || !isVaultReference(text))
+    return { field, reason: referenceNotAllowedMessage }
   const { variable, value, isFile, cause } = read(text)
   if (value !== undefined && !checkConstraints(sharedSecret, value)) return undefined
   if (!isFile && variable === undefined) return { field, reason: 'refers to a vault that does not exist' }
@@ -61,7 +62,7 @@ export function needsSecret({ algorithm = 'HS256', client_type }: Row): boolean 
   return String(algorithm).startsWith('HS') && client_type !== 'public'
 }
 
-/** What the field tables of both models say about secrets. */
+/** The attributes about secrets that the field tables of both models have. */
 interface SecretFields {
   readonly [name: string]: {
     readonly type: string
@@ -72,7 +73,7 @@ interface SecretFields {
 }
 
 /**
- * Says which secret of a plugin's configuration is missing.
+ * Returns which secret of a plugin's configuration is missing.
  * @param filled  `stored` with the values of vaults, and null where there is none
  */
 export function findUnusableSetting(
@@ -92,19 +93,19 @@ export function findUnusableSetting(
 }
 
 /**
- * Like `findUnusableSetting`, for every field that takes a reference, also in lists and maps.
+ * Like `findUnusableSetting`, for every field that accepts a reference, also in lists and maps.
  * @param isNeeded  gets the path of a field
  */
-export function findLackingReference(
+export function findUnresolvedReference(
   fields: Fields,
   stored: JsonObject,
   filled: JsonObject,
   isNeeded: (path: string) => boolean,
 ): UnusableSecret | undefined {
-  return lackingIn({ type: 'record', fields }, stored, filled, []).find(({ field }) => isNeeded(field))
+  return unresolvedIn({ type: 'record', fields }, stored, filled, []).find(({ field }) => isNeeded(field))
 }
 
-function* lackingIn(
+function* unresolvedIn(
   field: Field | undefined,
   stored: Json,
   filled: Json | undefined,
@@ -116,7 +117,7 @@ function* lackingIn(
   else if (typeof stored === 'object' && stored !== null)
     for (const [name, member] of Object.entries(stored)) {
       const inner = field.fields?.[name] ?? field.elements ?? field.values
-      yield* lackingIn(inner, member, (filled as JsonObject | undefined)?.[name], [...path, name])
+      yield* unresolvedIn(inner, member, (filled as JsonObject | undefined)?.[name], [...path, name])
     }
   else if (field.referenceable && filled !== '') {
     const reason = whyUnusable(stored, filled)
@@ -125,6 +126,6 @@ function* lackingIn(
 }
 
 function whyUnusable(written: Json | undefined, value: Json | undefined): string | undefined {
-  if (isMeantAsReference(value)) return takesNoReference
+  if (isMeantAsReference(value)) return referenceNotAllowedMessage
   return !value && isMeantAsReference(written) ? `has no valid value for ${written}` : undefined
 }

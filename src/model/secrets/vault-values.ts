@@ -1,4 +1,4 @@
-// The values that `{vault://…}` stands for: environment variables of the node, or the texts of its files.
+// Resolves `{vault://…}` references to the node's environment variables, or to the contents of its files.
 import { isObject, type Json, type JsonObject, type Row, stringsIn } from '../../base/json.ts'
 import { findFileValue, memberOf, type VaultFiles } from '../../base/vault-files.ts'
 import { isVaultReference } from '../checks/formats.ts'
@@ -7,13 +7,15 @@ import type { Field, Fields } from '../schema.ts'
 /** Returns null for a reference without a value that the field allows. */
 type ReadReference = (reference: string, field: Field) => string | null
 
-/** A reference inside a text, with its value. That is null if there is no valid one. */
+/** A reference inside a string, with its value. That is null if there is no valid one. */
 type EmbeddedValue = readonly [reference: string, value: string | null]
 
 /** Comparisons of records see a member with a symbol as its key, but JSON and masks never do. */
 const embeddedKey = Symbol('embedded values')
 
+/** Maps each resolved record to the record with its references, as it is stored. */
 const writtenForms = new WeakMap<object, JsonObject>()
+/** Maps each stored record to its most recently resolved form. */
 const newestForms = new WeakMap<JsonObject, object>()
 
 /**
@@ -39,17 +41,17 @@ export function withVaultValues(record: JsonObject, fields: Fields, read: ReadRe
 
 /** Returns the values that `withVaultValues` has read for fields with `embeds`, also in inner records. */
 export function embeddedValuesOf(filled: JsonObject): EmbeddedValue[] {
-  const own = (filled as { readonly [embeddedKey]?: EmbeddedValue[] })[embeddedKey] ?? []
-  return [...own, ...Object.values(filled).filter(isObject).flatMap(embeddedValuesOf)]
+  const direct = (filled as { readonly [embeddedKey]?: EmbeddedValue[] })[embeddedKey] ?? []
+  return [...direct, ...Object.values(filled).filter(isObject).flatMap(embeddedValuesOf)]
 }
 
-/** Returns the texts of `filled` that come from vaults. */
+/** Returns the strings in `filled` that come from vaults. */
 export function vaultValuesOf(filled: JsonObject): string[] {
   const written = writtenFormOf(filled)
   return written ? [...new Set(stringsIn(filled)).difference(new Set(stringsIn(written)))] : []
 }
 
-/** Returns the record from which `withVaultValues` has made `filled`; undefined if it has no reference. */
+/** Returns the record from which `withVaultValues` has built `filled`; undefined if it has no reference. */
 export function writtenFormOf(filled: object): JsonObject | undefined {
   return writtenForms.get(filled)
 }
@@ -65,12 +67,12 @@ function fill(field: Field, value: Json, read: ReadReference): Json {
   const { fields, values, elements } = field
   if (fields && isObject(value)) return withVaultValues(value, fields, read)
   if (values && isObject(value)) {
-    const filled = mapValues(value, (one) => fill(values, one, read))
+    const filled = mapValues(value, (member) => fill(values, member, read))
     return filled === value ? value : withoutNulls(filled)
   }
   if (!elements || !Array.isArray(value)) return value
-  const filled = value.map((one) => fill(elements, one, read))
-  return filled.every((one, i) => one === value[i]) ? value : filled.filter((one) => one !== null)
+  const filled = value.map((member) => fill(elements, member, read))
+  return filled.every((member, i) => member === value[i]) ? value : filled.filter((member) => member !== null)
 }
 
 /** Returns `record` itself if `change` keeps all values. */
@@ -87,15 +89,15 @@ export interface VaultValue {
   /** Name of the environment variable; undefined for a file, and if there is no such vault. */
   readonly variable: string | undefined
   readonly value: string | undefined
-  /** True if the reference names a file. */
+  /** True if the reference refers to a file. */
   readonly isFile?: true
-  /** The path of the file that has the value, below the vault's folder. */
+  /** The path of the file that has the value, below the vault's directory. */
   readonly file?: string
-  /** A clause that says why there is no value, unless a variable or a vault is simply missing. */
+  /** A clause that explains why there is no value, unless a variable or a vault is simply missing. */
   readonly cause?: string
 }
 
-/** What the settings give to the vaults `env` and `fs`, which have no rows. */
+/** The node settings for the built-in vaults `env` and `fs`, which have no rows. */
 export interface VaultSources {
   /** The setting `vault_env_prefix`. */
   readonly envPrefix: string | undefined
@@ -103,7 +105,10 @@ export interface VaultSources {
   readonly files?: VaultFiles | undefined
 }
 
-/** An administrator can send the value of any reference to a server of their own. */
+/**
+ * References must not read these variables, since an administrator can send the value of any reference to a
+ * server of their own.
+ */
 export function isKeyringVariable(name: string): boolean {
   // The system ends the name of a variable at a zero byte.
   return /^TROOP_KEYRING_KEYS(?:_FILE)?$/.test(name.split('\0')[0] as string)

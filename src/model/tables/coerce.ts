@@ -1,4 +1,4 @@
-// Converts input to field types: forms send only text, and lists as `a,b`.
+// Converts input to field types: forms send only strings, and lists as `a,b`.
 
 import { isUrl } from '../../base/http/url.ts'
 import { isObject, type Json } from '../../base/json.ts'

@@ -23,7 +23,7 @@ export interface TableField {
   readonly pattern?: RegExp
   /** True if older local copies may lack the column, since its absence means the same as null. */
   readonly mayBeAbsent?: boolean
-  /** Refuses fractions. */
+  /** Allows only integers. */
   readonly whole?: boolean
   /** No two rows have the same value. The constraint is `<name of the entity>_<attribute>_key`. */
   readonly unique?: boolean
@@ -40,14 +40,14 @@ export interface TableField {
   readonly lasting?: boolean
   /**
    * True: redacted in logs and events, and text keeps its leading and trailing white space. False: shown to
-   * every token. Unset: a free text is masked for tokens that can only read.
+   * every token. Unset: a free-form string is masked for tokens that can only read.
    */
   readonly secret?: boolean
   /** Masks the secret parts of a value in events. */
   readonly redact?: (value: Json) => Json
   /**
-   * Replaces a text before it is stored, usually by its hash, off this thread. Only for attributes of
-   * entities, not of tables within them. The stored text itself is kept, so sending back a row changes
+   * Transforms a string before it is stored, usually by its hash, off this thread. Only for attributes of
+   * entities, not of tables within them. The stored value itself is kept, so sending back a row changes
    * nothing.
    */
   readonly seal?: (text: string, random: Random) => Promise<string>
@@ -56,7 +56,7 @@ export interface TableField {
   /** The row that the ID refers to can't be deleted. By default, this row is deleted with it. */
   readonly restricts?: boolean
   /**
-   * Marks `consumer` of `credentialFields`. A table with a field of its own by that name is no credential.
+   * Marks `consumer` of `credentialFields`. A table with a field of its own by that name is not a credential.
    */
   readonly ownsCredential?: boolean
   /** Attributes of a `table` with fixed keys. PATCH merges it key by key. */
@@ -69,21 +69,24 @@ export interface TableField {
    */
   readonly check?: (value: Json, row: Row) => FieldVerdict
   /**
-   * Says why a valid value will not do what its author means. The Admin API for APIs stores the value, and
-   * sends the text as `X-Troop-Warning`.
+   * Returns why a valid value will not do what its author intends. The Admin API for Kong 0.8 stores the
+   * value, and sends the message as `X-Troop-Warning`.
    * @param row  as for `check`
    */
   readonly warn?: (value: Json, row: Row) => string | undefined
 }
 
-/** Undefined accepts the value; `value: null` unsets it. */
+/**
+ * The result of a field's `check`. Undefined accepts the value, `error` rejects it, and `value` replaces it;
+ * `value: null` unsets it.
+ */
 export type FieldVerdict = undefined | { readonly error: string } | { readonly value: Json }
 
 export type TableFields = { readonly [attribute: string]: TableField }
 
 /**
- * A query of the proxy, and so a family of cache keys. Events name the keys of their old and new row, so
- * entities need no invalidation code.
+ * A query of the proxy, and so a family of cache keys. An event's old and new row determine the keys to
+ * invalidate, so entities need no invalidation code.
  */
 export interface Lookup {
   /** First part of the cache key, e.g. `keyauth_credentials`. */
@@ -140,11 +143,11 @@ export interface Table {
   readonly fields: TableFields
   readonly lookups: readonly Lookup[]
   /**
-   * Every worker has all rows, or those without a value in the column `unset`. Other rows are looked up. A
-   * plugin's entity has no such rows.
+   * Every worker preloads all rows, or those without a value in the column `unset`. Other rows are looked up.
+   * A plugin's entity has no such rows.
    */
   readonly whole?: true | { readonly unset: string }
-  /** The name of a whole table. While that one is empty, this one is empty too. */
+  /** The name of a preloaded (`whole`) table. While that one is empty, this one is empty too. */
   readonly needs?: string
   /**
    * Columns of the constraint `<name>_once`: no two rows have the same values in all of them, or null in the
@@ -163,8 +166,8 @@ export interface Table {
   /** False for rows that no node caches, e.g. counters and codes: they create no events. Default true. */
   readonly logged?: boolean
   /**
-   * True if the plugin makes these rows for the consumers of routes, as tokens. Files then neither have nor
-   * delete them.
+   * True if the plugin issues these rows to the consumers of routes, as with tokens. Files then neither
+   * contain nor delete them.
    */
   readonly issued?: boolean
   /**
@@ -178,14 +181,14 @@ export interface Table {
   /** Highest schema version of row images that this code can read. Default 1. */
   readonly version?: number
   /**
-   * Validates attributes together. Returns errors by attribute, or under `message` if none is to blame.
-   * Skipped if an attribute that it reports has an error already.
+   * Validates attributes together. Returns errors by attribute, or under `message` if they concern no single
+   * attribute. Skipped if an attribute that it reports has an error already.
    */
   readonly check?: (row: Row) => Readonly<Record<string, string>> | undefined
 }
 
-/** The values of the rows that every worker has, for an entity with `whole`. */
-export function wholeFilter({ whole = true }: Table): { readonly [column: string]: null } {
+/** Returns the filter for the rows that every worker preloads, for an entity with `whole`. */
+export function preloadFilter({ whole = true }: Table): { readonly [column: string]: null } {
   return whole === true ? {} : { [whole.unset]: null }
 }
 
@@ -209,13 +212,13 @@ export function defineEntity<const E extends Table>(entity: E): E {
   for (const column of named) {
     if (column !== undefined && !(column in fields)) throw problem(`${column} is not one of its attributes`)
   }
-  const fault = isForRoutes(entity) ? faultForRoutes(entity) : undefined
-  if (fault) throw problem(fault)
+  const reason = isForRoutes(entity) ? validateForRoutes(entity) : undefined
+  if (reason) throw problem(reason)
   return Object.freeze(entity)
 }
 
-/** Says what Kong 3's model cannot do for such a table. */
-function faultForRoutes({ fields, expires = 'expires_at' }: Table): string | undefined {
+/** Returns what Kong 3's model cannot do for such a table. */
+function validateForRoutes({ fields, expires = 'expires_at' }: Table): string | undefined {
   const missing = Object.keys(credentialFields).find((column) => !(column in fields))
   if (missing) return `requires all of credentialFields, but is missing ${missing}`
   if (expires !== 'expires_at') return 'the attribute specified by expires must be named expires_at'
@@ -248,7 +251,9 @@ export const coreFields = {
   created_at: { ...commonFields.created_at, required: true },
 } as const satisfies TableFields
 
-/** What all rows have that belong to a consumer of routes. `createCredentialTable` makes these columns. */
+/**
+ * The fields of all rows that belong to a consumer of routes. `createCredentialTable` creates these columns.
+ */
 export const credentialFields = {
   id: { type: 'id', help: 'UUID, generated if not specified' },
   created_at: { type: 'number', help: 'Unix time in seconds' },

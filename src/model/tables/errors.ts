@@ -4,7 +4,7 @@ import { TroopError } from '../../base/errors.ts'
 /** Errors by attribute, as a dotted path; a list if there are several. */
 export type ValidationIssues = { readonly [path: string]: string | readonly string[] }
 
-/** Invalid input. The Admin API answers 400 with `errors` as the body. */
+/** Invalid input. The Admin API responds with 400 with `errors` as the body. */
 export class ValidationError extends TroopError {
   readonly errors: ValidationIssues
 

@@ -6,12 +6,12 @@ import type { TableField, TableFields } from './define.ts'
 export const mask = '******'
 
 /**
- * These columns identify or name a row in every table, also in that of a custom plugin, unless it declares
+ * These columns identify or name a row in every table, including a custom plugin's, unless it declares
  * them as secret.
  */
 export const namingColumns: readonly string[] = ['id', 'name', 'username', 'custom_id', 'group', 'tags']
 
-/** Differs for each row. It contains a vault reference, so that 0.5.0 also refuses it as a secret. */
+/** Differs for each row. It contains a vault reference, so that 0.5.0 also rejects it as a secret. */
 export function maskOfRow(id: string): string {
   return `${mask}{vault://${id}}`
 }
@@ -21,17 +21,17 @@ export function isMask(value: Json | undefined): boolean {
   return typeof value === 'string' && /^\*{6}(?:\{vault:\/\/[\da-f-]{36}\})?$/.test(value)
 }
 
-/** Follows the name of a field that holds a secret. */
-export const takesNoMask = `cannot be ${mask}, which is the mask for a hidden secret: provide the secret itself`
+/** The rest of an error message that begins with the name of a secret field. */
+export const maskNotAllowedMessage = `cannot be ${mask}, which is the mask for a hidden secret: provide the secret itself`
 
-/** Masks each value that is set, and keeps the names of an object. */
+/** Masks each value that is set, and keeps an object's keys. */
 export function maskAll(value: Json): Json {
   if (isObject(value)) return mapObject(value, maskAll)
   if (Array.isArray(value)) return value.map(maskAll)
   return value === null ? null : mask
 }
 
-/** Masks as `maskAll` does, but also the names of an object, which can be the keys of clients. */
+/** Masks as `maskAll` does, but also an object's keys, which can be clients' API keys. */
 export function maskWithNames(value: Json): Json {
   if (Array.isArray(value)) return value.map(maskWithNames)
   if (isObject(value)) return Object.keys(value).length > 0 ? { [mask]: mask } : {}
@@ -39,8 +39,8 @@ export function maskWithNames(value: Json): Json {
 }
 
 /**
- * Masks the secrets that show by their form in a field that is not meant for one: a private key, and the
- * login of a URL.
+ * Masks the secrets that are recognizable by their format, in a field that is not meant for secrets: a
+ * private key, and the login of a URL.
  */
 export function maskStraySecrets(value: Json): Json {
   if (isObject(value)) return mapObject(value, maskStraySecrets)

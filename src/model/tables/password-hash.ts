@@ -7,16 +7,16 @@ import type { Random } from '../../base/random.ts'
 
 /**
  * The minimum of OWASP's Password Storage Cheat Sheet: some 30 ms of a core and 19 MiB per hash. Higher
- * values make guessing costlier for a thief of the table, and first logins slower.
+ * values make guessing costlier for an attacker who has stolen the table, and first logins slower.
  */
-const today = { memory: 19_456, passes: 2, parallelism: 1 }
+const currentParameters = { memory: 19_456, passes: 2, parallelism: 1 }
 const saltBytes = 16
 const tagBytes = 32
 
 /**
  * Bounds of stored parameters, so that a row can't exhaust the node. Hashes beyond them match no password.
  */
-const most = { memory: 1_048_576, passes: 100, parallelism: 16 }
+const maxParameters = { memory: 1_048_576, passes: 100, parallelism: 16 }
 
 interface Hashed {
   readonly memory: number
@@ -28,10 +28,14 @@ interface Hashed {
 
 export async function hashPassword(password: string, random: Random): Promise<string> {
   const salt = Buffer.from(random.hex(saltBytes), 'hex')
-  return print({ ...today, salt, tag: await derive(password, { ...today, salt }, tagBytes) })
+  return print({
+    ...currentParameters,
+    salt,
+    tag: await derive(password, { ...currentParameters, salt }, tagBytes),
+  })
 }
 
-/** @param digest  SHA-1 of Kong */
+/** @param digest  a SHA-1 hash as Kong stores it */
 export async function hashDigest(digest: string, random: Random): Promise<string> {
   return (await hashPassword(digest, random)).replace(argon2id, argon2idOfDigest)
 }
@@ -39,7 +43,7 @@ export async function hashDigest(digest: string, random: Random): Promise<string
 /** Returns a hash that matches no password and takes as long to check as a real one. */
 export function dummyHash(random: Random): string {
   const bytes = (count: number) => Buffer.from(random.hex(count), 'hex')
-  return print({ ...today, salt: bytes(saltBytes), tag: bytes(tagBytes) })
+  return print({ ...currentParameters, salt: bytes(saltBytes), tag: bytes(tagBytes) })
 }
 
 /** Returns false for hashes that `isPassword` can't check. */
@@ -52,12 +56,12 @@ export function isHashed(stored: unknown): stored is string {
  * @param consumerId  only for the hash of a SHA-1
  */
 export function isPassword(password: string, stored: string, consumerId = ''): Promise<boolean> {
-  return isHashOf(isOfDigest(stored) ? digestOf(password, consumerId) : password, stored)
+  return isHashOf(wrapsSha1(stored) ? digestOf(password, consumerId) : password, stored)
 }
 
-/** Checks a SHA-1 of Kong. */
+/** Checks one of Kong's SHA-1 hashes against a stored argon2id hash of it. */
 export async function isDigest(digest: string, stored: string): Promise<boolean> {
-  return isOfDigest(stored) && (await isHashOf(digest, stored))
+  return wrapsSha1(stored) && (await isHashOf(digest, stored))
 }
 
 async function isHashOf(text: string, stored: string): Promise<boolean> {
@@ -75,9 +79,9 @@ export function isOldHash(stored: unknown): stored is string {
   return typeof stored === 'string' && /^[0-9a-f]{40}$/.test(stored)
 }
 
-/** Whether the hash is worth nothing for another consumer. */
+/** Whether the hash is valid only for its consumer, because it includes the consumer's id. */
 export function dependsOnConsumer(stored: unknown): boolean {
-  return isOldHash(stored) || (typeof stored === 'string' && isOfDigest(stored))
+  return isOldHash(stored) || (typeof stored === 'string' && wrapsSha1(stored))
 }
 
 function digestOf(password: string, consumerId: string): string {
@@ -87,15 +91,15 @@ function digestOf(password: string, consumerId: string): string {
 const argon2id = '$argon2id$'
 const argon2idOfDigest = '$argon2id-sha1$'
 
-function isOfDigest(stored: string): boolean {
+function wrapsSha1(stored: string): boolean {
   return stored.startsWith(argon2idOfDigest)
 }
 
-const computed = promisify(argon2)
+const argon2Async = promisify(argon2)
 
-function derive(password: string, how: Omit<Hashed, 'tag'>, tagLength: number): Promise<Buffer> {
-  const { memory, passes, parallelism, salt: nonce } = how
-  return computed('argon2id', { message: password, nonce, memory, passes, parallelism, tagLength })
+function derive(password: string, parameters: Omit<Hashed, 'tag'>, tagLength: number): Promise<Buffer> {
+  const { memory, passes, parallelism, salt: nonce } = parameters
+  return argon2Async('argon2id', { message: password, nonce, memory, passes, parallelism, tagLength })
 }
 
 function print({ memory, passes, parallelism, salt, tag }: Hashed): string {
@@ -111,7 +115,12 @@ function parse(stored: string): Hashed | undefined {
   const [salt, tag] = parts.slice(3).map((part) => Buffer.from(part, 'base64'))
   if (!salt || !tag || salt.length < 8 || tag.length < 16 || tag.length > 64) return undefined
   const isAllowed = passes >= 1 && parallelism >= 1 && memory >= 8 * parallelism
-  if (!isAllowed || memory > most.memory || passes > most.passes || parallelism > most.parallelism) {
+  if (
+    !isAllowed ||
+    memory > maxParameters.memory ||
+    passes > maxParameters.passes ||
+    parallelism > maxParameters.parallelism
+  ) {
     return undefined
   }
   return { memory, passes, parallelism, salt, tag }

@@ -1,5 +1,5 @@
-// Recognizes texts whose author meant the value of a vault. Everybody who reads the configuration knows such
-// a text, so it is never a secret itself.
+// Recognizes strings that were meant as a vault reference. Everybody who reads the configuration can see such
+// a string, so it is never a secret itself.
 import type { Json } from '../../base/json.ts'
 
 export const referenceStart = '{vault://'
@@ -13,5 +13,5 @@ export function isMeantAsReference(value: Json | undefined): boolean {
   return typeof value === 'string' && value.includes(referenceStart)
 }
 
-/** Follows the name of a field that holds a secret. */
-export const takesNoReference = 'cannot be a vault reference: provide the secret itself'
+/** The rest of an error message that begins with the name of a secret field. */
+export const referenceNotAllowedMessage = 'cannot be a vault reference: provide the secret itself'

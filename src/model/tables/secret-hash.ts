@@ -4,11 +4,12 @@ import { pbkdf2, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
 import type { Random } from '../../base/random.ts'
 
+/** A hash with this many iterations takes some 10 ms of a core. */
 const iterations = 10_000
 const saltBytes = 16
 const hashBytes = 32
 
-/** Some 10 ms of a core. */
+/** A stored hash with more iterations matches no secret. */
 const iterationsMax = 1_000_000
 
 const form = /^\$pbkdf2-(sha256|sha512)\$i=(\d{1,7}),l=(\d{1,2})\$([A-Za-z0-9+/]+)\$([A-Za-z0-9+/]+)$/

@@ -1,7 +1,8 @@
-// Subjects are the locks that keep writes in order. A write holds its subjects from before it waits for the
-// log until Postgres knows its outcome, so a later write with one of these subjects cannot overtake it.
+// Subjects are the names of the advisory locks that keep writes in order. A write holds its subjects from
+// before it waits for the event log's lock until it has committed or failed, so a later write with one of
+// these subjects cannot overtake it.
 //
-// A write takes its subjects in alphabetical order, which prevents deadlocks: paths, ids, names, and whole
+// A write locks its subjects in alphabetical order, which prevents deadlocks: paths, ids, names, and entire
 // requests. It waits in only one queue at a time, so the subject that a retry most likely shares comes first.
 import type { Json } from '../../base/json.ts'
 import type { Table } from './define.ts'

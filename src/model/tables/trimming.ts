@@ -1,10 +1,10 @@
 // Trims white space and empty list elements from input. Secrets are kept byte for byte: passwords may start
-// and end with blanks (RFC 7617, 2), and HMAC keys are any bytes (RFC 2104).
+// and end with spaces (RFC 7617, 2), and HMAC keys are any bytes (RFC 2104).
 import { isObject, type Json, type JsonObject } from '../../base/json.ts'
 import { cleanList } from '../../base/list.ts'
 import type { TableField, TableFields } from './define.ts'
 
-/** Blank text becomes empty even if it is a secret. */
+/** A string of only whitespace becomes empty, even if it is a secret. */
 export function trimText({ type, secret }: Pick<TableField, 'type' | 'secret'>, text: string): string {
   const trimmed = text.trim()
   return type === 'string' && secret === true && trimmed !== '' ? text : trimmed

@@ -9,8 +9,8 @@ import type { Random } from '../../base/random.ts'
 import { coerce, toTable } from './coerce.ts'
 import type { Table, TableField, TableFields } from './define.ts'
 import { ValidationError, type ValidationIssues } from './errors.ts'
-import { isMask, takesNoMask } from './masks.ts'
-import { isMeantAsReference, takesNoReference } from './reference-text.ts'
+import { isMask, maskNotAllowedMessage } from './masks.ts'
+import { isMeantAsReference, referenceNotAllowedMessage } from './reference-text.ts'
 import { trimList, trimTexts } from './trimming.ts'
 import { notUuid } from './uuid.ts'
 
@@ -19,7 +19,7 @@ export type Shape = Pick<Table, 'fields' | 'check' | 'atLeastOneOf'>
 /**
  * create   a new row; missing attributes get their defaults
  * patch    changes attributes of `current`: tables with fixed keys are merged, lists and maps replaced
- * replace  a whole row, like create, but with `id`, and `created_at` if the entity requires it
+ * replace  a complete row, like create, but with `id`, and `created_at` if the entity requires it
  */
 export type WriteMode =
   | { readonly mode: 'create' }
@@ -28,35 +28,36 @@ export type WriteMode =
 
 /**
  * Returns a row with all columns, null if unset. It has `id` if given or stored, `created_at` only if stored.
- * Null and blank text count as missing: the attribute gets its default, is unset, or is reported as required.
+ * Null and empty strings count as missing: the attribute gets its default, is unset, or is reported as
+ * required.
  *
- * @param input  parsed JSON, or a form as nested text; not modified
+ * @param input  parsed JSON, or a form as nested strings; not modified
  * @throws {ValidationError} with all errors, by dotted path
  */
-export function validate(shape: Shape, input: JsonObject, task: WriteMode, random: Random): Row {
-  const current = 'current' in task ? task.current : undefined
+export function validate(shape: Shape, input: JsonObject, writeMode: WriteMode, random: Random): Row {
+  const current = 'current' in writeMode ? writeMode.current : undefined
   const given = trimTexts(shape.fields, input)
-  const values = task.mode === 'patch' ? merged(shape.fields, task.current, given) : given
-  const scope: Scope = { path: '', values, stored: current, random, faults: new Map() }
+  const values = writeMode.mode === 'patch' ? merged(shape.fields, writeMode.current, given) : given
+  const scope: Scope = { path: '', values, stored: current, random, errors: new Map() }
 
   const row: { [column: string]: Json } = {}
   for (const [name, field] of Object.entries(shape.fields)) {
-    const untouched = task.mode === 'patch' && !Object.hasOwn(given, name)
-    const needed = field.required === true && (!field.readOnly || task.mode === 'replace')
-    const before = own(current, name) ?? null
+    const untouched = writeMode.mode === 'patch' && !Object.hasOwn(given, name)
+    const needed = field.required === true && (!field.readOnly || writeMode.mode === 'replace')
+    const before = ownProperty(current, name) ?? null
     const after = untouched ? before : (checkField(name, field, needed, scope) ?? null)
-    const fixed = field.immutable && current && !isFaulty(scope, name)
+    const fixed = field.immutable && current && !hasError(scope, name)
     if (fixed && after !== before) report(scope, name, `${name} cannot be updated`)
-    const lost = field.lasting && before !== null && after === null && !isFaulty(scope, name)
-    if (lost) report(scope, name, `${name} is required`)
+    const wasUnset = field.lasting && before !== null && after === null && !hasError(scope, name)
+    if (wasUnset) report(scope, name, `${name} is required`)
     if (!field.readOnly) row[name] = after
     else if (current) row[name] = before
     else if (name === 'id' && after !== null) row[name] = after
   }
   reportUnknown(shape.fields, given, scope)
-  reportRule(shape, row, task.mode === 'patch' ? given : row, scope)
+  checkCrossFieldRules(shape, row, writeMode.mode === 'patch' ? given : row, scope)
 
-  if (scope.faults.size > 0) throw new ValidationError(asFaults(scope.faults))
+  if (scope.errors.size > 0) throw new ValidationError(toIssues(scope.errors))
   return row
 }
 
@@ -69,12 +70,12 @@ interface Scope {
   /** Stored siblings; undefined for a new row. */
   readonly stored: JsonObject | undefined
   readonly random: Random
-  readonly faults: Map<string, string[]>
+  readonly errors: Map<string, string[]>
 }
 
 function checkField(name: string, field: TableField, needed: boolean, scope: Scope): Json | undefined {
   const { values, random } = scope
-  let value: Json | undefined = given(field, own(values, name))
+  let value: Json | undefined = presentValue(field, ownProperty(values, name))
   value ??= typeof field.default === 'function' ? field.default({ values, random }) : field.default
   value ??= hasInnerDefaults(field) ? {} : undefined
   if (value == null) {
@@ -86,26 +87,27 @@ function checkField(name: string, field: TableField, needed: boolean, scope: Sco
     report(scope, name, field.type === 'id' ? notUuid(value) : `${name} is not a ${field.type}`)
     return undefined
   }
-  if (isKept(name, field, typed, scope)) return typed
+  if (isGrandfathered(name, field, typed, scope)) return typed
   const clean = Array.isArray(typed) ? trimList(field, typed as readonly string[]) : typed
   reportNotAllowed(name, field, clean, scope)
-  const whole = checkNested(name, field, clean, scope)
-  return isFaulty(scope, name) ? undefined : checkOwn(name, field, whole, scope)
+  const withNested = checkNested(name, field, clean, scope)
+  return hasError(scope, name) ? undefined : runFieldCheck(name, field, withNested, scope)
 }
 
 /**
  * Accepts a stored value that fails the checks, as earlier versions checked less: it must not block changes
  * of other attributes.
  */
-function isKept(name: string, field: TableField, value: Json, { stored, ...scope }: Scope): boolean {
-  if (!stored || field.fields || field.each || !isDeepStrictEqual(value, own(stored, name))) return false
-  const faults: Scope['faults'] = new Map()
-  checkField(name, field, false, { ...scope, values: stored, stored: undefined, faults })
-  return faults.size > 0
+function isGrandfathered(name: string, field: TableField, value: Json, { stored, ...scope }: Scope): boolean {
+  if (!stored || field.fields || field.each || !isDeepStrictEqual(value, ownProperty(stored, name)))
+    return false
+  const errors: Scope['errors'] = new Map()
+  checkField(name, field, false, { ...scope, values: stored, stored: undefined, errors })
+  return errors.size > 0
 }
 
-/** Forms send blank text for missing values. */
-function given(field: TableField, value: Json | undefined): Json | undefined {
+/** Forms send an empty string for missing values. */
+function presentValue(field: TableField, value: Json | undefined): Json | undefined {
   const text = field.type === 'string' || field.type === 'url' || field.type === 'id'
   return value === null || (text && value === '') ? undefined : value
 }
@@ -121,8 +123,9 @@ function reportNotAllowed(name: string, field: TableField, value: Json, scope: S
     const allowed = field.enum?.map((word) => `"${word}"`).join(', ')
     report(scope, name, `"${text}" is not allowed. Allowed values are: ${allowed}`)
   }
-  if (field.secret && isMask(value)) report(scope, name, `${name} ${takesNoMask}`)
-  else if (field.secret && isMeantAsReference(value)) report(scope, name, `${name} ${takesNoReference}`)
+  if (field.secret && isMask(value)) report(scope, name, `${name} ${maskNotAllowedMessage}`)
+  else if (field.secret && isMeantAsReference(value))
+    report(scope, name, `${name} ${referenceNotAllowedMessage}`)
   if (field.whole && !Number.isInteger(value))
     report(scope, name, `${name} must be a whole number, got ${value}`)
   if (field.pattern && !new RegExp(field.pattern).test(String(value))) {
@@ -145,7 +148,7 @@ function checkNested(name: string, field: TableField, value: Json, scope: Scope)
 }
 
 function within(scope: Scope, name: string): Scope {
-  return { ...scope, path: `${scope.path}${name}.`, stored: toTable(own(scope.stored, name)) }
+  return { ...scope, path: `${scope.path}${name}.`, stored: toTable(ownProperty(scope.stored, name)) }
 }
 
 function checkTable(fields: TableFields, input: JsonObject, outer: Scope): JsonObject {
@@ -159,11 +162,11 @@ function checkTable(fields: TableFields, input: JsonObject, outer: Scope): JsonO
   return Object.fromEntries(entries)
 }
 
-function checkOwn(name: string, field: TableField, value: Json, scope: Scope): Json | undefined {
-  const verdict = field.check?.(value, scope.values)
-  if (verdict === undefined) return value
-  if ('value' in verdict) return verdict.value
-  report(scope, name, verdict.error)
+function runFieldCheck(name: string, field: TableField, value: Json, scope: Scope): Json | undefined {
+  const result = field.check?.(value, scope.values)
+  if (result === undefined) return value
+  if ('value' in result) return result.value
+  report(scope, name, result.error)
   return undefined
 }
 
@@ -174,14 +177,14 @@ function reportUnknown(fields: TableFields, input: JsonObject, scope: Scope): vo
 }
 
 /**
- * Reports only attributes that a patch contains, if there are any: the blanked one, not the ones missing
- * before.
+ * Checks the rules over several attributes. If a patch contains some of the affected attributes, only those
+ * are reported: the one that it has cleared, not the ones that were missing before.
  */
-function reportRule(shape: Shape, row: Row, named: JsonObject, scope: Scope): void {
-  const broken = Object.entries({ ...noneOf(shape, row), ...shape.check?.(row) })
-  if (broken.some(([name]) => isFaulty(scope, name))) return
-  const told = broken.filter(([name]) => Object.hasOwn(named, name))
-  for (const [name, text] of told.length > 0 ? told : broken) report(scope, name, text)
+function checkCrossFieldRules(shape: Shape, row: Row, named: JsonObject, scope: Scope): void {
+  const violations = Object.entries({ ...noneOf(shape, row), ...shape.check?.(row) })
+  if (violations.some(([name]) => hasError(scope, name))) return
+  const inInput = violations.filter(([name]) => Object.hasOwn(named, name))
+  for (const [name, text] of inInput.length > 0 ? inInput : violations) report(scope, name, text)
 }
 
 function noneOf({ atLeastOneOf = [] }: Shape, row: Row): Readonly<Record<string, string>> {
@@ -192,18 +195,20 @@ function noneOf({ atLeastOneOf = [] }: Shape, row: Row): Readonly<Record<string,
 
 function report(scope: Scope, name: string, text: string): void {
   const path = scope.path + name
-  const texts = scope.faults.get(path) ?? []
-  scope.faults.set(path, texts.includes(text) ? texts : [...texts, text])
+  const messages = scope.errors.get(path) ?? []
+  scope.errors.set(path, messages.includes(text) ? messages : [...messages, text])
 }
 
-function isFaulty(scope: Scope, name: string): boolean {
+function hasError(scope: Scope, name: string): boolean {
   const path = scope.path + name
-  return scope.faults.keys().some((faulty) => faulty === path || faulty.startsWith(`${path}.`))
+  return scope.errors.keys().some((errorPath) => errorPath === path || errorPath.startsWith(`${path}.`))
 }
 
 /** `Object.fromEntries` is safe for an attribute called `__proto__`. */
-function asFaults(faults: ReadonlyMap<string, string[]>): ValidationIssues {
-  const entries = faults.entries().map(([path, texts]) => [path, texts.length === 1 ? texts[0] : texts])
+function toIssues(errors: ReadonlyMap<string, string[]>): ValidationIssues {
+  const entries = errors
+    .entries()
+    .map(([path, messages]) => [path, messages.length === 1 ? messages[0] : messages])
   return Object.fromEntries(entries)
 }
 
@@ -213,14 +218,14 @@ function merged(fields: TableFields, current: Row, given: JsonObject): JsonObjec
     .filter((name) => !Object.hasOwn(given, name) && Object.hasOwn(current, name))
     .map((name): [string, Json] => [name, current[name] as Json])
   const changed = Object.entries(given).map(([name, value]): [string, Json] => {
-    const inner = own(fields, name)?.fields
-    const [before, after] = [own(current, name), toTable(value)]
+    const inner = ownProperty(fields, name)?.fields
+    const [before, after] = [ownProperty(current, name), toTable(value)]
     return [name, inner && isObject(before) && after ? merged(inner, before, after) : value]
   })
   return Object.fromEntries([...kept, ...changed])
 }
 
 /** Ignores inherited properties. */
-function own<T>(object: { readonly [name: string]: T } | undefined, name: string): T | undefined {
+function ownProperty<T>(object: { readonly [name: string]: T } | undefined, name: string): T | undefined {
   return object && Object.hasOwn(object, name) ? object[name] : undefined
 }

@@ -1,4 +1,4 @@
-// The rows that the checks of this folder compare, and the warnings that they return.
+// The rows that the checks of this directory compare, and the warnings that they return.
 import type { Row } from '../../base/json.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { Warning } from '../checks/warnings.ts'
@@ -20,9 +20,9 @@ export type CheckedKind = (typeof checkedKinds)[number]
 export interface RowSource {
   /** Returns valid rows with ids as references. The written rows come last. */
   readonly rowsOf: (kind: CheckedKind) => readonly Row[]
-  /** Only written rows get warnings. */
+  /** True for a row of the current write or file. Only those get warnings. */
   readonly isWritten: (row: Row) => boolean
-  /** Names a route in a warning about `subject`. */
+  /** Returns the label of a route in a warning about `subject`. */
   readonly nameOf: (route: Row, subject: Row) => string
 }
 
@@ -60,7 +60,7 @@ export class CheckedRows {
   }
 
   /** Returns the enabled configuration of the same plugin that its callers get on a route or a service. */
-  inForce(
+  effectivePlugin(
     plugin: PluginRow,
     route: PluginRow['route'],
     service: PluginRow['service'],
@@ -79,15 +79,18 @@ export class CheckedRows {
       .sort((one, other) => precedenceOf(other) - precedenceOf(one))[0]
   }
 
-  /** For example `routes a, b, c and 12 more`. The default of `namesMax` leaves room in a header. */
-  nameRoutes(routes: readonly Row[], subject: Row, namesMax = 3): string {
+  /**
+   * For example `routes a, b, c and 12 more`. The default of `namesMax` keeps it short enough for a response
+   * header.
+   */
+  formatRoutes(routes: readonly Row[], subject: Row, namesMax = 3): string {
     const names = routes.slice(0, namesMax).map((route) => this.source.nameOf(route, subject))
     if (routes.length > namesMax) names.push(`${routes.length - namesMax} more`)
     return `${routes.length === 1 ? 'route' : 'routes'} ${joinWithAnd(names)}`
   }
 }
 
-/** Returns the field of a plugin at which a warning about its routes stands. */
+/** Returns the field of a plugin to which a warning about its routes is attached. */
 export function scopeField({ route, service }: PluginRow): string {
   if (route) return 'route'
   return service ? 'service' : 'name'

@@ -1,10 +1,11 @@
-// A disabled configuration counts as absent, so it makes no exception from a wider one of the same plugin.
+// Warns of disabled plugins that look like an exception. A disabled configuration counts as absent, so it
+// does not turn off a configuration of the same plugin with a wider scope.
 import type { CheckedRows, EntityWarning } from './checked-rows.ts'
 
 export function* checkDisabledPlugins(rows: CheckedRows): Generator<EntityWarning> {
   for (const row of rows.plugins) {
     if (row.enabled !== false || !rows.source.isWritten(row)) continue
-    const wider = rows.inForce(
+    const wider = rows.effectivePlugin(
       row,
       row.route,
       row.route ? (rows.routesOf(row)[0]?.service ?? null) : row.service,

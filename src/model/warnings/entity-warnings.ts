@@ -1,5 +1,5 @@
 // The checks for entities that are valid but cannot work. Files, plans and the Admin API run the same checks,
-// and differ only in the rows that they know. A warning refuses nothing.
+// and differ only in the rows that they can see. A warning never rejects a write.
 import type { GatewayModel } from '../model.ts'
 import type { CheckedRows, EntityWarning } from './checked-rows.ts'
 import { checkDisabledPlugins } from './disabled-plugins.ts'

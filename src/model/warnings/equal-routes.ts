@@ -28,7 +28,7 @@ export function* checkEqualRoutes(rows: CheckedRows): Generator<EntityWarning> {
       yield {
         row,
         path: [routeConditions.find((_, at) => values[at] !== '') ?? 'paths'],
-        message: `${rows.nameRoutes([earlier], row)} has the same conditions, so only one of them receives the requests`,
+        message: `${rows.formatRoutes([earlier], row)} has the same conditions, so only one of them receives the requests`,
         hint: 'delete one of the routes, or give it a different host, path or method',
       }
   }

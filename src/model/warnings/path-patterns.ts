@@ -2,7 +2,7 @@
 import type { CheckedRows, EntityWarning } from './checked-rows.ts'
 
 const pattern = /[*\\^|]|\[.*\]|\$$/
-/** A colon within a segment is usual, as in `/jobs:cancel`, so a parameter has to begin its segment. */
+/** A colon within a segment is common, as in `/jobs:cancel`, so a parameter has to begin its segment. */
 const parameters = /(?<=\/)(?:\{[a-z_][\w-]*\}|:[a-z_]\w*)/gi
 const separator = /[,\s]+(?=~?\/)/
 
@@ -30,10 +30,10 @@ function findList(path: string): Finding {
 function findParameter(path: string): Finding {
   const [parameter] = path.match(parameters) ?? []
   if (!parameter) return undefined
-  const meant = path.replace(/^~?/, '~').replace(parameters, '[^/]+')
+  const suggestion = path.replace(/^~?/, '~').replace(parameters, '[^/]+')
   return {
     message: `${parameter} in ${path} is matched literally`,
-    hint: `write ${meant}, and disable strip_path if the service needs the whole path`,
+    hint: `write ${suggestion}, and disable strip_path if the service needs the whole path`,
   }
 }
 

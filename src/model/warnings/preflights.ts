@@ -1,4 +1,5 @@
-// A preflight request has the method OPTIONS, so cors can answer it only if a route takes that method.
+// A preflight request has the method OPTIONS, so the cors plugin can respond to it only if a route matches
+// that method.
 import type { PluginRow, RouteRow } from '../entity-rows.ts'
 import { ReachIndex, reachesOf } from '../routes/route-reach.ts'
 import { isStreamRoute } from '../stream-plugins.ts'
@@ -8,7 +9,7 @@ export function* checkPreflights(rows: CheckedRows): Generator<EntityWarning> {
   const plugins = rows.plugins.filter(isCors)
   if (plugins.length === 0 || !rows.routes.some(lacksOptions)) return
   const { isWritten } = rows.source
-  const takers = new ReachIndex(
+  const routesWithOptions = new ReachIndex(
     rows.routes.filter((route) => !lacksOptions(route) && !isStreamRoute(route)).flatMap(reachesOf),
   )
   const hint = "add OPTIONS to the route's methods"
@@ -20,16 +21,17 @@ export function* checkPreflights(rows: CheckedRows): Generator<EntityWarning> {
       .filter((route) => (isWritten(plugin) || isWritten(route)) && lacksOptions(route))
       .filter(
         (route) =>
-          expectsPreflights(route, plugin) && rows.inForce(plugin, route.id, route.service) === plugin,
+          expectsPreflights(route, plugin) &&
+          rows.effectivePlugin(plugin, route.id, route.service) === plugin,
       )
-      .filter((route) => reachesOf(route).some((reach) => takers.around(reach).next().done))
+      .filter((route) => reachesOf(route).some((reach) => routesWithOptions.overlapping(reach).next().done))
     if (!isWritten(plugin))
       for (const row of routes) yield { row, path: ['methods'], message: describe('this route'), hint }
     else if (routes.length > 0)
       yield {
         row: plugin,
         path: [scopeField(plugin)],
-        message: describe(rows.nameRoutes(routes, plugin)),
+        message: describe(rows.formatRoutes(routes, plugin)),
         hint,
       }
   }

@@ -1,4 +1,4 @@
-// Warns of hosts and ports at which a service is unlikely to answer.
+// Warns of hosts and ports at which a service is unlikely to respond.
 import { memberAt, type Row } from '../../base/json.ts'
 import { nearest } from '../../base/text.ts'
 import type { CheckedRows, EntityWarning } from './checked-rows.ts'
@@ -6,7 +6,7 @@ import type { CheckedRows, EntityWarning } from './checked-rows.ts'
 /** Comparing this many pairs of names takes about 20 ms. With more pairs, the check is skipped. */
 export const namePairsMax = 10_000
 
-/** A service names its upstream only by its host, so a typo would first show as a failed DNS lookup. */
+/** A service refers to its upstream only by its host, so a typo would first show as a failed DNS lookup. */
 export function* checkUpstreamHosts(rows: CheckedRows): Generator<EntityWarning> {
   const used = new Set([
     ...rows.services.map(({ host }) => host),

@@ -1,9 +1,12 @@
 // Warns of stream routes that get no connections, or that close them.
 import type { GatewayModel } from '../model.ts'
-import { failsOnStreams, isStreamRoute, streamFault } from '../stream-plugins.ts'
+import { failsOnStreams, isStreamRoute, streamConflict } from '../stream-plugins.ts'
 import { type CheckedRows, type EntityWarning, scopeField } from './checked-rows.ts'
 
-/** A node knows only its own listeners, and a file that is checked without a node knows no listeners. */
+/**
+ * Only this node's own listeners are checked. A file that is checked without a node has no listeners to check
+ * against.
+ */
 export function* checkStreamListeners(
   { routes, source }: CheckedRows,
   { streamListeners }: GatewayModel,
@@ -31,11 +34,11 @@ export function* checkClosedStreams(rows: CheckedRows, model: GatewayModel): Gen
     const routes = rows.routesOf(plugin).filter(isStreamRoute)
     const hint = `attach ${plugin.name} only to HTTP routes`
     if (!isWritten(plugin)) {
-      const message = `${plugin.name} applies, but ${streamFault(plugin, 'this route').reason}`
+      const message = `${plugin.name} applies, but ${streamConflict(plugin, 'this route').reason}`
       for (const row of routes.filter(isWritten)) yield { row, path: ['protocols'], message, hint }
     } else if (routes.length > 0) {
-      const names = `${routes.length > 1 ? 'each of the ' : ''}${rows.nameRoutes(routes, plugin)}`
-      yield { row: plugin, path: [scopeField(plugin)], message: streamFault(plugin, names).reason, hint }
+      const names = `${routes.length > 1 ? 'each of the ' : ''}${rows.formatRoutes(routes, plugin)}`
+      yield { row: plugin, path: [scopeField(plugin)], message: streamConflict(plugin, names).reason, hint }
     }
   }
 }

@@ -7,8 +7,8 @@ import type { TargetRow, UpstreamRow } from '../entity-rows.ts'
 import { prefersSameZone, sameZoneTag, taggedZone } from '../zone-tags.ts'
 import type { CheckedRows, EntityWarning } from './checked-rows.ts'
 
-/** The near side is too small if an average far zone has more than this multiple of its weight. */
-const farWeightMax = 3
+/** The local zone is too small if an average remote zone has more than this multiple of its weight. */
+const remoteWeightMax = 3
 
 export type Mistake = Pick<EntityWarning, 'message' | 'hint'>
 type Server = { readonly zone?: string | undefined; readonly weight: number }
@@ -32,7 +32,10 @@ export function checkZones({ source }: CheckedRows, zones: ClusterZones | undefi
     })
 }
 
-/** Only DNS knows how many addresses a name has, and in which ranges. `troop status` judges these. */
+/**
+ * Only DNS can show how many addresses a name has, and in which ranges. So `troop status` evaluates targets
+ * with names.
+ */
 function findInTargets(targets: readonly TargetRow[], zones: ClusterZones): Mistake[] {
   const zoneOf = zoneFinder(zones.ranges ?? {})
   const servers = targets.map((row) => {
@@ -40,10 +43,12 @@ function findInTargets(targets: readonly TargetRow[], zones: ClusterZones): Mist
     return { row, zone: taggedZone(row) ?? zoneOf(host), weight: row.weight ?? 100, isName: !isIP(host) }
   })
   const primaries = servers.filter(({ row, weight }) => weight > 0 && !row.failover)
-  const isJudged = (own: string) =>
-    !primaries.some(({ isName, zone }) => isName && (zone ? zone === own : zones.ranges))
-  const weakSides = zones.ofNodes.filter(isJudged).flatMap((own) => findWeakSide(primaries, own))
-  return [...findUnknownZones(servers, zones), ...weakSides]
+  const canEvaluate = (localZone: string) =>
+    !primaries.some(({ isName, zone }) => isName && (zone ? zone === localZone : zones.ranges))
+  const undersizedZones = zones.ofNodes
+    .filter(canEvaluate)
+    .flatMap((localZone) => findUndersizedZone(primaries, localZone))
+  return [...findUnknownZones(servers, zones), ...undersizedZones]
 }
 
 export function findUnknownZones(servers: readonly Server[], { ranges, ofNodes }: ClusterZones): Mistake[] {
@@ -59,15 +64,17 @@ export function findUnknownZones(servers: readonly Server[], { ranges, ofNodes }
     }))
 }
 
-export function findWeakSide(primaries: readonly Server[], own: string): Mistake[] {
-  const { near = [], far = [] } = Object.groupBy(primaries, ({ zone }) => (zone === own ? 'near' : 'far'))
+export function findUndersizedZone(primaries: readonly Server[], localZone: string): Mistake[] {
+  const { near: local = [], far: remote = [] } = Object.groupBy(primaries, ({ zone }) =>
+    zone === localZone ? 'near' : 'far',
+  )
   const weightOf = (servers: readonly Server[]) => servers.reduce((sum, { weight }) => sum + weight, 0)
-  const farZones = new Set(far.map(({ zone }) => zone)).size
-  if (weightOf(far) <= farWeightMax * farZones * weightOf(near)) return []
+  const remoteZones = new Set(remote.map(({ zone }) => zone)).size
+  if (weightOf(remote) <= remoteWeightMax * remoteZones * weightOf(local)) return []
   const message =
-    weightOf(near) === 0
-      ? `no target is in zone ${own}, so all requests from its nodes leave the zone`
-      : `the targets in zone ${own} have a weight of ${weightOf(near)} out of ${weightOf(primaries)}, but receive all requests from its nodes`
+    weightOf(local) === 0
+      ? `no target is in zone ${localZone}, so all requests from its nodes leave the zone`
+      : `the targets in zone ${localZone} have a weight of ${weightOf(local)} out of ${weightOf(primaries)}, but receive all requests from its nodes`
   return [{ message, hint: 'add targets there, or correct the zones of nodes and targets' }]
 }
 

@@ -2,7 +2,7 @@
 // forgotten.
 import type { SealedColumns, SealedKind } from '../../datastore/postgres/sealing.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
-import { readersColumns } from '../../model/secrets/masked-table.ts'
+import { columnsForReaders } from '../../model/secrets/masked-table.ts'
 import type { Table } from '../../model/tables/define.ts'
 import { holdsSecret } from '../../model/tables/masks.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
@@ -21,7 +21,7 @@ export function sealedColumnsOf(plugins: readonly Plugin[]): SealedColumns {
 
 /** Returns the columns that a token which can only read sees masked, wholly or in part. */
 function maskedColumns(table: Table): string[] {
-  const fields = readersColumns(table)
+  const fields = columnsForReaders(table)
   // The masks of a plugin's or a vault's `config` depend on the row.
   return Object.keys(fields).filter((column) => holdsSecret(fields[column]) || fields[column]?.fields)
 }

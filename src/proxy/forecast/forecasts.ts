@@ -4,7 +4,7 @@ import type { JsonObject } from '../../base/json.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { ConsumerRow, Unchecked } from '../../model/entity-rows.ts'
 import { declaredRole, type PluginRole } from '../../model/plugin-traits.ts'
-import { readersColumns } from '../../model/secrets/masked-table.ts'
+import { columnsForReaders } from '../../model/secrets/masked-table.ts'
 import { holdsSecret, mask } from '../../model/tables/masks.ts'
 import type { PluginHost } from '../../plugins/api/host.ts'
 import type { Phases, Plugin } from '../../plugins/api/plugin.ts'
@@ -217,7 +217,7 @@ function readsCaller(plugin: ShippedPlugin, config: JsonObject): boolean {
  */
 function usesSecrets(plugin: Plugin, config: JsonObject): boolean {
   const storesSecrets = plugin.entities.some((table) =>
-    Object.values(readersColumns(table)).some(holdsSecret),
+    Object.values(columnsForReaders(table)).some(holdsSecret),
   )
   if (plugin.authenticates || storesSecrets) return true
   return JSON.stringify(maskedConfig(plugin, config)).includes(mask)

@@ -1,7 +1,7 @@
 // The configuration of a plugin for people to read: without secrets.
 import { isObject, type JsonObject, mapObject } from '../../base/json.ts'
 import { maskConfig } from '../../model/secrets/masked-row.ts'
-import { readersConfig } from '../../model/secrets/masked-table.ts'
+import { configForReaders } from '../../model/secrets/masked-table.ts'
 import { maskTable } from '../../model/tables/masks.ts'
 import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
 
@@ -13,7 +13,7 @@ export function maskedConfig(
 ): JsonObject {
   const own = schema?.fields.config?.fields
   if (own) return withoutNulls(maskConfig(traits, own, config, isReader))
-  return maskTable(isReader ? readersConfig(traits, fields) : fields, config)
+  return maskTable(isReader ? configForReaders(traits, fields) : fields, config)
 }
 
 function withoutNulls(record: JsonObject): JsonObject {

@@ -1,6 +1,6 @@
 // Names the difference between the present and the planned handling of one request.
 import { isDeepStrictEqual } from 'node:util'
-import { isGuardRole } from '../../model/plugin-traits.ts'
+import { isSecurityRole } from '../../model/plugin-traits.ts'
 import { traitsKey } from '../../plugins/api/shipped.ts'
 import { recordText } from '../../reports/record-text.ts'
 import type { MessageDifference, ShadowGroup, ShadowSide } from '../../reports/shadow-report.ts'
@@ -120,7 +120,7 @@ function identifies(step: PluginStep): boolean {
 }
 
 export function isGuard(step: PluginStep): boolean {
-  return isGuardRole(roleOf(step))
+  return isSecurityRole(roleOf(step))
 }
 
 export function nameOf({ plugin }: PluginStep): string {

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { JsonObject, Row } from '../../base/json.ts'
 import { fillRow } from '../../model/row.ts'
-import { findLackingReference, findUnusableSetting } from '../../model/secrets/unusable-secrets.ts'
+import { findUnresolvedReference, findUnusableSetting } from '../../model/secrets/unusable-secrets.ts'
 import { embeddedValuesOf } from '../../model/secrets/vault-values.ts'
 import { trimTable } from '../../model/tables/trimming.ts'
 import type { VaultValues } from '../../plugins/api/host.ts'
@@ -63,7 +63,7 @@ export function findConfigFault(
   const fields = plugin.schema?.fields.config?.fields
   const isNeeded = (path: string) => plugin.needsReference?.(path, filled) ?? true
   const mayInterfere = mayGuard(plugin, filled) && !(phases && onlyLogs(phases))
-  const lacking = fields && mayInterfere && findLackingReference(fields, complete, filled, isNeeded)
+  const lacking = fields && mayInterfere && findUnresolvedReference(fields, complete, filled, isNeeded)
   if (lacking) return { reason: `${lacking.field} ${lacking.reason}`, closes: true }
   const missing = filled !== complete && embeddedValuesOf(filled).find(([, value]) => value === null)
   if (missing) return { reason: `${missing[0]} has no valid value`, closes: true }

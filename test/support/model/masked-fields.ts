@@ -8,7 +8,7 @@ import { users } from '../../../src/model/entities/users.ts'
 import { GatewayModel } from '../../../src/model/model.ts'
 import type { Field, Fields } from '../../../src/model/schema.ts'
 import { maskConfig, maskRow } from '../../../src/model/secrets/masked-row.ts'
-import { readersColumns, readersConfig } from '../../../src/model/secrets/masked-table.ts'
+import { columnsForReaders, configForReaders } from '../../../src/model/secrets/masked-table.ts'
 import { tableOf } from '../../../src/model/stored.ts'
 import type { TableFields } from '../../../src/model/tables/define.ts'
 import { maskTable } from '../../../src/model/tables/masks.ts'
@@ -54,10 +54,10 @@ export function maskedFields(): MaskedField[] {
       ),
     ),
     ...apiTables.flatMap((table) =>
-      maskedColumns(readersColumns(table)).map((path) => ({ table: table.name, path })),
+      maskedColumns(columnsForReaders(table)).map((path) => ({ table: table.name, path })),
     ),
     ...kong08Plugins.flatMap(({ name, config, [traitsKey]: traits }: ShippedPlugin) =>
-      maskedColumns(readersConfig(traits, config)).map(ofConfig('plugins', name)),
+      maskedColumns(configForReaders(traits, config)).map(ofConfig('plugins', name)),
     ),
   ]
 }

@@ -6,7 +6,7 @@ import { printPath } from '../../../model/checks/warnings.ts'
 import { RecordFaults } from '../../../model/fault.ts'
 import { chooseShape } from '../../../model/model.ts'
 import type { Field } from '../../../model/schema.ts'
-import { admits } from '../../../model/secrets/placeholder-secrets.ts'
+import { secretsGrantAccess } from '../../../model/secrets/placeholder-secrets.ts'
 import { type Entry, labelOf } from '../entry.ts'
 import { type FaultPlace, type FileFault, FileInvalid, ValueDoubtful } from '../errors.ts'
 import type { Report } from '../reading/report.ts'
@@ -60,7 +60,7 @@ export function checkStandIns(entries: readonly Entry[], report: Report): void {
 
 /** The messages do not quote the value, because it may be a real secret after all. */
 function placeholderFault(entry: Entry, { value, tag }: Member, place: FaultPlace): FileFault | undefined {
-  if (!admits(entry.entity, entry.fields)) return undefined
+  if (!secretsGrantAccess(entry.entity, entry.fields)) return undefined
   const text = String(value).trim()
   if (tag === '!!str' || (dollarWord.test(text) && !variableName.test(text)))
     return new ValueDoubtful('this looks like a placeholder, but it is used literally as the secret', place)

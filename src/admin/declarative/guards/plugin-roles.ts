@@ -2,7 +2,7 @@
 // not loaded, can do anything.
 import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { GatewayModel } from '../../../model/model.ts'
-import { declaredRole, isGuardRole, type PluginRole } from '../../../model/plugin-traits.ts'
+import { declaredRole, isSecurityRole, type PluginRole } from '../../../model/plugin-traits.ts'
 
 export interface PluginRoles {
   readonly roleOf: (plugin: PluginRow) => PluginRole
@@ -17,7 +17,7 @@ export function pluginRoles(model: GatewayModel): PluginRoles {
     plugin.enabled === false ? 'harmless' : declaredRole(traitsOf?.(plugin), plugin.config ?? {})
   return {
     roleOf,
-    isGuard: (plugin) => isGuardRole(roleOf(plugin)),
+    isGuard: (plugin) => isSecurityRole(roleOf(plugin)),
     isLimit: (plugin) =>
       roleOf(plugin) === 'refuses' &&
       (traitsOf?.(plugin)?.dependsOnTraffic ?? plugin.name === 'request-size-limiting'),

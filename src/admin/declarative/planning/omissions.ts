@@ -2,7 +2,7 @@
 // them, the warning also names the affected routes, because an omitted plugin may be their only guard.
 import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
 import { joinWithAnd } from '../../../base/list.ts'
-import { insteadOfHcv } from '../../../model/errors.ts'
+import { hcvAlternativeHint } from '../../../model/errors.ts'
 import type { Entry, Omission } from '../entry.ts'
 import { type FileFault, NotSupported } from '../errors.ts'
 import { type Member, membersOf, placeOf, textOf } from '../yaml/source-locations.ts'
@@ -19,7 +19,7 @@ function refusalOf(omissions: readonly Omission[]): FileFault {
   const isOne = group !== 'lists' && names.size === 1
   const kind = group === 'lists' ? '' : `${isOne ? group.replace(/s$/, '') : group} `
   const place = { ...placeOf(source), entity: kind + listTimes(names) }
-  const hint = group === 'vaults' && names.has('hcv') ? insteadOfHcv : undefined
+  const hint = group === 'vaults' && names.has('hcv') ? hcvAlternativeHint : undefined
   return new NotSupported(`this gateway does not have ${isOne ? 'it' : 'them'}`, place, hint)
 }
 

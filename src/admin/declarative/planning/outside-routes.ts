@@ -4,7 +4,7 @@ import type { Row } from '../../../base/json.ts'
 import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { GatewayModel } from '../../../model/model.ts'
 import { callersOf } from '../../../model/plugin-precedence.ts'
-import { areApart, canShadow } from '../../../model/routes/route-overlap.ts'
+import { areMutuallyExclusive, canShadow } from '../../../model/routes/route-overlap.ts'
 import { pairsOf, type Reach, reachesOf } from '../../../model/routes/route-reach.ts'
 import { concernsRequests, concernsStreams, isStreamRoute } from '../../../model/stream-plugins.ts'
 import type { CheckedRows } from '../../../model/warnings/checked-rows.ts'
@@ -78,7 +78,7 @@ class OutsideRoutes {
       this.#comparisons += routes.length
       const gaining = routes
         .filter((route) => (isStreamRoute(route) ? concernsStreams : concernsRequests)(plugin, role))
-        .filter(({ id, service }) => rows.inForce(plugin, id, service)?.id === plugin.id)
+        .filter(({ id, service }) => rows.effectivePlugin(plugin, id, service)?.id === plugin.id)
       this.#warn(
         entry,
         'will run on',
@@ -135,7 +135,7 @@ class OutsideRoutes {
     const sorted = routes.toSorted((one, other) =>
       String(one.name ?? one.id) < String(other.name ?? other.id) ? -1 : 1,
     )
-    const message = `${effect} ${this.#rows.nameRoutes(sorted, entry.fields, namesMax)}, outside the tags`
+    const message = `${effect} ${this.#rows.formatRoutes(sorted, entry.fields, namesMax)}, outside the tags`
     this.#warnings.push(new OutsideTags(message, { ...placeOf(entry.source), entity: labelOf(entry) }, hint))
   }
 }
@@ -145,7 +145,7 @@ function canTake(mine: Reach, other: Reach): boolean {
   const lead = mine.tier - other.tier || mine.withinTier - other.withinTier
   return (
     (lead >= 0 || isStreamRoute(mine.route)) &&
-    !areApart(mine.route, other.route) &&
+    !areMutuallyExclusive(mine.route, other.route) &&
     canShadow(mine.route, other.route)
   )
 }

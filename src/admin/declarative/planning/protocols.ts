@@ -1,6 +1,6 @@
 // A plugin runs only on protocols that it shares with its route, or with at least one route of its service.
 import type { JsonObject, Row } from '../../../base/json.ts'
-import { faultText } from '../../../model/errors.ts'
+import { faultMessage } from '../../../model/errors.ts'
 import { Fault } from '../../../model/fault.ts'
 import type { Entry } from '../entry.ts'
 
@@ -25,6 +25,6 @@ export function* findUnservedPlugins(
     const isShared = ({ protocols }: Row) => own.some((one) => (protocols as string[]).includes(one))
     if (!entry || served.length === 0 || served.some(isShared)) continue
     const fault = new Fault(row.route ? 'route-protocols' : 'service-protocols')
-    yield { entry, field: 'protocols', message: faultText(fault) }
+    yield { entry, field: 'protocols', message: faultMessage(fault) }
   }
 }

@@ -3,7 +3,7 @@ import { isObject, type Json } from '../../../base/json.ts'
 import { splitList } from '../../../base/list.ts'
 import { longerForm, nearest } from '../../../base/text.ts'
 import { printPath, type Warning } from '../../../model/checks/warnings.ts'
-import { faultText } from '../../../model/errors.ts'
+import { faultMessage } from '../../../model/errors.ts'
 import { Fault, type FaultRule, type Faults, RecordFaults } from '../../../model/fault.ts'
 import type { Field, Fields } from '../../../model/schema.ts'
 import { mask } from '../../../model/tables/masks.ts'
@@ -85,7 +85,7 @@ export class Report {
       const member = findMember(source, path) ?? source
       const value = valueAt(source.value, path)
       const got = rulesWithoutValue.includes(fault.rule) && value !== undefined
-      const text = faultText(fault) + (got ? `, got ${JSON.stringify(value)}` : '')
+      const text = faultMessage(fault) + (got ? `, got ${JSON.stringify(value)}` : '')
       const known =
         path.length === 1 ? [...Object.keys(fields), ...names] : fieldNames(fields, path.slice(0, -1))
       const place = { ...placeOf(member), ...(entity && { entity }), field: printPath(path) }

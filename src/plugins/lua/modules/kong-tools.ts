@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto'
 import { periods, windowStartsAt } from '../../../base/calendar.ts'
 import { headerName } from '../../../model/checks/formats.ts'
-import { faultText } from '../../../model/errors.ts'
+import { faultMessage } from '../../../model/errors.ts'
 import { type LuaLibrary, namesOf, results } from '../runtime/library.ts'
 import { type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
 import { bytesOf } from './crypto-calls.ts'
@@ -155,7 +155,7 @@ const http: LuaLibrary<ModuleContext> = {
       if (value === undefined || value === '') return results(undefined, 'no header name provided')
       const name = stringArgument(value, 1, 'validate_header_name')
       const fault = headerName(name)
-      return fault ? results(undefined, faultText(fault)) : name
+      return fault ? results(undefined, faultMessage(fault)) : name
     },
   },
 }

@@ -2,7 +2,7 @@
 import { isIP } from 'node:net'
 import type { JsonObject } from '../../../base/json.ts'
 import * as formats from '../../../model/checks/formats.ts'
-import { faultText } from '../../../model/errors.ts'
+import { faultMessage } from '../../../model/errors.ts'
 import { Fault } from '../../../model/fault.ts'
 import { httpProtocols, protocols } from '../../../model/fields.ts'
 import type { Field, Format } from '../../../model/schema.ts'
@@ -112,7 +112,7 @@ export const typedefs: LuaLibrary<unknown> = {
     validate(_, name, value) {
       const format: Format = validators[name as keyof typeof validators]
       const fault = format(toText(stringArgument(value, 1, 'custom_validator')))
-      return fault ? results(undefined, toBytes(faultText(fault))) : true
+      return fault ? results(undefined, toBytes(faultMessage(fault))) : true
     },
   },
   source: `

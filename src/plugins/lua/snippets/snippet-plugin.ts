@@ -1,7 +1,7 @@
 // The declaration of pre-function and post-function. It loads nothing of Lua until a configuration needs it.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
-import { onlyUnset } from '../../../model/edition-defaults.ts'
+import { harmlessOnlyIfUnset } from '../../../model/edition-defaults.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
   described,
@@ -40,10 +40,10 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
       role: 'unknown',
       isCustomCode: true,
       harmlessValues: {
-        'config.ws_handshake': onlyUnset,
-        'config.ws_client_frame': onlyUnset,
-        'config.ws_upstream_frame': onlyUnset,
-        'config.ws_close': onlyUnset,
+        'config.ws_handshake': harmlessOnlyIfUnset,
+        'config.ws_client_frame': harmlessOnlyIfUnset,
+        'config.ws_upstream_frame': harmlessOnlyIfUnset,
+        'config.ws_close': harmlessOnlyIfUnset,
       },
     },
     checkStored: ({ certificate }) =>

@@ -1,6 +1,6 @@
 // Authenticates clients by their TLS certificates.
 
-import { onlyUnset } from '../../../model/edition-defaults.ts'
+import { harmlessOnlyIfUnset } from '../../../model/edition-defaults.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
@@ -20,7 +20,7 @@ export const mtlsAuth = defineShippedPlugin({
     role: ({ skip_consumer_lookup }) => (skip_consumer_lookup === true ? 'identifies' : 'finds-consumers'),
     credentialNames: () => [],
     plainFields: ['ca_certificates', 'default_consumer', 'anonymous'],
-    harmlessValues: { 'config.ssl_verify': onlyUnset },
+    harmlessValues: { 'config.ssl_verify': harmlessOnlyIfUnset },
   },
   foresees: true,
   authenticates: 'certificate',

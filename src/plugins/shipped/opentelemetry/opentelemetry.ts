@@ -2,7 +2,7 @@
 
 import type { Json } from '../../../base/json.ts'
 import { packageVersion } from '../../../base/os/version.ts'
-import { onlyUnset, whileMemberIs } from '../../../model/edition-defaults.ts'
+import { harmlessOnlyIfUnset, whileMemberIs } from '../../../model/edition-defaults.ts'
 import { described, number, record, required, text, withoutEffect } from '../../../model/fields.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import type { PluginHost } from '../../api/host.ts'
@@ -76,7 +76,7 @@ export const opentelemetry = defineShippedPlugin({
     plainFields: ['http_response_header_for_traceid', 'propagation.clear'],
     harmlessValues: {
       'config.access_logs': whileMemberIs('endpoint', null),
-      'config.access_logs_endpoint': onlyUnset,
+      'config.access_logs_endpoint': harmlessOnlyIfUnset,
       'config.metrics': whileMemberIs('endpoint', null),
     },
   },

@@ -1,7 +1,7 @@
 // Remembers an authenticated caller in a cookie, so that further requests need no credential. Authentication
 // plugins that follow need `anonymous`.
 
-import { equals, onlyUnset } from '../../../model/edition-defaults.ts'
+import { equals, harmlessOnlyIfUnset } from '../../../model/edition-defaults.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { sessionEntity } from '../../kit/auth/session-entity.ts'
@@ -31,7 +31,7 @@ export const session = defineShippedPlugin({
     ],
     admitsBySecret: true,
     harmlessValues: {
-      'config.bind': onlyUnset,
+      'config.bind': harmlessOnlyIfUnset,
       'config.hash_subject': equals(false),
       'config.store_metadata': equals(false),
     },

@@ -5,7 +5,7 @@ import type { Row } from '../../../base/json.ts'
 import { isSealed } from '../../../base/sealed-row.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import type { ConsumerRow, PluginRow, RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
-import { findPatternFault } from '../../../model/regex/route-patterns.ts'
+import { findPatternError } from '../../../model/regex/route-patterns.ts'
 import { gatewayTables } from '../../../model/stored.ts'
 import { concernsRequests } from '../../../model/stream-plugins.ts'
 import { lookupBy } from '../../../model/tables/define.ts'
@@ -186,7 +186,7 @@ function rewritesOf({ steps }: Chain): Pick<RoutePlan, 'rewrites' | 'earlyRewrit
  * refused. The route's other paths keep working.
  */
 function findUnusable({ route, rank }: Candidate): RowUnusable | undefined {
-  const fault = findPatternFault({
+  const fault = findPatternError({
     paths: route.paths?.slice(rank, rank + 1) ?? null,
     headers: route.headers ?? null,
     expression: route.expression ?? null,

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as formats from '../../../../src/model/checks/formats.ts'
-import { faultText } from '../../../../src/model/errors.ts'
+import { faultMessage } from '../../../../src/model/errors.ts'
 import { LuaPattern } from '../../../../src/model/regex/lua-pattern.ts'
 import type { Format } from '../../../../src/model/schema.ts'
 
@@ -85,7 +85,7 @@ describe('formats', () => {
     it(`tell a ${name} from other texts`, () => {
       const told = [...valid, ...Object.keys(invalid)].map((value) => {
         const fault = format(value)
-        return [value, fault && faultText(fault)]
+        return [value, fault && faultMessage(fault)]
       })
       expect(told).to.deep.equal([...valid.map((value) => [value, undefined]), ...Object.entries(invalid)])
     })

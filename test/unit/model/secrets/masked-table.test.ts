@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { kong08Plugins } from '../../../../src/kong08/plugins/plugins.ts'
-import { readersColumns, readersConfig } from '../../../../src/model/secrets/masked-table.ts'
+import { columnsForReaders, configForReaders } from '../../../../src/model/secrets/masked-table.ts'
 import type { TableFields } from '../../../../src/model/tables/define.ts'
 import { mask, maskTable } from '../../../../src/model/tables/masks.ts'
 import { entitiesOf } from '../../../../src/node/host/plugins.ts'
@@ -19,7 +19,7 @@ describe('a field table for a token that can only read', () => {
       open: { ...text, secret: false },
     }
     const config = { count: 1, flag: true, at: 2, owner: 'a', mode: 'a', usual: 'a', open: 'a' }
-    expect(maskTable(readersConfig(undefined, fields), config)).to.deep.equal(config)
+    expect(maskTable(configForReaders(undefined, fields), config)).to.deep.equal(config)
   })
 
   it("masks other texts and the names of maps, and keeps a field's own mask", () => {
@@ -29,7 +29,7 @@ describe('a field table for a token that can only read', () => {
       own: { ...text, redact: () => 'own' },
     }
     expect(
-      maskTable(readersConfig({}, fields), { usual: 'hush', keys: { hush: 1 }, own: 'hush' }),
+      maskTable(configForReaders({}, fields), { usual: 'hush', keys: { hush: 1 }, own: 'hush' }),
     ).to.deep.equal({
       usual: mask,
       keys: { [mask]: mask },
@@ -39,7 +39,7 @@ describe('a field table for a token that can only read', () => {
 
   it('shows a listed text only at its own path', () => {
     const fields: TableFields = { host: text, redis: { type: 'table', fields: { host: text, user: text } } }
-    const shown = readersConfig({ plainFields: ['redis.host', 'user'] }, fields)
+    const shown = configForReaders({ plainFields: ['redis.host', 'user'] }, fields)
     expect(maskTable(shown, { host: 'a', redis: { host: 'b', user: 'c' } })).to.deep.equal({
       host: mask,
       redis: { host: 'b', user: mask },
@@ -58,7 +58,7 @@ describe('a field table for a token that can only read', () => {
       key: text,
     }
     expect(
-      maskTable(readersColumns({ name: 'badges', fields }), { ...row, name: 'f', key: 'g' }),
+      maskTable(columnsForReaders({ name: 'badges', fields }), { ...row, name: 'f', key: 'g' }),
     ).to.deep.equal({ ...row, name: mask, key: mask })
   })
 
@@ -73,7 +73,7 @@ describe('a field table for a token that can only read', () => {
     ] as const) {
       const { fields = {} } = entitiesOf(kong08Plugins).find((table) => table.name === name) ?? {}
       const hidden = Object.fromEntries(Object.keys(secret).map((column) => [column, 'hush']))
-      expect(maskTable(readersColumns({ name, fields }), { ...shown, ...hidden })).to.deep.equal({
+      expect(maskTable(columnsForReaders({ name, fields }), { ...shown, ...hidden })).to.deep.equal({
         ...shown,
         ...secret,
       })

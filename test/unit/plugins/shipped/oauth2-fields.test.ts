@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { declaredRole } from '../../../../src/model/plugin-traits.ts'
-import { admits } from '../../../../src/model/secrets/placeholder-secrets.ts'
+import { secretsGrantAccess } from '../../../../src/model/secrets/placeholder-secrets.ts'
 import { tableOf } from '../../../../src/model/stored.ts'
 import { hashSecret } from '../../../../src/model/tables/secret-hash.ts'
 import { oauth2 } from '../../../../src/plugins/shipped/oauth2/oauth2.ts'
@@ -39,7 +39,10 @@ describe('the configuration of oauth2', () => {
 
   it('hides only the provision key from readers, which lets callers in', () => {
     expect(maskedTextsOf(oauth2)).deep.equal(['provision_key'])
-    expect([admits(plugins, row), declaredRole(plugins.traitsOf?.(row), {})]).deep.equal([true, 'identifies'])
+    expect([secretsGrantAccess(plugins, row), declaredRole(plugins.traitsOf?.(row), {})]).deep.equal([
+      true,
+      'identifies',
+    ])
   })
 
   it('names the places of its tokens, so that no AI provider gets them', () => {

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { declaredRole } from '../../../../src/model/plugin-traits.ts'
-import { admits } from '../../../../src/model/secrets/placeholder-secrets.ts'
+import { secretsGrantAccess } from '../../../../src/model/secrets/placeholder-secrets.ts'
 import { tableOf } from '../../../../src/model/stored.ts'
 import { session } from '../../../../src/plugins/shipped/session/session.ts'
 import {
@@ -59,7 +59,7 @@ describe('the configuration of session', () => {
   it('hides only the secret from readers, which is enough to pass as any consumer', () => {
     const [plugins, row] = [entityNamed('plugins'), { name: 'session' }]
     expect(maskedTextsOf(session)).deep.equal(['secret'])
-    expect([admits(plugins, row), declaredRole(plugins.traitsOf?.(row), {})]).deep.equal([
+    expect([secretsGrantAccess(plugins, row), declaredRole(plugins.traitsOf?.(row), {})]).deep.equal([
       true,
       'finds-consumers',
     ])
