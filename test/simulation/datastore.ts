@@ -6,7 +6,7 @@ import type { Keyring } from '../../src/base/keyring.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Position, Stamp } from '../../src/base/stamp.ts'
 import type { RegistrationRef } from '../../src/datastore/postgres/database.ts'
-import type { Flaw, Inspection } from '../../src/datastore/postgres/gate.ts'
+import type { DatastoreDefect, Inspection } from '../../src/datastore/postgres/gate.ts'
 import { noSealing, type SealedColumns, Sealing } from '../../src/datastore/postgres/sealing.ts'
 import { eventDigest } from '../../src/event-log/digest.ts'
 import type { LogEvent, Operation } from '../../src/event-log/event.ts'
@@ -67,7 +67,7 @@ export interface Dump {
 
 type Condition = 'whole' | 'half-restored' | 'no-tables'
 
-const flaws: Readonly<Record<Condition, Flaw | undefined>> = {
+const flaws: Readonly<Record<Condition, DatastoreDefect | undefined>> = {
   whole: undefined,
   'half-restored': { kind: 'incomplete', detail: 'it lacks the triggers of the log' },
   'no-tables': { kind: 'no-tables' },

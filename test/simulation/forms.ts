@@ -16,7 +16,7 @@ import type {
   SeenRegistration,
 } from '../../src/cluster/membership/registry.ts'
 import { DatastoreUnusable } from '../../src/datastore/postgres/errors.ts'
-import { asRefusalOfWrites } from '../../src/datastore/postgres/gate.ts'
+import { asWriteOutage } from '../../src/datastore/postgres/gate.ts'
 import { requireKey } from '../../src/datastore/postgres/sealing.ts'
 import { writeEach } from '../../src/datastore/rows/row-changes.ts'
 import type {
@@ -384,7 +384,7 @@ export class SimulatedRegistry implements Registry {
       .catch((error) => {
         if (codeOf(error) === 'outcome-unknown')
           throw new DatastoreUnusable('locked', 'Postgres takes no changes, since a commit does not end')
-        throw asRefusalOfWrites(error) ?? error
+        throw asWriteOutage(error) ?? error
       })
   }
 

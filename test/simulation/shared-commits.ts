@@ -2,9 +2,9 @@
 import type { Row } from '../../src/base/json.ts'
 import { findLockedOut, RunAlone } from '../../src/datastore/rows/shared-commits.ts'
 import type {
+  AppliedWrite,
   AuthoredWrite,
   Filter,
-  MadeWrite,
   OnLocked,
   SharedCommit,
   SharedCommits,
@@ -49,7 +49,7 @@ export class SimulatedSharedCommits implements SharedCommits {
     })
   }
 
-  #make(write: AuthoredWrite): MadeWrite | undefined {
+  #make(write: AuthoredWrite): AppliedWrite | undefined {
     let row: Row | undefined
     try {
       const { stamp } = this.#session.server.datastore.commit(write.actor as string | null, (changes) => {

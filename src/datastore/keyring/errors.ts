@@ -1,6 +1,6 @@
 import { TroopError } from '../../base/errors.ts'
 
-/** An activation of the keyring has changed nothing. */
+/** The activation of a keyring key was rejected, and nothing was changed. */
 export class ActivationRefused extends TroopError {
   constructor(message: string, hint: string, cause?: unknown) {
     super('activation-refused', message, { hint, cause, expose: true })

@@ -1,5 +1,5 @@
 // Switches the keyring on, to another key, or off. All three are one transaction that rewrites the sealed
-// columns, so a crash changes nothing. DESIGN.md has the invariants.
+// (encrypted) columns, so a crash changes nothing. DESIGN.md has the invariants.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Actor } from '../../base/actor.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
@@ -14,7 +14,7 @@ import {
   Sealing,
 } from '../postgres/sealing.ts'
 import type { Tables } from '../postgres/tables.ts'
-import { toRefusal } from '../rows/constraints.ts'
+import { toCommitRejection } from '../rows/constraints.ts'
 import { ActivationRefused } from './errors.ts'
 import { countRows, findTables, type SealedTable } from './sealed-tables.ts'
 import { lockTables, rewriteTable } from './table-rewrite.ts'
@@ -37,23 +37,23 @@ type Trx = Kysely<Tables>
 /** Bounds each statement, and the wait for open writes, during which new writes wait too. */
 const statementLimitMs = 120_000
 
-/** The actor of activations that nobody has asked for. */
-const ownActor = 'keyring'
+/** The actor recorded for automatic activations. */
+const automaticActor = 'keyring'
 
 /** The log is complete and has no entity, and no operator has activated a key or turned encryption off. */
 const isUntouched = sql<boolean>`(exists (select from events where position = 0)
   and not exists (select from datastore_keyring join events on position = id
-    where body::jsonb ->> 'actor' is distinct from ${ownActor})
+    where body::jsonb ->> 'actor' is distinct from ${automaticActor})
   and not exists (select from events where body::jsonb ->> 'entity' not in ('log', 'nodes')))`
 
-/** Besides, it has never had a key, and no node runs. */
+/** In addition to `isUntouched`, the datastore has never had a key, and no node is running. */
 const isNew = sql<boolean>`(not exists (select from datastore_keyring)
   and not exists (select from nodes
     where status <> 'left' and last_seen >= clock_timestamp() - make_interval(secs => ttl_on_failure))
   and ${isUntouched})`
 
 /**
- * Returns the number of rows that it has looked at. With the active key, it seals the values that are clear.
+ * Returns the number of rows examined. If the key is already active, it seals any remaining plaintext values.
  * @throws {ActivationRefused} {NodesTooOld} {DatastoreAway} {DatastoreError}: nothing has
  *   changed
  * @throws {OutcomeUnknown}
@@ -65,16 +65,21 @@ export function activateKey(
 ): Promise<Committed<number>> {
   return withoutWriters(options, actor, async (trx, current, database) => {
     const tables = await findTables(trx, keyId === null ? [current.columns] : [current.columns, columns])
-    return rewrite(trx, database, { formerId: current.key_id, keyId, tables, rewritten: tables }, onProgress)
+    return rewrite(
+      trx,
+      database,
+      { previousId: current.key_id, keyId, tables, rewritten: tables },
+      onProgress,
+    )
   })
 }
 
 /**
- * Follows the migrations. A new datastore takes the first key, so that no secret is ever stored in clear.
- * With an active key, the columns of a new plugin or version are sealed.
- * @param importedId  the key that was active for the rows of an import. It takes the place of the first key,
- *   which may be a retired one, also if a new node has been faster.
- * @returns the id of the key that a new datastore has taken
+ * Runs after the migrations. A new datastore activates the first key, so that no secret is ever stored in
+ * plaintext. With an active key, the columns of a new plugin or version are sealed.
+ * @param importedId  the key that was active for the rows of an import. It replaces the first key, which may
+ *   be a retired one, even if a new node has already activated that.
+ * @returns the id of the key that a new datastore has activated
  * @throws as `activateKey`
  */
 export async function prepareKeyring(
@@ -85,25 +90,29 @@ export async function prepareKeyring(
   const first = importedId ?? database.keyring.ids[0]
   if (first === undefined) return
   const keyToUse = async (db: Trx, { key_id, columns: sealed }: Activation) => {
-    if (key_id === null) return (await holds(db, isNew)) ? first : undefined
-    if (importedId && importedId !== key_id && (await holds(db, isUntouched))) return importedId
+    if (key_id === null) return (await isTrue(db, isNew)) ? first : undefined
+    if (importedId && importedId !== key_id && (await isTrue(db, isUntouched))) return importedId
     return lackingTables(sealed, columns).length > 0 ? key_id : undefined
   }
   if ((await keyToUse(database.primary, (await database.sealing.read()).activation)) === undefined) return
-  const { value } = await withoutWriters(database.options, ownActor, async (trx, current, own) => {
-    // Another node may have been faster.
-    const keyId = await keyToUse(trx, current)
-    if (keyId === undefined) return
-    const tables = await findTables(trx, [current.columns, columns])
-    const lacking = lackingTables(current.columns, columns)
-    const rewritten = tables.filter(({ name }) => keyId !== current.key_id || lacking.includes(name))
-    await rewrite(trx, own, { formerId: current.key_id, keyId, tables, rewritten })
-    return current.key_id === null ? keyId : undefined
-  })
+  const { value } = await withoutWriters(
+    database.options,
+    automaticActor,
+    async (trx, current, dedicated) => {
+      // Another node may have been faster.
+      const keyId = await keyToUse(trx, current)
+      if (keyId === undefined) return
+      const tables = await findTables(trx, [current.columns, columns])
+      const lacking = lackingTables(current.columns, columns)
+      const rewritten = tables.filter(({ name }) => keyId !== current.key_id || lacking.includes(name))
+      await rewrite(trx, dedicated, { previousId: current.key_id, keyId, tables, rewritten })
+      return current.key_id === null ? keyId : undefined
+    },
+  )
   return value
 }
 
-async function holds(db: Trx, condition: RawBuilder<boolean>): Promise<boolean> {
+async function isTrue(db: Trx, condition: RawBuilder<boolean>): Promise<boolean> {
   return (await sql`select where ${condition}`.execute(db)).rows.length > 0
 }
 
@@ -111,7 +120,10 @@ export interface KeyringState {
   readonly active: string | null
   /** The position of the last activation, or 0. */
   readonly position: number
-  /** By the id of each former key that events still have: the position of the last such event at most. */
+  /**
+   * For each previous key that events in the log still use: an upper bound for the position of the last such
+   * event.
+   */
   readonly neededUntil: ReadonlyMap<string, number>
 }
 
@@ -128,7 +140,7 @@ export async function readKeyring({ primary }: Database): Promise<KeyringState> 
   return { active, position, neededUntil: new Map(needed) }
 }
 
-/** Returns the number of rows that an activation would look at. */
+/** Returns the number of rows that an activation would examine. */
 export async function countSealedRows(
   { primary, sealing }: Database,
   columns: SealedColumns,
@@ -136,14 +148,17 @@ export async function countSealedRows(
   return countRows(primary, await findTables(primary, [(await sealing.read()).activation.columns, columns]))
 }
 
-/** It has a connection without the gate, whose check at the commit would notice the activation itself. */
+/**
+ * Runs `work` while other writers are locked out. Uses a separate connection that bypasses the gate
+ * (postgres/gate.ts), whose check at commit would be triggered by the activation itself.
+ */
 async function withoutWriters<T>(
   options: DatabaseOptions,
   actor: Actor,
   work: (trx: Trx, current: Activation, database: Database) => Promise<T>,
 ): Promise<Committed<T>> {
   const database = new Database({ ...options, poolSize: 1 }, { logger: silentLogger })
-  database.waitForRoom()
+  database.waitForCapacity()
   const run = async (trx: Trx) => {
     await sql.raw(`select pg_advisory_xact_lock(${keyringLock})`).execute(trx)
     const [current = noActivation] = (await sql.raw<Activation>(newestActivation).execute(trx)).rows
@@ -153,14 +168,14 @@ async function withoutWriters<T>(
   try {
     return await database.transaction(run, { actor, timeoutMs: statementLimitMs })
   } catch (error) {
-    throw explain(toRefusal(error))
+    throw explain(toCommitRejection(error))
   } finally {
     await database.stop()
   }
 }
 
 interface Rewrite {
-  readonly formerId: string | null
+  readonly previousId: string | null
   readonly keyId: string | null
   /** All tables with sealed columns. */
   readonly tables: readonly SealedTable[]
@@ -170,7 +185,7 @@ interface Rewrite {
 async function rewrite(
   trx: Trx,
   { keyring }: Database,
-  { formerId, keyId, tables, rewritten }: Rewrite,
+  { previousId, keyId, tables, rewritten }: Rewrite,
   onProgress: (progress: ActivationProgress) => void = () => {},
 ): Promise<number> {
   const columns = Object.fromEntries(keyId === null ? [] : tables.map(({ name, kinds }) => [name, kinds]))
@@ -186,7 +201,7 @@ async function rewrite(
     }
   }
   const image = (key: string | null) => sql`${JSON.stringify({ key })}::jsonb`
-  const event = sql`append_event('log', 'reset', ${image(formerId)}, ${image(keyId)}, 1)`
+  const event = sql`append_event('log', 'reset', ${image(previousId)}, ${image(keyId)}, 1)`
   await sql`insert into datastore_keyring values (${event}, ${keyId}, ${JSON.stringify(columns)}::jsonb)`.execute(
     trx,
   )

@@ -1,4 +1,4 @@
-// Looks the columns to seal up in the catalog of Postgres.
+// Looks up the columns to seal (encrypt) in the Postgres system catalog.
 import { type Kysely, sql } from 'kysely'
 import type { SealedColumns, SealedKind } from '../postgres/sealing.ts'
 import type { Tables } from '../postgres/tables.ts'
@@ -19,7 +19,7 @@ interface Column {
   readonly isIndexed: boolean
 }
 
-/** A sealed value is longer than the clear one, so a type with a limit does not do. */
+/** A sealed value is longer than the plaintext, so a type with a length limit is not suitable. */
 const sealableTypes = ['text', 'character varying', 'jsonb']
 
 /**

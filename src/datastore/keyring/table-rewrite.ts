@@ -1,5 +1,5 @@
-// Rewrites the sealed columns of one table, without events: these would put each old value into the log
-// again. Its locks stop other writers, and no reader.
+// Rewrites the sealed (encrypted) columns of one table, without events: these would put each old value into
+// the log again. Its locks block other writers, but not readers.
 import { isDeepStrictEqual } from 'node:util'
 import { type Kysely, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
@@ -13,16 +13,16 @@ import type { SealedTable } from './sealed-tables.ts'
 type Trx = Kysely<Tables>
 
 interface StoredRow {
-  /** The `ctid`, since not all tables have an id. It holds while the table is locked. */
+  /** The `ctid`, since not all tables have an id. It stays valid while the table is locked. */
   readonly place: string
   readonly id: string | null
   readonly values: Row
 }
 
-/** Sealing them takes some 30 ms. */
-const rowsAtOnce = 1000
+/** Sealing this many rows takes about 30 ms. */
+const batchRows = 1000
 
-/** An entry of a b-tree has 2,704 bytes at most. That leaves about 1,950 for the clear value. */
+/** An entry of a b-tree has 2,704 bytes at most. That leaves about 1,950 for the plaintext. */
 const keyLengthMax = 2680
 
 /**
@@ -37,7 +37,7 @@ export async function lockTables(trx: Trx, tables: readonly SealedTable[]): Prom
 /**
  * Yields the number of rows after each batch. The table must be locked.
  * @param sealing  of the new activation
- * @throws {ActivationRefused} with the row that is in the way
+ * @throws {ActivationRefused} with the row that prevents the activation
  */
 export async function* rewriteTable(
   trx: Trx,
@@ -62,14 +62,14 @@ export async function* rewriteTable(
   for (const trigger of triggers.filter((one) => one.startsWith('log_')))
     await sql`alter table ${name} enable always trigger ${sql.id(trigger)}`.execute(trx)
   const key = keyring.find(sealing.activation.key_id ?? undefined)
-  if (key) await refuseOtherKeys(trx, table, key.prefix)
-  // The statistics of the planner quote values, which would stay in clear or under the former key.
+  if (key) await rejectOtherKeys(trx, table, key.prefix)
+  // The statistics of the planner quote values, which would stay in plaintext or under the previous key.
   await sql`analyze ${name} (${sql.join(Object.keys(table.kinds).map((column) => sql.id(column)))})`.execute(
     trx,
   )
 }
 
-/** Dropping a trigger would stop readers, so those of a former key are only disabled. */
+/** Dropping a trigger would block readers, so the triggers of a previous key are only disabled. */
 async function findTriggers(trx: Trx, { name }: SealedTable): Promise<string[]> {
   const { rows } = await sql<{ name: string }>`
     select tgname::text as name from pg_trigger
@@ -85,32 +85,32 @@ async function* readBatches(trx: Trx, { name, kinds, hasId }: SealedTable): Asyn
     select ctid::text as place, ${hasId ? sql`id` : sql`null`}::text as id, jsonb_build_object(${sql.join(members)}) as values
     from ${sql.id(name)}`.execute(trx)
   for (;;) {
-    const { rows } = await sql<StoredRow>`fetch ${sql.lit(rowsAtOnce)} from resealed`.execute(trx)
+    const { rows } = await sql<StoredRow>`fetch ${sql.lit(batchRows)} from resealed`.execute(trx)
     if (rows.length > 0) yield rows
-    if (rows.length < rowsAtOnce) break
+    if (rows.length < batchRows) break
   }
   await sql`close resealed`.execute(trx)
 }
 
 function reseal({ name, kinds }: SealedTable, row: StoredRow, keyring: Keyring, sealing: Sealing): Row {
-  const refusal = (column: string, reason: string) =>
+  const rejection = (column: string, reason: string) =>
     new ActivationRefused(
       `${column} of the entity ${row.id ?? row.place} in ${name} ${reason}`,
       name === 'cluster'
         ? 'run "troop cluster rotate-key", or restart a node'
         : "change the entity's value, or delete the entity",
     )
-  const opened = decryptRow(keyring, name, row.values)
-  const unopened = findSealed(opened)
-  if (unopened) throw refusal(unopened.column, whyUndecryptable(keyring, unopened))
-  const sealed = sealing.sealFilter(name, opened)
+  const decrypted = decryptRow(keyring, name, row.values)
+  const undecryptable = findSealed(decrypted)
+  if (undecryptable) throw rejection(undecryptable.column, whyUndecryptable(keyring, undecryptable))
+  const sealed = sealing.sealFilter(name, decrypted)
   // A value that does not grow has fitted before.
   const isTooLong = (column: string) =>
     kinds[column] === 'key' &&
     sealing.isSealed(name, column) &&
     String(sealed[column]).length > Math.max(keyLengthMax, String(row.values[column]).length)
   const tooLong = Object.keys(kinds).find(isTooLong)
-  if (tooLong) throw refusal(tooLong, 'is too long for an index once it is sealed')
+  if (tooLong) throw rejection(tooLong, 'is too long for an index once it is sealed')
   return sealed
 }
 
@@ -119,7 +119,7 @@ async function update(trx: Trx, { name, types }: SealedTable, rows: readonly Sto
     const value = sql`given.values ->> ${sql.lit(column)}`
     return sql`${sql.id(column)} = ${type === 'jsonb' ? sql`(${value})::jsonb` : value}`
   })
-  // With the second condition, Postgres fetches the rows by their places, and does not scan the table.
+  // With the second condition, Postgres fetches the rows by their ctids, and does not scan the table.
   await sql`
     update ${sql.id(name)} entity set ${sql.join(assignments)}
     from jsonb_to_recordset(${JSON.stringify(rows)}::jsonb) given (place tid, "values" jsonb)
@@ -128,8 +128,11 @@ async function update(trx: Trx, { name, types }: SealedTable, rows: readonly Sto
   )
 }
 
-/** A row with any other value could not be found, so its key could be neither used nor revoked. */
-async function refuseOtherKeys(trx: Trx, { name, kinds }: SealedTable, start: string): Promise<void> {
+/**
+ * Adds triggers that reject lookup keys which are not sealed with the active key. A row with any other value
+ * could not be found, so its credential could be neither used nor revoked.
+ */
+async function rejectOtherKeys(trx: Trx, { name, kinds }: SealedTable, start: string): Promise<void> {
   for (const column of Object.keys(kinds).filter((one) => kinds[one] === 'key')) {
     const [table, trigger] = [sql.id(name), sql.id(`sealed_${column}`)]
     await sql`

@@ -1,6 +1,6 @@
-// The mark by which a person agrees that nodes serve a datastore without routes, even if they have served
-// another cluster. It is a sequence and no row, since it must also exist after `troop migrations reset`,
-// which leaves no table.
+// The marker that records an operator's agreement that nodes may serve a datastore without routes, even if
+// they have served another cluster. It is a sequence rather than a row, since it must also exist after `troop
+// migrations reset`, which leaves no table.
 import { sql } from 'kysely'
 import type { AnyDatabase } from './migration-session.ts'
 

@@ -12,31 +12,35 @@ import { LoginMonitor } from './login-monitor.ts'
 import { keepPoolWarm } from './pool-warmer.ts'
 import type { ServerFinder } from './server-finder.ts'
 import { PostgresSession, type SessionConfig } from './session.ts'
-import { type PoolUse, type Purpose, SessionPool, type Thrift, WaitTimeout } from './session-pool.ts'
+import { type PoolUse, type Purpose, SessionPool, type SlowGrowth, WaitTimeout } from './session-pool.ts'
 import type { SchemaUse } from './session-settings.ts'
 
 export type { PoolUse }
 
 /**
  * Queue limit per connection. At 1 ms per query, the last caller waits for less than 0.1 s. Higher only turns
- * errors into late answers.
+ * errors into late responses.
  */
 const waitersPerConnection = 64
 
 /**
- * The patience outlasts the few statements that a write causes on each node. A surplus connection closes
- * between two rounds of any periodic work, so that only load keeps it open.
+ * Settings for a pool that keeps few connections. The wait before another connection is opened outlasts the
+ * few statements that a write causes on each node. A surplus connection closes between two rounds of any
+ * periodic work, so that only load keeps it open.
  */
-const thrift: Thrift = { patienceMs: 100, surplusMs: 1000 }
+const thrift: SlowGrowth = { growAfterMs: 100, surplusIdleMs: 1000 }
 
 /**
- * No connection is lent that has been silent for longer. Lower finds dead connections sooner, with more
- * tests.
+ * A connection that has been idle for longer is not handed out untested. Lower finds dead connections sooner,
+ * with more tests.
  */
 const idleMs = 10_000
 
-/** Interval of logins while a pool waits for room on the server. Each attempt costs the server a process. */
-const roomRetryMs = 500
+/**
+ * Interval of logins while a pool waits for a free connection slot on the server. Each attempt costs the
+ * server a process.
+ */
+const capacityRetryMs = 500
 
 const loadQuery = `select sum(numbackends)::float / current_setting('max_connections')::int as load from pg_stat_database`
 
@@ -57,10 +61,10 @@ export class ConnectionPool implements PostgresPool {
   readonly #config: PoolConfig
   readonly #pool: SessionPool
   readonly #waitersMax: number
-  /** Time for which a caller waits while the server refuses the pool's first connection. */
-  #roomWaitMs = 0
+  /** Time for which a caller waits while the server rejects the pool's first connection. */
+  #capacityWaitMs = 0
   /** Responses of the server on all connections. */
-  #answers = 0
+  #responses = 0
   #lastSession: SchemaUse | undefined
   readonly #ended = new AbortController()
 
@@ -82,7 +86,7 @@ export class ConnectionPool implements PostgresPool {
       },
       onNotOpened: (error) => {
         this.logins.onFailed(error)
-        if (!isServerFull(error)) servers.doubt()
+        if (!isServerFull(error)) servers.recheckPrimary()
       },
     })
     this.#waitersMax = config.max * waitersPerConnection
@@ -99,14 +103,14 @@ export class ConnectionPool implements PostgresPool {
 
   /** Call it when the user or the password has changed. Never rejects. */
   async changeLogin(): Promise<void> {
-    // A search that runs already has the former login.
+    // A server search that is already running uses the previous login.
     await this.servers.find().catch(() => undefined)
     await this.logins.checkChanged()
   }
 
   /**
-   * Replaces the sessions of a former user, which lose their rights when that role is dropped. They stay
-   * until a login as the present user has succeeded. Returns false if `accepted` is no such login.
+   * Replaces the sessions of a previous user, which lose their rights when that role is dropped. They stay
+   * until a login as the present user has succeeded. Returns false if `accepted` is not such a login.
    */
   #adopt(accepted: PostgresSession): boolean {
     const { user } = this.#config.login()
@@ -122,15 +126,15 @@ export class ConnectionPool implements PostgresPool {
 
   /** Keeps one connection open until `end`, and opens others only for callers that have waited. */
   keepOne(): void {
-    this.#pool.thrift = thrift
+    this.#pool.slowGrowth = thrift
     this.#keepOpen(1)
   }
 
   /**
    * Lets callers wait for a first connection while the server is full. They get {ServerFull} after `limitMs`.
    */
-  waitForRoom(limitMs: number): void {
-    this.#roomWaitMs = limitMs
+  waitForCapacity(limitMs: number): void {
+    this.#capacityWaitMs = limitMs
   }
 
   #keepOpen(countMax: number): void {
@@ -149,8 +153,10 @@ export class ConnectionPool implements PostgresPool {
 
   /** An urgent caller may wait even if the queue is full. */
   async connectFor(purpose: Purpose): Promise<Connection> {
-    const waitsForRoom = this.#roomWaitMs > 0 && purpose !== 'urgent'
-    return this.#connectionOf(await (waitsForRoom ? this.#takeWhenRoom(purpose) : this.#take(purpose)))
+    const waitsForCapacity = this.#capacityWaitMs > 0 && purpose !== 'urgent'
+    return this.#connectionOf(
+      await (waitsForCapacity ? this.#takeWhenAvailable(purpose) : this.#take(purpose)),
+    )
   }
 
   /** Returns a client on one of the pool's connections. Other callers can use that again after `share`. */
@@ -158,12 +164,12 @@ export class ConnectionPool implements PostgresPool {
     return new ListeningClient(await this.#take('read'), {
       pool: this.#pool,
       connectionOf: (session) => this.#connectionOf(session),
-      doubtServer: () => this.servers.doubt(),
+      recheckServer: () => this.servers.recheckPrimary(),
     })
   }
 
-  async #takeWhenRoom(purpose: Purpose): Promise<PostgresSession> {
-    const deadline = systemClock.monotonic() + this.#roomWaitMs
+  async #takeWhenAvailable(purpose: Purpose): Promise<PostgresSession> {
+    const deadline = systemClock.monotonic() + this.#capacityWaitMs
     for (;;) {
       try {
         return await this.#take(purpose)
@@ -171,7 +177,7 @@ export class ConnectionPool implements PostgresPool {
         if (!isServerFull(error)) throw error
         if (systemClock.monotonic() >= deadline) throw new ServerFull(error)
       }
-      await systemClock.sleep(roomRetryMs, this.#ended.signal)
+      await systemClock.sleep(capacityRetryMs, this.#ended.signal)
     }
   }
 
@@ -181,29 +187,30 @@ export class ConnectionPool implements PostgresPool {
     const { waiting } = this.#pool.use
     if (waiting >= this.#waitersMax && purpose !== 'urgent')
       throw new NoFreeConnection(`the queue for database connections is full (${waiting} waiting)`)
-    const answersBefore = this.#answers
+    const responsesBefore = this.#responses
     for (;;) {
       const route = this.servers.current
       try {
         return await this.#pool.take(purpose)
       } catch (error) {
-        const failure = this.#toError(error, this.#answers > answersBefore)
-        if (!(failure instanceof DatastoreAway && (await this.servers.replaces(route, error)))) throw failure
+        const failure = this.#toError(error, this.#responses > responsesBefore)
+        if (!(failure instanceof DatastoreAway && (await this.servers.findsOtherRoute(route, error))))
+          throw failure
       }
     }
   }
 
   #connectionOf(session: PostgresSession): Connection {
     const giveBack = (isBroken: boolean) => {
-      // A listening session would pass its test on a former primary, and hear nothing there.
+      // A listening session would pass its test on a demoted primary, but receive no notifications there.
       if (isReadOnly(connection.failure)) this.#pool.retireAll()
-      this.#pool.giveBack(session, isBroken)
-      if (isBroken) this.servers.doubt()
+      this.#pool.release(session, isBroken)
+      if (isBroken) this.servers.recheckPrimary()
     }
     const connection: Connection = new Connection(
       session,
       this.#config.lockWaitMs,
-      () => this.#answers++,
+      () => this.#responses++,
       giveBack,
     )
     return connection
@@ -235,10 +242,10 @@ export class ConnectionPool implements PostgresPool {
     return this.#pool.end()
   }
 
-  /** If the server answered other callers in the meantime, it is busy, not unreachable. */
-  #toError(error: unknown, answered: boolean): DatastoreAway | DatastoreError {
+  /** If the server responded to other callers in the meantime, it is busy, not unreachable. */
+  #toError(error: unknown, hasResponded: boolean): DatastoreAway | DatastoreError {
     if (!(error instanceof WaitTimeout)) return toDatastoreError(error, true)
-    return answered
+    return hasResponded
       ? new NoFreeConnection('timed out waiting for a free database connection', error)
       : new DatastoreAway(error)
   }

@@ -52,20 +52,20 @@ export function clientConfig(route: ConnectionTarget, socket: Socket): pg.Client
  */
 function requireChannelBinding(connection: pg.Connection): void {
   let isBound = false
-  const refuse = () => {
+  const reject = () => {
     connection.stream.destroy()
     const message = 'the URL requires channel binding, but the database does not offer it'
     connection.emit('error', new LoginRefused(undefined, message))
   }
-  connection.once('authenticationCleartextPassword', refuse)
-  connection.once('authenticationMD5Password', refuse)
+  connection.once('authenticationCleartextPassword', reject)
+  connection.once('authenticationMD5Password', reject)
   connection.once('authenticationSASL', ({ mechanisms }: { mechanisms: string[] }) => {
-    if (!('encrypted' in connection.stream && mechanisms.includes('SCRAM-SHA-256-PLUS'))) refuse()
+    if (!('encrypted' in connection.stream && mechanisms.includes('SCRAM-SHA-256-PLUS'))) reject()
   })
   connection.once('authenticationSASLFinal', () => {
     isBound = true
   })
-  connection.once('readyForQuery', () => isBound || refuse())
+  connection.once('readyForQuery', () => isBound || reject())
 }
 
 interface SessionFacts {

@@ -8,7 +8,7 @@ import { beginOf, type Statement } from './statement.ts'
 export interface ServerWarning {
   readonly message: string | undefined
   readonly detail: string | undefined
-  /** The function in the source of Postgres that has sent it. */
+  /** The function in the source of Postgres that sent the warning. */
   readonly routine: string | undefined
 }
 
@@ -18,16 +18,16 @@ export interface ServerWarning {
  */
 export class Connection implements PostgresPoolClient {
   readonly #client: PostgresSession
-  readonly #onAnswer: () => void
+  readonly #onResponse: () => void
   readonly #giveBack: (isBroken: boolean) => void
   #failure: unknown
-  /** Of each statement; undefined for that of the pool. */
+  /** The timeout for each statement; undefined to use the pool's timeout. */
   timeoutMs: number | undefined
   /** Time for which the first statement of a transaction is repeated while it meets locks. */
   lockWaitMs: number
   /**
-   * Takes the first statement of each transaction through the gate, which supplies its guard; see
-   * gated-pool.ts.
+   * Passes the first statement of each transaction through the gate (gate.ts), which supplies its guard: an
+   * SQL check that fails if the datastore has changed since it was inspected. See gated-pool.ts.
    */
   passGate: ((first: Statement, send: (guard: string) => Promise<unknown>) => Promise<unknown>) | undefined
   onWarning: ((warning: ServerWarning) => void) | undefined
@@ -36,12 +36,12 @@ export class Connection implements PostgresPoolClient {
   constructor(
     client: PostgresSession,
     lockWaitMs: number,
-    onAnswer: () => void,
+    onResponse: () => void,
     giveBack: (isBroken: boolean) => void,
   ) {
     this.#client = client
     this.lockWaitMs = lockWaitMs
-    this.#onAnswer = onAnswer
+    this.#onResponse = onResponse
     this.#giveBack = giveBack
     client.on('error', this.#fail).on('notice', this.#warn)
   }
@@ -51,7 +51,7 @@ export class Connection implements PostgresPoolClient {
     return this.#failure
   }
 
-  /** The statement that has guarded the beginning of the last transaction; undefined without a gate. */
+  /** The SQL check that ran at the beginning of the last transaction; undefined without a gate. */
   get guard(): string | undefined {
     return this.#guard
   }
@@ -113,11 +113,11 @@ export class Connection implements PostgresPoolClient {
   async #query(statement: Statement, guard?: string): Promise<unknown> {
     try {
       const result = await this.#client.settings.query({ ...statement, query_timeout: this.timeoutMs }, guard)
-      this.#onAnswer()
+      this.#onResponse()
       return result
     } catch (error) {
       if (endsConnection(error)) this.#fail(error)
-      else this.#onAnswer()
+      else this.#onResponse()
       throw toDatastoreError(error)
     }
   }

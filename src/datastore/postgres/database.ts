@@ -11,7 +11,7 @@ import { clientConfig } from './connection-target.ts'
 import type { DatabaseOptions, LoginOptions } from './database-options.ts'
 import { listCandidates, type PostgresDestination, primaryOf, replicaOf } from './destination.ts'
 import { DatastoreError, DatastoreUnusable, OutcomeUnknown, queryCanceled } from './errors.ts'
-import { asRefusalOfWrites, Gate } from './gate.ts'
+import { asWriteOutage, Gate } from './gate.ts'
 import { GatedPool } from './gated-pool.ts'
 import type { NeededMigrations } from './inspection.ts'
 import type { ListeningClient } from './listening-client.ts'
@@ -49,19 +49,20 @@ export type ReadBatch = (statements: readonly RawBuilder<unknown>[]) => Promise<
 export interface DatabaseDeps {
   readonly logger: Logger
   /**
-   * With it, statements pass the gate, which demands these migrations. Without it, they run on any datastore.
+   * The migrations that the datastore must have. If set, statements go through the gate (gate.ts), which
+   * checks that the datastore is intact and belongs to this cluster. Otherwise they run on any datastore.
    */
   readonly needed?: () => NeededMigrations
 }
 
-const usualQueryTimeoutMs = 5000
+const defaultQueryTimeoutMs = 5000
 
 /** The client waits longer than the server, so that the server's timeout error can arrive. */
-const answerGraceMs = 1000
+const responseGraceMs = 1000
 
 /**
- * Puts a record into the WAL, so that the commit waits for the synchronous standbys. While they are away, the
- * lock of the row keeps further sessions from waiting without an end.
+ * Puts a record into the WAL, so that the commit waits for the synchronous standbys. While they are
+ * unreachable, the row lock keeps further sessions from waiting indefinitely.
  */
 const touch = sql`update datastore_identity set server = server`
 
@@ -70,17 +71,17 @@ export class Database {
   readonly primary: Kysely<Tables>
   /**
    * Like `primary`, but its statements go ahead of all that wait for a connection. For heartbeats, counts and
-   * the head.
+   * reads of the log's head.
    */
   readonly urgent: Kysely<Tables>
   /** For single statements that accept older data. Same as `primary` without a replica. */
   readonly replica: Kysely<Tables>
   /** The primary without the gate, for statements that need no tables or that create them. */
   readonly ungated: Kysely<Tables>
-  /** Of the primary. */
+  /** The gate of the primary. */
   readonly gate: Gate
   readonly keyring: Keyring
-  /** For single statements. A transaction gets its sealing from `transaction`. */
+  /** Encrypts secrets for single statements. A transaction gets its `Sealing` from `transaction`. */
   readonly sealing: SealingSource
   #options: DatabaseOptions
   readonly #logger: Logger
@@ -108,7 +109,7 @@ export class Database {
       end: async () => {},
     })
     this.sealing = new SealingSource(this.urgent, this.keyring)
-    // Stamps show whether the replica is ours, but not whether it is whole.
+    // Stamps show whether the replica belongs to this cluster, but not whether it is intact.
     this.replica = readUrl ? createKysely(gated(this.#replicaPool, new Gate(undefined))) : this.primary
   }
 
@@ -132,9 +133,9 @@ export class Database {
    * Lets statements wait while the primary is full and this pool has no connection, as long as they would
    * wait for a further one. Then they throw {ServerFull}.
    */
-  waitForRoom(): void {
+  waitForCapacity(): void {
     const { connectionTimeoutMillis = 0, query_timeout = 0 } = sessionConfig(primaryOf(this.#options))
-    this.#pool.waitForRoom(connectionTimeoutMillis + query_timeout)
+    this.#pool.waitForCapacity(connectionTimeoutMillis + query_timeout)
   }
 
   /** Returns a client for notifications, on a connection of the primary's pool. */
@@ -142,26 +143,29 @@ export class Database {
     return this.#pool.listeningClient()
   }
 
-  /** Tells whether the primary accepts new connections. */
+  /** Reports whether the primary accepts new connections. */
   get logins(): Pick<LoginMonitor, 'refusal' | 'check'> {
     return this.#pool.logins
   }
 
-  /** For further connections. They have the active key, even if it has left the settings. */
+  /**
+   * The options for additional connections. They include the active key, even if it was removed from the
+   * settings.
+   */
   get options(): DatabaseOptions {
     return { ...this.#options, keyringKeys: this.keyring.keys.map((key) => key.reveal()) }
   }
 
   /**
-   * Returns true if a pooler in transaction mode is in front of the primary. Directly, this costs no round
-   * trip.
+   * Returns true if a pooler in transaction mode is in front of the primary. Without a pooler, this costs no
+   * round trip.
    */
   async sharesSessions(): Promise<boolean> {
     const connection = await this.#pool.connect()
     connection.release()
     if (!connection.isPooled) return false
     return probeSharing(
-      this.connectApart('probe', (config) => new PostgresSession(config)),
+      this.connectOutsidePool('probe', (config) => new PostgresSession(config)),
       this.ungated,
     )
   }
@@ -180,24 +184,24 @@ export class Database {
   }
 
   /**
-   * Returns the result of `make`: a connection to the primary outside the pool, e.g. to build an index. A
+   * Returns the result of `create`: a connection to the primary outside the pool, e.g. to build an index. A
    * query must have found the primary before.
    * @param purpose  follows the application's name in pg_stat_activity
-   * @param make     receives a pg client configuration without server-side limits, and the socket that it
+   * @param create     receives a pg client configuration without server-side limits, and the socket that it
    *   will use
    */
-  connectApart<T>(purpose: string, make: (config: pg.ClientConfig, socket: Socket) => T): T {
+  connectOutsidePool<T>(purpose: string, create: (config: pg.ClientConfig, socket: Socket) => T): T {
     const { servers } = this.#pool
     const { route, socket } = servers.link()
     // This connection may be the first to notice a failover.
-    socket.once('close', () => servers.doubt())
+    socket.once('close', () => servers.recheckPrimary())
     const session = sessionConfig(primaryOf(this.#options))
-    const own = {
+    const overrides = {
       application_name: `${session.application_name} ${purpose}`,
       password: route.password ?? defaultPassword,
     }
     using _hidden = hideVariables()
-    return make({ ...session, ...clientConfig(route, socket), ...own }, socket)
+    return create({ ...session, ...clientConfig(route, socket), ...overrides }, socket)
   }
 
   /**
@@ -216,7 +220,7 @@ export class Database {
     }
   }
 
-  /** New connections use the new login. Those of a former user close once the server has accepted it. */
+  /** New connections use the new login. Those of a previous user close once the server has accepted it. */
   changeLogin(login: LoginOptions): void {
     const options = { ...this.#options, ...login }
     if (isDeepStrictEqual(options, this.#options)) return
@@ -244,8 +248,8 @@ export class Database {
    * @throws {DatastoreAway} the connection failed before the commit was sent: nothing changed
    * @throws {DatastoreError} a statement or the commit was rejected: nothing changed
    * @throws {UserRevoked} `actor` is a `UserActor` that was revoked or has lost a role: nothing changed
-   * @throws {OutcomeUnknown} the answer to the commit was lost, or said that the session or its wait for a
-   *   standby has ended
+   * @throws {OutcomeUnknown} the response to the commit was lost, or reported that the session or its wait
+   *   for a standby has ended
    */
   async transaction<T>(work: Work<T>, options: TransactionOptions): Promise<Committed<T>> {
     const attempt = (sealing: Sealing) => this.#transact(work, options, sealing)
@@ -268,9 +272,9 @@ export class Database {
     try {
       if (timeoutMs !== undefined) {
         connection.lockWaitMs = timeoutMs
-        // A silent server must show within the usual time.
+        // An unresponsive server must be detected within the default timeout.
         await transaction.open()
-        connection.timeoutMs = timeoutMs + answerGraceMs
+        connection.timeoutMs = timeoutMs + responseGraceMs
       }
       const scope = new TransactionScope(transaction)
       const value = await scope.run(() => work(createKysely(scope), sealing))
@@ -314,7 +318,7 @@ export class Database {
   }
 
   /**
-   * Tries out whether a registration would succeed, without leaving an event.
+   * Checks whether a registration would succeed, without leaving an event.
    * @throws {DatastoreAway} {DatastoreError}
    */
   async requireWritable(): Promise<void> {
@@ -326,7 +330,7 @@ export class Database {
       // Behind another waiting session, the trial waits for two locks, and the statement timeout comes first.
       if (error instanceof DatastoreError && error.sqlState === queryCanceled)
         throw new DatastoreUnusable('locked', 'Postgres takes no changes, since a trial write has timed out')
-      throw asRefusalOfWrites(error) ?? error
+      throw asWriteOutage(error) ?? error
     })
   }
 
@@ -353,16 +357,20 @@ function createPool(destination: () => PostgresDestination, logger: Logger): Con
 }
 
 /** Below the statement timeout, so that a blocked writer gets the more specific error. */
-function lockWaitMsOf({ queryTimeoutMs = usualQueryTimeoutMs }: PostgresDestination): number {
+function lockWaitMsOf({ queryTimeoutMs = defaultQueryTimeoutMs }: PostgresDestination): number {
   return Math.ceil(queryTimeoutMs * 0.8)
 }
 
 function sessionConfig(options: PostgresDestination): SessionConfig {
-  const { connectTimeoutMs = 3000, queryTimeoutMs = usualQueryTimeoutMs, applicationName = 'troop' } = options
+  const {
+    connectTimeoutMs = 3000,
+    queryTimeoutMs = defaultQueryTimeoutMs,
+    applicationName = 'troop',
+  } = options
   return {
     application_name: applicationName,
     connectionTimeoutMillis: connectTimeoutMs,
-    query_timeout: queryTimeoutMs + answerGraceMs,
+    query_timeout: queryTimeoutMs + responseGraceMs,
     settings: {
       statement_timeout: queryTimeoutMs,
       lock_timeout: Math.min(lockAttemptMs, lockWaitMsOf(options)),
@@ -371,7 +379,7 @@ function sessionConfig(options: PostgresDestination): SessionConfig {
       tcp_keepalives_idle: 10,
       tcp_keepalives_interval: 5,
       tcp_keepalives_count: 3,
-      // A commit tells only by a warning that no standby has it.
+      // A commit reports only by a warning that no standby has it.
       client_min_messages: 'warning',
       // Same as in the triggers, whose images are compared.
       timezone: 'UTC',

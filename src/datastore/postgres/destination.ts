@@ -1,4 +1,4 @@
-// Turns the settings and a URL into the ways by which a pool may reach its server.
+// Turns the settings and a URL into the connection targets through which a pool may reach its server.
 import { readFile } from 'node:fs/promises'
 import type { ConnectionOptions } from 'node:tls'
 import { formatAddress } from '../../base/net/address.ts'
@@ -18,7 +18,7 @@ export type Candidate = readonly [ConnectionTarget, ...ConnectionTarget[]]
 
 export function primaryOf(options: DatabaseOptions): PostgresDestination {
   const url = options.url === undefined ? plainUrl : withTlsDefault(parsePostgresUrl(options.url), options)
-  // Among several hosts libpq would take a standby too, on which a node cannot even register.
+  // Among several hosts libpq would accept a standby too, on which a node cannot even register.
   const isChecked = url.servers.length > 1 || (url.target_session_attrs ?? 'any') !== 'any'
   return withUrl(options, url, [isChecked ? 'read-write' : 'any'])
 }
@@ -33,16 +33,16 @@ export function primaryOf(options: DatabaseOptions): PostgresDestination {
 export function replicaOf(options: DatabaseOptions, readUrl: string): PostgresDestination {
   const { url: primaryUrl, ...primary } = primaryOf(options)
   const dialect = options.url === undefined ? 'pg' : 'libpq'
-  const own = parseReplicaUrl(readUrl, dialect)
+  const replicaUrl = parseReplicaUrl(readUrl, dialect)
   const { servers, target_session_attrs, user, password, ...shared } = primaryUrl
   const inherited = {
     ...primary,
-    ...(own.user !== undefined && { password: undefined }),
-    ...(dialect === 'pg' && own.sslmode !== undefined && { authorityPath: undefined }),
+    ...(replicaUrl.user !== undefined && { password: undefined }),
+    ...(dialect === 'pg' && replicaUrl.sslmode !== undefined && { authorityPath: undefined }),
   }
-  const role = own.target_session_attrs ?? 'any'
+  const role = replicaUrl.target_session_attrs ?? 'any'
   const roles: Role[] = role === 'prefer-standby' ? ['standby', 'any'] : [role]
-  return withUrl({ ...inherited, host: 'localhost', port: 5432 }, { ...shared, ...own }, roles)
+  return withUrl({ ...inherited, host: 'localhost', port: 5432 }, { ...shared, ...replicaUrl }, roles)
 }
 
 const plainUrl: PostgresUrl = { servers: [{ host: undefined, port: undefined }], connectTimeoutMs: undefined }
@@ -101,7 +101,7 @@ async function encryptionsOf(destination: PostgresDestination): Promise<Connecti
   const files = await readTlsFiles(destination)
   if (url.sslmode === undefined) return [{ ...(ssl === true ? {} : ssl), ...files }]
   const tls = { ...files, ...verification(url, files.ca !== undefined) }
-  // libpq refuses these two with a weak mode, so that their failure cannot lead to a connection without TLS.
+  // libpq rejects these two with a weak mode, so that their failure cannot lead to a connection without TLS.
   if (url.sslnegotiation === 'direct' || url.sslrootcert === 'system') return [tls]
   if (url.sslmode === 'allow') return [false, tls]
   return url.sslmode === 'prefer' ? [tls, false] : [tls]

@@ -1,16 +1,16 @@
 // Errors of the datastore.
 import { TroopError } from '../../base/errors.ts'
 
-/** The connection was refused, reset, closed or timed out. */
+/** The database is unreachable: the connection was refused, reset, closed or timed out. */
 export class DatastoreAway extends TroopError {
   constructor(cause: unknown, message = 'the database cannot be reached', hint?: string) {
     super('datastore-away', message, { cause, hint })
   }
 }
 
-/** The server answers, but does not let this node in. Callers can do as little as in any other outage. */
+/** The server responds, but rejects this node's login. Callers can do as little as in any other outage. */
 export class LoginRefused extends DatastoreAway {
-  /** For folders that cannot import the class. */
+  /** Identifies this error in modules that may not import the class. */
   readonly isLoginRefused = true
 
   constructor(cause: unknown, message = 'the database refused the login') {
@@ -18,7 +18,7 @@ export class LoginRefused extends DatastoreAway {
   }
 }
 
-/** A server answers, but is not of the kind that the URL asks for. */
+/** A server responds, but is not of the kind that the URL requires. */
 export class WrongRole extends Error {
   /** @param kind  e.g. `a standby` */
   constructor(server: string, kind: string) {
@@ -47,18 +47,24 @@ const hints = {
   full: 'free up disk space on the server',
 } as const
 
-/** The server answers, but its datastore is not whole, not ours, or takes no writes; see gate.ts. */
+/**
+ * The server responds, but its datastore is incomplete, belongs to another cluster, or accepts no writes; see
+ * gate.ts.
+ */
 export class DatastoreUnusable extends DatastoreAway {
   readonly condition: keyof typeof hints
 
-  /** @param message  names no address or user, so responses may contain it */
+  /** @param message  contains no address or user, so responses may contain it */
   constructor(condition: keyof typeof hints, message: string, cause?: unknown) {
     super(cause, message, hints[condition])
     this.condition = condition
   }
 }
 
-/** A value to write looks like a sealed one. It comes from a dump, or from a row that cannot be opened. */
+/**
+ * A value to write looks like a sealed (encrypted) one. It comes from a dump, or from a row that cannot be
+ * decrypted.
+ */
 export class SealedInput extends TroopError {
   constructor(column: string) {
     super('sealed-input', `${column} looks like a sealed value and cannot be stored`, {
@@ -82,7 +88,7 @@ export class DatastoreError extends TroopError {
   }
 }
 
-/** The server answers, but all connections of this node are in use. */
+/** The server responds, but all connections of this node are in use. */
 export class NoFreeConnection extends DatastoreError {}
 
 /** A process has waited in vain for its first connection. */
@@ -102,7 +108,7 @@ const busyStates: ReadonlySet<string | undefined> = new Set([
   '53200', // out_of_memory
 ])
 
-/** Returns true if the server answers, but a statement got no connection or no result in time. */
+/** Returns true if the server responds, but a statement got no connection or no result in time. */
 export function isBusy(error: unknown): error is DatastoreError {
   return (
     error instanceof NoFreeConnection || (error instanceof DatastoreError && busyStates.has(error.sqlState))
@@ -178,7 +184,7 @@ export class PostgresTooOld extends TroopError {
   }
 }
 
-/** The user on whose behalf a transaction ran is gone, disabled or expired, or has lost a role. */
+/** The user on whose behalf a transaction ran is deleted, disabled or expired, or has lost a role. */
 export class UserRevoked extends TroopError {
   constructor(cause: unknown) {
     super('user-revoked', 'the user was revoked or has lost a role', { cause, expose: true })

@@ -3,7 +3,7 @@ import { codeOf, describeError } from '../../base/errors.ts'
 import { DatastoreAway, DatastoreError, LoginRefused } from './errors.ts'
 
 /** SQLSTATEs of a server, or session, that is starting or ending. */
-const awayStates = new Set([
+const unavailableStates = new Set([
   '57P01', // admin_shutdown: the backend was terminated, or the server stops
   '57P02', // crash_shutdown
   '57P03', // cannot_connect_now: starting up, shutting down, in recovery
@@ -11,13 +11,13 @@ const awayStates = new Set([
 ])
 
 /**
- * SQLSTATEs of a refused login: the password, the role or pg_hba.conf (28), no such database (3D000), no
+ * SQLSTATEs of a rejected login: the password, the role or pg_hba.conf (28), no such database (3D000), no
  * right to connect (42501), a database that takes no connections (55000).
  */
 const loginStates = /^(28|3D000|42501|55000)/
 
-/** PgBouncer reports these refusals of a login as protocol_violation, like all its errors. */
-export const poolerLoginTexts = /authentication failed|^no such (user|database)/
+/** PgBouncer reports these login rejections as protocol_violation, like all its errors. */
+export const poolerLoginMessages = /authentication failed|^no such (user|database)/
 
 /**
  * SQLSTATEs that can end the session: connection (08), login (28), resources (53), idle and transaction
@@ -26,7 +26,7 @@ export const poolerLoginTexts = /authentication failed|^no such (user|database)/
 const fatalStates = /^(08|28|53|25P03|25P04|57P|58|F0|XX)/
 
 /** pg's own errors have no code. These messages mean a lost or silent connection. */
-const awayTexts =
+const connectionLossMessages =
   /^(Connection terminated|Connection ended|Query read timeout|timeout expired|Client has encountered a connection error|Client was closed)/
 
 /** Node's codes for sockets and names: ECONNREFUSED, ETIMEDOUT, ENOTFOUND, EAI_AGAIN … */
@@ -44,19 +44,18 @@ export function toDatastoreError(error: unknown, connecting = false): DatastoreA
     return connecting || isConnectionLoss(error)
       ? new DatastoreAway(error)
       : new DatastoreError('the database query failed', error)
-  if (connecting && (loginStates.test(sqlState) || poolerLoginTexts.test(describeError(error))))
+  if (connecting && (loginStates.test(sqlState) || poolerLoginMessages.test(describeError(error))))
     return new LoginRefused(error)
-  if (awayStates.has(sqlState) || sqlState.startsWith('08')) return new DatastoreAway(error)
+  if (unavailableStates.has(sqlState) || sqlState.startsWith('08')) return new DatastoreAway(error)
   return new DatastoreError(`the database refused: ${describeError(error)}`, error, sqlState)
 }
 
 /**
- * Returns true if the server is down, silent, starting or full, whereas Node's `ERR_…` codes are faults of
- * TLS.
+ * Returns true if the server is down, silent, starting or full, whereas Node's `ERR_…` codes are TLS errors.
  */
 export function isUnavailable(error: unknown): boolean {
   const code = codeOf(error) ?? ''
-  return awayStates.has(code) || (isConnectionLoss(error) && !code.startsWith('ERR_'))
+  return unavailableStates.has(code) || (isConnectionLoss(error) && !code.startsWith('ERR_'))
 }
 
 /** Returns true if a login has failed for a limit of the server, the database, the role or a pooler. */
@@ -64,16 +63,16 @@ export function isServerFull(error: unknown): boolean {
   if (error instanceof DatastoreAway) return isServerFull(error.cause)
   if (error instanceof AggregateError) return error.errors.some(isServerFull)
   const sqlState = sqlStateOf(error)
-  return sqlState === '53300' || (sqlState === '08P01' && !poolerLoginTexts.test(describeError(error)))
+  return sqlState === '53300' || (sqlState === '08P01' && !poolerLoginMessages.test(describeError(error)))
 }
 
 /** Returns true if the connection must not be used again. */
 export function endsConnection(error: unknown): boolean {
-  return isReadOnly(error) || !refusesStatement(error)
+  return isReadOnly(error) || !isStatementError(error)
 }
 
 /**
- * A demoted primary still answers reads, and refuses only writes. A new connection may reach the new primary.
+ * A demoted primary still serves reads, and rejects only writes. A new connection may reach the new primary.
  */
 export function isReadOnly(error: unknown): boolean {
   return sqlStateOf(error) === '25006'
@@ -81,11 +80,11 @@ export function isReadOnly(error: unknown): boolean {
 
 /**
  * Returns true if the server rejected only a statement, so that the session continues. pg passes on only the
- * translated severity (`lc_messages`), but no language uses an English severity for another one. For other
- * words, the SQLSTATE decides, and in doubt the session counts as ended.
+ * translated severity (`lc_messages`), but no language uses an English severity for another one. For
+ * translated severities, the SQLSTATE decides, and if that is ambiguous, the session counts as ended.
  * @see https://www.postgresql.org/docs/current/protocol-error-fields.html
  */
-export function refusesStatement(error: unknown): boolean {
+export function isStatementError(error: unknown): boolean {
   const sqlState = sqlStateOf(error)
   if (sqlState === undefined) return false
   const { severity } = error as { severity: string }
@@ -100,5 +99,5 @@ function sqlStateOf(error: unknown): string | undefined {
 
 function isConnectionLoss(error: unknown): boolean {
   const { code, message } = (error ?? {}) as { code?: unknown; message?: unknown }
-  return systemCode.test(String(code)) || awayTexts.test(String(message))
+  return systemCode.test(String(code)) || connectionLossMessages.test(String(message))
 }

@@ -1,12 +1,13 @@
-// The fingerprint of a Postgres datastore, and the guard: a statement that fails unless the datastore still
-// has it.
+// The fingerprint of a Postgres datastore (its server, tables, triggers and active key), and the guard: an
+// SQL check that fails unless the datastore still has that fingerprint.
 import { type RawBuilder, sql } from 'kysely'
 import { schemaTables } from './parts.ts'
 
 /**
- * `tables` shows that the tables are the inspected ones, so their rows can be trusted. `triggers` also shows
- * that a change would reach the log, and that the keyring has the same key. It costs the server about five
- * times as much. `transaction` also locks the tables that later statements may use, see lock-wait.ts.
+ * How much the guard checks. `tables` shows that the tables are the inspected ones, so their rows can be
+ * trusted. `triggers` also shows that a change would reach the log, and that the keyring has the same key. It
+ * costs the server about five times as much. `transaction` also locks the tables that later statements may
+ * use, see lock-wait.ts.
  */
 export type Scope = 'tables' | 'triggers' | 'transaction'
 
@@ -43,8 +44,8 @@ export function currentFingerprint(hasKeyring: boolean): RawBuilder<string> {
  * transaction meets no half-filled one.
  */
 export function guardOf(fingerprint: string, scope: Scope): string {
-  const [place, lowest, highest, count, activationId, ...names] = fingerprint.split(' ')
-  const conditions = [`${tables} = '${place}'`]
+  const [tablesId, lowest, highest, count, activationId, ...names] = fingerprint.split(' ')
+  const conditions = [`${tables} = '${tablesId}'`]
   if (scope !== 'tables') conditions.push(`${triggers(`'${lowest}'`, `'${highest}'`)} = ${count}`)
   if (scope !== 'tables' && activationId !== '-') conditions.push(`${activation} = ${activationId}`)
   // Postgres locks the tables of an unused `with` query, but neither plans it nor demands rights for it.

@@ -1,40 +1,40 @@
-// The one test of whether a datastore is whole and ours. Any other datastore counts as away, so nodes serve
-// from their copies.
+// The gate is the single check of whether a datastore is intact and belongs to this cluster. Any other
+// datastore counts as unreachable, so nodes serve from their local copies.
 //
-// The invariant: a statement runs only on a datastore that has passed this test. An inspection is too dear
-// for each statement, so it yields a fingerprint, which the server compares in the transaction of each
-// statement. Therefore even a restore that begins between two heartbeats gets no half-filled table read, and
-// no write past a missing trigger.
+// The invariant: a statement runs only on a datastore that has passed this check. An inspection is too
+// expensive for each statement, so it yields a fingerprint, which the server compares in the transaction of
+// each statement. So even during a restore that begins between two heartbeats, no half-filled table is read,
+// and no write bypasses a missing trigger.
 import type { Keyring } from '../../base/keyring.ts'
 import { DatastoreError, DatastoreUnusable } from './errors.ts'
 import { requireKey } from './sealing.ts'
 
-export type Flaw =
+export type DatastoreDefect =
   | { readonly kind: 'no-tables' }
   /** `detail` is a clause about the datastore. */
   | { readonly kind: 'incomplete'; readonly detail: string }
   /** `detail` names the table. */
   | { readonly kind: 'locked'; readonly detail: string }
-  /** It is whole, but of an older version. `detail` names a missing migration. */
+  /** The datastore is intact, but of an older version. `detail` names a missing migration. */
   | { readonly kind: 'outdated'; readonly detail: string }
 
 export interface Inspection {
-  /** Undefined if the datastore is whole. */
-  readonly flaw: Flaw | undefined
+  /** Undefined if the datastore is intact. */
+  readonly flaw: DatastoreDefect | undefined
   /** Null until the first node has registered. */
   readonly cluster: string | null
   /** True if the datastore has routes or APIs, or a person has agreed that it has none. */
   readonly isWanted: boolean
   /** The id of the key that seals its secrets. */
   readonly keyId?: string | null
-  /** True for a standby, or by a setting. Control planes of 0.5.0 do not tell. */
+  /** True for a standby, or by a setting. Control planes of 0.5.0 do not report it. */
   readonly isReadOnly?: boolean
   /** Changes when the datastore is replaced, loses a trigger, or gets another key. */
   readonly fingerprint: string
 }
 
 /** One statement on one connection. */
-export interface Passage<T> {
+export interface GatedStatement<T> {
   inspect(): Promise<Inspection>
   /**
    * Must fail without any effect, with the SQLSTATE `otherFingerprint`, if the datastore has another
@@ -49,11 +49,11 @@ export interface GateUser {
    * Returns the id of the cluster whose configuration the node holds; undefined if it has nothing to lose.
    */
   heldCluster(): Promise<string | undefined>
-  /** Called when an incomplete datastore is whole again. Its rows may have changed without events. */
-  onMended(): void
+  /** Called when an incomplete datastore is intact again. Its rows may have changed without events. */
+  onRestored(): void
   /** Called when a write has failed for lack of disk space. */
-  onFull?(refusal: DatastoreUnusable): void
-  /** Called if the node lacks the key of a whole datastore that takes writes, and so cannot register. */
+  onFull?(rejection: DatastoreUnusable): void
+  /** Called if the node lacks the key of an intact datastore that accepts writes, and so cannot register. */
   onKeyMissing(cluster: string | null, error: unknown): Promise<void>
 }
 
@@ -62,8 +62,11 @@ const insufficientPrivilege = '42501'
 /** undefined_object. */
 export const otherFingerprint = '42704'
 
-/** Also undefined_table, lock_not_available and deadlock_detected. */
-const doubtfulStates: ReadonlySet<string | undefined> = new Set([
+/**
+ * The SQLSTATEs after which the datastore is inspected again. The literals are undefined_table,
+ * lock_not_available and deadlock_detected.
+ */
+const recheckStates: ReadonlySet<string | undefined> = new Set([
   otherFingerprint,
   '42P01',
   '55P03',
@@ -81,12 +84,15 @@ export class Gate {
   #inspecting: Promise<string> | undefined
   #wasIncomplete = false
 
-  /** @param keyring  must have the active key, and is told which one that is; undefined for a replica */
+  /**
+   * @param keyring  must have the active key, and the gate marks that key as active in it; undefined for a
+   *   replica
+   */
   constructor(keyring: Keyring | undefined) {
     this.#keyring = keyring
   }
 
-  /** That of the datastore on which statements last ran; undefined before the first. */
+  /** The fingerprint of the datastore on which statements last ran; undefined before the first. */
   get lastFingerprint(): string | undefined {
     return this.#lastFingerprint
   }
@@ -96,16 +102,19 @@ export class Gate {
     this.#fingerprint = undefined
   }
 
-  /** Closes the gate, because another gate on the way has found the datastore half restored. */
+  /**
+   * Closes the gate, because another gate between this node and Postgres has found the datastore half
+   * restored.
+   */
   noteIncomplete(): void {
     this.close()
     this.#wasIncomplete = true
   }
 
-  /** Only a failed write shows a full disk: reads and heartbeats need no new page, and so go on. */
+  /** Only a failed write shows a full disk: reads and heartbeats need no new page, and so keep working. */
   noteFailedWrite(error: unknown): void {
-    const refusal = asRefusalOfWrites(error)
-    if (refusal?.condition === 'full') this.#user?.onFull?.(refusal)
+    const rejection = asWriteOutage(error)
+    if (rejection?.condition === 'full') this.#user?.onFull?.(rejection)
   }
 
   /** Without a user, any cluster counts as ours. */
@@ -113,7 +122,7 @@ export class Gate {
     this.#user = user
   }
 
-  /** Calls `listener` each time that the gate refuses the tables of another cluster. */
+  /** Calls `listener` each time that the gate rejects the tables of another cluster. */
   onOtherCluster(listener: () => void): void {
     this.#onOtherCluster = listener
   }
@@ -122,16 +131,16 @@ export class Gate {
    * Sends a statement, and sends it again if the datastore has changed and is still usable.
    * @throws {DatastoreUnusable} or the error of the statement
    */
-  async pass<T>(passage: Passage<T>): Promise<T> {
-    let fingerprint = this.#fingerprint ?? (await this.#open(passage))
+  async pass<T>(statement: GatedStatement<T>): Promise<T> {
+    let fingerprint = this.#fingerprint ?? (await this.#open(statement))
     for (;;) {
       try {
-        return await passage.send(fingerprint)
+        return await statement.send(fingerprint)
       } catch (error) {
-        if (!isDoubtful(error)) throw error
+        if (!needsRecheck(error)) throw error
         const used = fingerprint
         if (this.#fingerprint === used) this.#fingerprint = undefined
-        fingerprint = this.#fingerprint ?? (await this.#open(passage))
+        fingerprint = this.#fingerprint ?? (await this.#open(statement))
         // The datastore is as it was, so the error is the statement's own.
         if (fingerprint === used) throw error
       }
@@ -140,12 +149,12 @@ export class Gate {
 
   /**
    * Migrations may run on a datastore without tables or of an older version, if it would be ours afterwards,
-   * and if its key is at hand.
+   * and if its key is available.
    * @throws {DatastoreUnusable}
    */
   async requireMigratable(inspection: Inspection): Promise<void> {
     const { flaw } = inspection
-    if (flaw?.kind === 'incomplete' || flaw?.kind === 'locked') throw refusalOf(flaw)
+    if (flaw?.kind === 'incomplete' || flaw?.kind === 'locked') throw toUnusableError(flaw)
     await this.#requireOurs(inspection)
     await this.#requireKey(inspection)
   }
@@ -160,26 +169,26 @@ export class Gate {
   }
 
   /** Callers that come during an inspection share it. */
-  #open(passage: Passage<unknown>): Promise<string> {
-    this.#inspecting ??= this.#inspect(passage).finally(() => {
+  #open(statement: GatedStatement<unknown>): Promise<string> {
+    this.#inspecting ??= this.#inspect(statement).finally(() => {
       this.#inspecting = undefined
     })
     return this.#inspecting
   }
 
-  async #inspect(passage: Passage<unknown>): Promise<string> {
-    const inspection = await passage.inspect().catch((error) => {
-      if (!isDoubtful(error)) throw error
-      throw asDenial(error) ?? refusalOf({ kind: 'incomplete', detail: 'its tables are changing' })
+  async #inspect(statement: GatedStatement<unknown>): Promise<string> {
+    const inspection = await statement.inspect().catch((error) => {
+      if (!needsRecheck(error)) throw error
+      throw asDenial(error) ?? toUnusableError({ kind: 'incomplete', detail: 'its tables are changing' })
     })
     const { flaw, keyId = null, fingerprint } = inspection
     this.#wasIncomplete ||= flaw?.kind === 'incomplete'
     await this.requireMigratable(inspection)
-    if (flaw) throw refusalOf(flaw)
+    if (flaw) throw toUnusableError(flaw)
     this.#keyring?.setActive(requireKey(this.#keyring, keyId))
     this.#fingerprint = fingerprint
     this.#lastFingerprint = fingerprint
-    if (this.#wasIncomplete) this.#user?.onMended()
+    if (this.#wasIncomplete) this.#user?.onRestored()
     this.#wasIncomplete = false
     return fingerprint
   }
@@ -188,7 +197,7 @@ export class Gate {
     if (isWanted) return
     const held = await this.#user?.heldCluster()
     if (held === undefined || held === cluster) return
-    if (flaw?.kind === 'no-tables') throw refusalOf(flaw)
+    if (flaw?.kind === 'no-tables') throw toUnusableError(flaw)
     this.#onOtherCluster?.()
     throw new DatastoreUnusable(
       'other-cluster',
@@ -197,11 +206,11 @@ export class Gate {
   }
 }
 
-function isDoubtful(error: unknown): boolean {
-  return error instanceof DatastoreError && doubtfulStates.has(error.sqlState)
+function needsRecheck(error: unknown): boolean {
+  return error instanceof DatastoreError && recheckStates.has(error.sqlState)
 }
 
-function refusalOf(flaw: Flaw): DatastoreUnusable {
+function toUnusableError(flaw: DatastoreDefect): DatastoreUnusable {
   switch (flaw.kind) {
     case 'no-tables':
       return new DatastoreUnusable(flaw.kind, 'the database has no tables of troop')
@@ -222,8 +231,8 @@ function asDenial(error: unknown): DatastoreUnusable | undefined {
   return new DatastoreUnusable('denied', 'the database denies this node the use of its tables', error.cause)
 }
 
-/** Returns the error of a write as an outage if the datastore takes no writes at all; else undefined. */
-export function asRefusalOfWrites(error: unknown): DatastoreUnusable | undefined {
+/** Returns the error of a write as an outage if the datastore accepts no writes at all; else undefined. */
+export function asWriteOutage(error: unknown): DatastoreUnusable | undefined {
   if (!(error instanceof DatastoreError)) return undefined
   switch (error.sqlState) {
     case '25006':

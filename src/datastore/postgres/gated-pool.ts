@@ -1,4 +1,5 @@
-// A pool whose connections begin each transaction by passing the gate.
+// A pool whose connections begin each transaction by passing the gate (gate.ts), which checks that the
+// datastore is intact and belongs to this cluster.
 import type { PostgresPool } from 'kysely'
 import { systemClock } from '../../base/clock.ts'
 import type { Connection } from './connection.ts'
@@ -12,7 +13,10 @@ import { beginOf, type Statement } from './statement.ts'
 import { createKysely } from './tables.ts'
 import { TransactionScope } from './transaction-scope.ts'
 
-/** Bounds how late a node without writes notices a missing trigger. */
+/**
+ * The interval between counts of the triggers. It bounds how late a node without writes notices a missing
+ * trigger.
+ */
 const countIntervalMs = 1000
 
 export class GatedPool implements PostgresPool {
@@ -54,8 +58,8 @@ export class GatedPool implements PostgresPool {
   }
 
   /**
-   * Logged writes come in transactions. Other statements need no triggers, and only see to it that a loss is
-   * noticed.
+   * Logged writes come in transactions. Other statements need no triggers, and only count them periodically
+   * so that a missing trigger is noticed.
    */
   #scopeOf(first: Statement): Scope {
     const nowMs = systemClock.monotonic()

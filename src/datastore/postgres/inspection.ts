@@ -1,10 +1,10 @@
-// Finds out in which condition a Postgres datastore is. gate.ts decides whether a node may use it.
+// Inspects the condition of a Postgres datastore. gate.ts decides whether a node may use it.
 
 import { type RawBuilder, sql } from 'kysely'
 import { isAgreed } from './agreement.ts'
 import { currentFingerprint } from './fingerprint.ts'
-import type { Flaw, Inspection } from './gate.ts'
-import { type AnyDatabase, one } from './migration-session.ts'
+import type { DatastoreDefect, Inspection } from './gate.ts'
+import { type AnyDatabase, queryOneRow } from './migration-session.ts'
 import { missingBasicPart, missingPart, schemaTables } from './parts.ts'
 import { newestActivation } from './sealing.ts'
 
@@ -18,7 +18,7 @@ interface Outline {
   readonly isAgreed: boolean
   readonly isReadOnly: boolean
   readonly tables: readonly string[]
-  /** A table with triggers that no other session can read. */
+  /** A table with triggers that another session has locked exclusively. */
   readonly locked: string | null
 }
 
@@ -58,21 +58,26 @@ const routeTables = ['gateway_routes', 'apis']
 
 /**
  * Takes two round trips and some milliseconds.
- * @param onLock  says whether a locked table is a flaw
+ * @param onLock  whether a locked table is reported as a defect
  */
 export async function inspect(
   db: AnyDatabase,
   needed: NeededMigrations,
   onLock: 'report' | 'wait' = 'report',
 ): Promise<Inspection> {
-  const { hasLog, isRestoring, isAgreed, isReadOnly, tables, locked } = await one(db, outlineQuery)
-  const flawed = (flaw: Flaw): Inspection => ({ flaw, cluster: null, isWanted: isAgreed, fingerprint: '' })
-  if (isRestoring) return flawed({ kind: 'incomplete', detail: 'pg_restore is connected to it' })
-  if (!hasLog) return flawed({ kind: 'no-tables' })
-  if (locked && onLock === 'report') return flawed({ kind: 'locked', detail: `the table ${locked}` })
-  const found = await one(db, contentsQuery(tables, needed))
+  const { hasLog, isRestoring, isAgreed, isReadOnly, tables, locked } = await queryOneRow(db, outlineQuery)
+  const withDefect = (flaw: DatastoreDefect): Inspection => ({
+    flaw,
+    cluster: null,
+    isWanted: isAgreed,
+    fingerprint: '',
+  })
+  if (isRestoring) return withDefect({ kind: 'incomplete', detail: 'pg_restore is connected to it' })
+  if (!hasLog) return withDefect({ kind: 'no-tables' })
+  if (locked && onLock === 'report') return withDefect({ kind: 'locked', detail: `the table ${locked}` })
+  const found = await queryOneRow(db, contentsQuery(tables, needed))
   return {
-    flaw: flawOf(found),
+    flaw: defectOf(found),
     cluster: found.cluster,
     isWanted: isAgreed || found.hasRoutes,
     keyId: found.keyId,
@@ -83,17 +88,17 @@ export async function inspect(
 
 /** Unlike `Inspection.isWanted`, it ignores a person's agreement. */
 export async function hasRoutes(db: AnyDatabase): Promise<boolean> {
-  const { hasLog, tables } = await one(db, outlineQuery)
-  return hasLog && (await one(db, contentsQuery(tables, new Map()))).hasRoutes
+  const { hasLog, tables } = await queryOneRow(db, outlineQuery)
+  return hasLog && (await queryOneRow(db, contentsQuery(tables, new Map()))).hasRoutes
 }
 
-function flawOf({ missing, empty, pending }: Contents): Flaw | undefined {
+function defectOf({ missing, empty, pending }: Contents): DatastoreDefect | undefined {
   if (missing) return { kind: 'incomplete', detail: `it lacks ${missing}` }
   if (empty) return { kind: 'incomplete', detail: `its table ${empty} is empty` }
   return pending ? { kind: 'outdated', detail: pending } : undefined
 }
 
-/** One statement, so that the fingerprint is of the snapshot in which the datastore was whole. */
+/** One statement, so that the fingerprint comes from the snapshot in which the datastore was intact. */
 function contentsQuery(tables: readonly string[], needed: NeededMigrations): RawBuilder<Contents> {
   const exists = (table: string) => tables.includes(table)
   const hasRows = (table: string) => sql`exists (select from ${sql.table(table)})`

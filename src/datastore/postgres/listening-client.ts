@@ -12,8 +12,8 @@ export interface ListeningClientDeps {
   readonly pool: SessionPool
   /** Wraps a session that was taken from the pool. */
   readonly connectionOf: (session: PostgresSession) => Connection
-  /** Looks for a failover in the background. */
-  readonly doubtServer: () => void
+  /** Checks for a failover in the background. */
+  readonly recheckServer: () => void
 }
 
 interface Events {
@@ -32,7 +32,7 @@ export class ListeningClient extends EventEmitter<Events> {
   readonly #listener: SessionListener
   /** Undefined after `share`. */
   #held: Connection | undefined
-  #hasAnswered = false
+  #hasResponded = false
   /** True from the moment that LISTEN is sent, unless it fails. */
   #isSubscribed = false
 
@@ -45,16 +45,16 @@ export class ListeningClient extends EventEmitter<Events> {
       session,
       onBusy: (times) => {
         // A server that hangs looks like a slow statement.
-        if (times === 1) deps.doubtServer()
+        if (times === 1) deps.recheckServer()
         this.emit('busy')
       },
       onClosed: (error) => {
-        if (error !== undefined) deps.doubtServer()
+        if (error !== undefined) deps.recheckServer()
         this.emit('closed', error)
       },
     }
     deps.pool.addListener(this.#listener)
-    session.on('notification', this.#onNotification).on('drain', this.#onAnswer)
+    session.on('notification', this.#onNotification).on('drain', this.#onResponse)
   }
 
   /** The session is open already. */
@@ -67,22 +67,22 @@ export class ListeningClient extends EventEmitter<Events> {
   }
 
   /**
-   * pg-listen sends LISTEN, and then only checks. A session that is in use, or has answered since the last
-   * check, needs none.
+   * pg-listen sends LISTEN, and then only health checks. A session that is in use, or has responded since the
+   * last check, does not need one.
    */
   async query(text: string): Promise<void> {
     if (this.#held && text.startsWith('LISTEN')) return this.#subscribe(this.#held, text)
     const { pool, connectionOf } = this.#deps
     const { session } = this.#listener
-    if (!this.#hasAnswered && pool.takeIfIdle(session)) {
+    if (!this.#hasResponded && pool.takeIfIdle(session)) {
       const connection = connectionOf(session)
       await connection.query(text).finally(() => connection.release())
     }
-    this.#hasAnswered = false
+    this.#hasResponded = false
   }
 
   async end(): Promise<void> {
-    this.#listener.session.off('notification', this.#onNotification).off('drain', this.#onAnswer)
+    this.#listener.session.off('notification', this.#onNotification).off('drain', this.#onResponse)
     this.#deps.pool.removeListener(this.#listener, this.#isSubscribed)
   }
 
@@ -101,7 +101,7 @@ export class ListeningClient extends EventEmitter<Events> {
     this.emit('notification', notification)
   }
 
-  readonly #onAnswer = (): void => {
-    this.#hasAnswered = true
+  readonly #onResponse = (): void => {
+    this.#hasResponded = true
   }
 }

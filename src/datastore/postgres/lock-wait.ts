@@ -1,4 +1,4 @@
-// Lets a node give way to `pg_restore --clean`, and to any other session that locks several tables.
+// Lets a node yield to `pg_restore --clean`, and to any other session that locks several tables.
 //
 // Postgres ends a deadlock by failing the session that has waited for `deadlock_timeout`, which may be the
 // restore. The invariant: a node never waits that long for one table while it holds another. So the first

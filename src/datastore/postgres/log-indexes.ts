@@ -1,15 +1,15 @@
 // Builds the indexes of the log while nodes write to it, with `create index concurrently`.
 //
 // A build runs outside of a transaction, and a pooler may keep no lock for it. So the build's own lock on the
-// table tells other nodes that it runs, and the lock for migrations covers the moment until it has that lock.
-// A build whose node has ended still has it. An invalid index without such a lock is the rest of a failed
+// table shows other nodes that it runs, and the lock for migrations covers the moment until it has that lock.
+// A build whose node has exited still has it. An invalid index without such a lock is left over from a failed
 // build.
 import { sql } from 'kysely'
 import { type LogIndex, logIndexes } from '../../../migrations/log-indexes.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Database } from './database.ts'
 import { toDatastoreError } from './failure.ts'
-import { type AnyDatabase, buildMark, one, tryExclusively } from './migration-session.ts'
+import { type AnyDatabase, indexBuildMarker, queryOneRow, tryExclusively } from './migration-session.ts'
 import { PostgresSession } from './session.ts'
 
 /** `busy`: another session builds an index or migrates, or a restore has not got far enough. */
@@ -59,15 +59,15 @@ async function findMissing(db: AnyDatabase): Promise<MissingIndex | undefined> {
       select quote_ident(current_schema()) as schema,
         (select indisvalid from pg_index where indexrelid = to_regclass(${index.name})) as "isValid",
         to_regclass('events') is not null and to_regprocedure(${index.needs}) is not null as "isBuildable"`
-    const { isValid, ...found } = await one(db, query)
+    const { isValid, ...found } = await queryOneRow(db, query)
     if (!isValid) return { ...index, ...found, isInvalid: isValid === false }
   }
   return undefined
 }
 
-/** Drops one invalid index or builds one. Returns false if it is not this node's turn. */
+/** Drops one invalid index or builds one. Returns false if the outcome is `busy` (see `BuildOutcome`). */
 async function takeStep(database: Database, { clock, onBuilding, signal }: BuildOptions): Promise<boolean> {
-  const session = database.connectApart(
+  const session = database.connectOutsidePool(
     'index',
     (config) => new PostgresSession({ ...config, query_timeout: 0, settings: unlimited }),
   )
@@ -75,7 +75,7 @@ async function takeStep(database: Database, { clock, onBuilding, signal }: Build
   signal?.addEventListener('abort', close)
   try {
     await session.connect().catch((error) => Promise.reject(toDatastoreError(error, true)))
-    const turn = await tryExclusively(database.primary, async (trx) => {
+    const started = await tryExclusively(database.primary, async (trx) => {
       if (await isMaintained(trx)) return undefined
       const index = await findMissing(trx)
       if (!index?.isBuildable || signal?.aborted) return undefined
@@ -85,19 +85,22 @@ async function takeStep(database: Database, { clock, onBuilding, signal }: Build
       // The statement may wait for this transaction, so it is awaited outside.
       return { ended }
     })
-    await turn?.value?.ended.catch((error) => Promise.reject(toDatastoreError(error)))
-    return turn?.value !== undefined
+    await started?.value?.ended.catch((error) => Promise.reject(toDatastoreError(error)))
+    return started?.value !== undefined
   } finally {
     signal?.removeEventListener('abort', close)
     await session.close()
   }
 }
 
-/** Names the schema, since a pooler takes no search path for a statement outside of a transaction. */
+/**
+ * Qualifies names with the schema, since a pooler takes no search path for a statement outside of a
+ * transaction.
+ */
 function statementFor({ schema, name, definition, isInvalid }: MissingIndex): string {
   return isInvalid
-    ? `${buildMark} drop index concurrently if exists ${schema}.${name}`
-    : `${buildMark} create index concurrently if not exists ${name} on ${schema}.events ${definition(schema)}`
+    ? `${indexBuildMarker} drop index concurrently if exists ${schema}.${name}`
+    : `${indexBuildMarker} create index concurrently if not exists ${name} on ${schema}.events ${definition(schema)}`
 }
 
 async function awaitBeginning(trx: AnyDatabase, statement: Promise<unknown>, clock: Clock): Promise<void> {
@@ -112,8 +115,8 @@ async function awaitBeginning(trx: AnyDatabase, statement: Promise<unknown>, clo
 }
 
 /**
- * True if a session has the lock of a concurrent build, or waits for it. Autovacuum has no user, and gives
- * way.
+ * True if a session has the lock of a concurrent build, or waits for it. Autovacuum has no user, and yields
+ * its lock.
  */
 async function isMaintained(db: AnyDatabase): Promise<boolean> {
   // Within a transaction, pg_stat_activity stays as it was first read.
@@ -123,5 +126,5 @@ async function isMaintained(db: AnyDatabase): Promise<boolean> {
       select from pg_locks l join pg_stat_activity a on a.pid = l.pid and a.datname = current_database()
       where l.relation = to_regclass('events') and l.mode = 'ShareUpdateExclusiveLock' and a.usesysid is not null
     ) as found`
-  return (await one(db, query)).found
+  return (await queryOneRow(db, query)).found
 }

@@ -1,5 +1,5 @@
-// Knows whether the server still accepts the login. Open connections outlive a changed password, so a node
-// would otherwise learn of it when it restarts.
+// Monitors whether the server still accepts the login. Open connections outlive a changed password, so a node
+// would otherwise only detect the change when it restarts.
 import { systemClock, type Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { LoginRefused } from './errors.ts'
@@ -9,16 +9,18 @@ import { remedyFor } from './remedy.ts'
 /** Time from one login to the next trial, which costs the server a process. */
 const trialIntervalMs = 300_000
 
-/** The same while a login is refused or unproven. It bounds how long the warning outlives the repair. */
-const refusedIntervalMs = 10_000
+/**
+ * The interval while a login is rejected or unverified. It bounds how long the warning remains after a fix.
+ */
+const rejectedIntervalMs = 10_000
 
 export class LoginMonitor {
   readonly #logIn: () => Promise<void>
   readonly #logger: Logger
-  #refusal: LoginRefused | undefined
+  #rejection: LoginRefused | undefined
   #timer: Timer | undefined
   #isRunning = false
-  #isUnproven = false
+  #isUnverified = false
 
   /** @param logIn  opens a connection and closes it */
   constructor(logIn: () => Promise<void>, logger: Logger) {
@@ -28,7 +30,7 @@ export class LoginMonitor {
 
   /** Undefined once the server has accepted a login again. */
   get refusal(): LoginRefused | undefined {
-    return this.#refusal
+    return this.#rejection
   }
 
   start(): void {
@@ -51,23 +53,23 @@ export class LoginMonitor {
 
   /** Tries a login that has just changed, until the server accepts it. Never rejects. */
   checkChanged(): Promise<void> {
-    this.#isUnproven = true
+    this.#isUnverified = true
     return this.check()
   }
 
   onAccepted(): void {
-    this.#isUnproven = false
-    if (this.#refusal) this.#logger.info('the datastore accepts the login again')
-    this.#refusal = undefined
+    this.#isUnverified = false
+    if (this.#rejection) this.#logger.info('the datastore accepts the login again')
+    this.#rejection = undefined
     this.#schedule()
   }
 
   onFailed(cause: unknown): void {
     const error = toDatastoreError(cause, true)
     if (error instanceof LoginRefused) {
-      if (!this.#refusal)
+      if (!this.#rejection)
         this.#logger.warn('the datastore refuses new logins', { error, hint: remedyFor(error) })
-      this.#refusal = error
+      this.#rejection = error
     } else {
       this.#logger.debug('no further connection opened', { error })
     }
@@ -78,7 +80,7 @@ export class LoginMonitor {
     this.#timer?.cancel()
     if (!this.#isRunning) return
     this.#timer = systemClock.after(
-      this.#refusal || this.#isUnproven ? refusedIntervalMs : trialIntervalMs,
+      this.#rejection || this.#isUnverified ? rejectedIntervalMs : trialIntervalMs,
       () => void this.check(),
     )
   }

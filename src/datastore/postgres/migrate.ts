@@ -9,7 +9,13 @@ import { packageVersion } from '../../base/os/version.ts'
 import { DatastoreTooNew, MigrationFailed, PostgresTooOld } from './errors.ts'
 import type { Inspection } from './gate.ts'
 import { inspect, type NeededMigrations } from './inspection.ts'
-import { type AnyDatabase, exclusively, one, type WaitOptions, whenUnlocked } from './migration-session.ts'
+import {
+  type AnyDatabase,
+  exclusively,
+  queryOneRow,
+  type WaitOptions,
+  whenUnlocked,
+} from './migration-session.ts'
 import { recordParts } from './parts.ts'
 import { remedyFor } from './remedy.ts'
 
@@ -61,9 +67,9 @@ const lockTable = 'migration_lock'
 const recordTablePrefix = 'migrations_'
 
 /**
- * The record `requires-<version>` is no migration: it comes with the first row that older nodes cannot serve
- * (migrations/gateway/0002_required_versions.ts). All other unknown ones only extend the schema, so adjacent
- * versions can run side by side.
+ * The record `requires-<version>` is not a migration: it comes with the first row that older nodes cannot
+ * serve (migrations/gateway/0002_required_versions.ts). All other unknown ones only extend the schema, so
+ * adjacent versions can run side by side.
  */
 const requirementPrefix = 'requires-'
 
@@ -78,7 +84,10 @@ const commentPrefix = 'troop: '
 export interface ServerFacts {
   /** Null if no schema of the search path exists. */
   readonly schema: string | null
-  /** The encoding of the database, if it lacks characters. `SQL_ASCII` stores all bytes as they come. */
+  /**
+   * The encoding of the database, if it cannot store all characters. `SQL_ASCII` stores all bytes as they
+   * come.
+   */
   readonly narrowEncoding: string | null
 }
 
@@ -87,7 +96,7 @@ export interface ServerFacts {
  * @throws connection errors, with a hint that names the setting
  */
 export async function requirePostgres15(db: AnyDatabase): Promise<ServerFacts> {
-  const found = await one<ServerFacts & { number: string; version: string }>(
+  const found = await queryOneRow<ServerFacts & { number: string; version: string }>(
     db,
     sql`select current_setting('server_version_num') as number, current_setting('server_version') as version,
       current_schema() as schema, nullif(nullif(getdatabaseencoding(), 'UTF8'), 'SQL_ASCII') as "narrowEncoding"`,
@@ -112,7 +121,7 @@ export async function hasPendingMigrations(
 /**
  * Executes pending migrations in the given order, each module in one transaction, and stops after a failure.
  * Each transaction ends with a `reset` event, so that running nodes perform a full reload. Nodes that migrate
- * at the same time may take turns between modules.
+ * at the same time may alternate between modules.
  *
  * @param db       must not have a client-side statement timeout
  * @param modules  the core first, since plugins refer to its tables
@@ -200,11 +209,12 @@ export async function readRequirements(db: AnyDatabase): Promise<string[]> {
 
 /** @throws {DatastoreTooNew} */
 export function requireVersion(records: readonly string[]): void {
-  const own = packageVersion()
+  const ownVersion = packageVersion()
   for (const record of records) {
     if (!record.startsWith(requirementPrefix)) continue
     const required = record.slice(requirementPrefix.length)
-    if (required.localeCompare(own, 'en', { numeric: true }) > 0) throw new DatastoreTooNew(required, own)
+    if (required.localeCompare(ownVersion, 'en', { numeric: true }) > 0)
+      throw new DatastoreTooNew(required, ownVersion)
   }
 }
 
@@ -234,7 +244,7 @@ function isDenied(error: unknown): boolean {
 
 /** @throws {MigrationFailed} if the schema cannot hold the tables, with a hint */
 async function requireSchema(db: AnyDatabase, otherOwner: OtherOwner | undefined): Promise<void> {
-  const found = await one<
+  const found = await queryOneRow<
     { name: string | null; bytes: number; mayCreate: boolean } & Record<string, string>
   >(
     db,

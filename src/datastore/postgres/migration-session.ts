@@ -32,8 +32,8 @@ const pauseMs = 4000
 /** lock_not_available and deadlock_detected: nothing changed, and a retry can succeed. */
 const blockedStates = ['55P03', '40P01']
 
-/** Begins the statements of log-indexes.ts. */
-export const buildMark = '/* troop: index of the log */'
+/** The prefix that identifies the index build statements of log-indexes.ts. */
+export const indexBuildMarker = '/* troop: index of the log */'
 
 /** Schema changes may take long. */
 const settings = { statement_timeout: 0, lock_timeout: lockTimeoutMs }
@@ -77,14 +77,17 @@ export function tryExclusively<T>(
 ): Promise<{ value: T } | undefined> {
   const transaction = db.transaction().setIsolationLevel('read committed')
   return transaction.execute(async (trx) => {
-    const { got } = await one<{ got: boolean }>(trx, sql`select pg_try_advisory_xact_lock(${key}) as got`)
+    const { got } = await queryOneRow<{ got: boolean }>(
+      trx,
+      sql`select pg_try_advisory_xact_lock(${key}) as got`,
+    )
     if (!got) return undefined
     await sql.raw(setConfig(settings, 'transaction')).execute(trx)
     return { value: await act(trx) }
   })
 }
 
-/** Names the row `a` of pg_stat_activity. */
+/** A display name for the session in row `a` of pg_stat_activity. */
 const sessionName = sql`a.pid || coalesce(' (' || nullif(a.application_name, '') || ')', '')`
 
 /** pg_locks shows the key of an advisory lock in two halves. */
@@ -109,8 +112,8 @@ export async function whenUnlocked<T>(
   change: () => Promise<T>,
 ): Promise<T> {
   // The pauses are idle time of the transaction, and a migration may compute between its statements.
-  const patience = setConfig({ idle_in_transaction_session_timeout: waitMs }, 'transaction')
-  await sql.raw(`${patience}; savepoint attempt`).execute(trx)
+  const idleTimeout = setConfig({ idle_in_transaction_session_timeout: waitMs }, 'transaction')
+  await sql.raw(`${idleTimeout}; savepoint attempt`).execute(trx)
   const deadline = clock.monotonic() + waitMs
   let reported: string | undefined
   for (;;) {
@@ -147,7 +150,7 @@ export async function whenUnlocked<T>(
 async function cancelBuild(trx: AnyDatabase): Promise<boolean> {
   const query = sql`
     select pg_cancel_backend(pid) from pg_stat_activity
-    where datname = current_database() and usename = current_user and starts_with(query, ${buildMark})
+    where datname = current_database() and usename = current_user and starts_with(query, ${indexBuildMarker})
       and pid in (select pid from pg_locks where relation = to_regclass('events'))`
   return (await query.execute(trx)).rows.length > 0
 }
@@ -173,7 +176,7 @@ async function oldestUser(session: AnyDatabase): Promise<string> {
   return rows[0]?.name ?? 'unknown'
 }
 
-export async function one<T>(db: AnyDatabase, query: RawBuilder<T>): Promise<T> {
+export async function queryOneRow<T>(db: AnyDatabase, query: RawBuilder<T>): Promise<T> {
   const { rows } = await query.execute(db)
   return rows[0] as T
 }

@@ -1,8 +1,10 @@
-// Notes in the datastore say where its configuration came from, or why it should have one.
+// Notes are named markers in the table `datastore_notes`. They record where the configuration came from, or
+// why the datastore should have one although it is empty (an "expectation"): nodes of another cluster have
+// connected to it, or an import was rejected.
 import { type RawBuilder, sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import { isAgreed } from './agreement.ts'
-import { type AnyDatabase, one } from './migration-session.ts'
+import { type AnyDatabase, queryOneRow } from './migration-session.ts'
 
 const expectations = ['other-cluster', 'import-refused'] as const
 
@@ -15,7 +17,7 @@ export type NoteName = Expectation | 'imported' | 'dropped-nodes'
 /** Access to the stored expectations, for a running node. */
 export interface Notes {
   readonly read: () => Promise<readonly Expectation[]>
-  /** Writes past the gate, which refuses the datastore of another cluster. */
+  /** Bypasses the gate, the check before each statement that rejects a datastore of another cluster. */
   readonly noteOtherCluster: () => Promise<void>
   readonly forgetOtherCluster: () => Promise<void>
 }
@@ -37,7 +39,7 @@ const noticePollMs = 100
 
 export const hasRoutes = sql<boolean>`exists (select from gateway_routes union all select from apis)`
 
-/** The datastore has no configuration, and nobody has agreed to that. */
+/** The datastore has no configuration, and no operator has confirmed that it may be empty. */
 const isUndecided = sql<boolean>`not (${hasRoutes} or ${isAgreed})`
 
 export function hasNote(name: NoteName): RawBuilder<boolean> {
@@ -58,12 +60,14 @@ export async function noteExpectation(db: AnyDatabase, name: Expectation): Promi
   await transaction.execute((trx) => insertion.execute(trx))
 }
 
-/** The nodes of another cluster follow a datastore with routes, so their note must not outlast that. */
+/**
+ * Nodes of another cluster switch to a datastore once it has routes, so their note is deleted at that point.
+ */
 export async function forgetOtherCluster(db: AnyDatabase): Promise<void> {
   await sql`delete from datastore_notes where name = 'other-cluster' and ${hasRoutes}`.execute(db)
 }
 
-/** Returns no notes once a person has agreed to an empty datastore. */
+/** Returns no notes once an operator has confirmed that the datastore may be empty. */
 export async function readExpectations(db: AnyDatabase): Promise<Expectation[]> {
   const notes = sql<{ name: string }>`select name from datastore_notes where not ${isAgreed}`
   const { rows } = await notes.execute(db)
@@ -80,5 +84,5 @@ export async function waitForOtherCluster(db: AnyDatabase, clock: Clock): Promis
       select from migrations_core_gateway where name = '0022_datastore_notes'
         and clock_timestamp() - "timestamp"::timestamptz between interval '0' and ${noticeMs} * interval '1 ms'
     ) as "isEarly"`
-  while ((await one(db, query)).isEarly) await clock.sleep(noticePollMs)
+  while ((await queryOneRow(db, query)).isEarly) await clock.sleep(noticePollMs)
 }

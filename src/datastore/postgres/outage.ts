@@ -1,21 +1,21 @@
-// Finds the errors that end by themselves, so that a node that starts waits instead of giving up.
+// Identifies temporary errors, so that a starting node waits instead of giving up.
 import { codeOf } from '../../base/errors.ts'
 import { DatastoreAway, DatastoreError, isBusy, MigrationFailed, queryCanceled } from './errors.ts'
-import { asRefusalOfWrites } from './gate.ts'
+import { asWriteOutage } from './gate.ts'
 
-/** Returns the error as an outage if the datastore is away, busy or takes no writes; else undefined. */
+/** Returns the error as an outage if the datastore is unreachable, busy or rejects writes; else undefined. */
 export function asOutage(error: unknown): unknown {
   const code = codeOf(error)
   if (code === 'datastore-away' || code === 'outcome-unknown') return error
   // A node that has not reached its own write in time is still reading the log, or loading its tables.
   if (isBusy(error) || code === 'not-reached') return new DatastoreAway(error, 'the database is too busy')
   if (error instanceof MigrationFailed) return isInterruption(error.cause) ? asOutage(error.cause) : undefined
-  return asRefusalOfWrites(error)
+  return asWriteOutage(error)
 }
 
 /**
- * Like `asOutage`, for a start: its statements have no input of users, so any refusal is the datastore's
- * fault.
+ * Like `asOutage`, for startup. Its statements contain no user input, so any database error counts as an
+ * outage.
  */
 export function asStartDelay(error: unknown): unknown {
   const outage = asOutage(error)

@@ -2,14 +2,16 @@
 // and triggers. A restore creates all but the tables after the rows, so a datastore that has every part also
 // has all of its rows.
 import { sql } from 'kysely'
-import { type AnyDatabase, one } from './migration-session.ts'
+import { type AnyDatabase, queryOneRow } from './migration-session.ts'
 
 /** The tables of the schema, Troop's or not. */
 export const schemaTables = sql`(
   select oid, relname::text as name, coalesce(obj_description(oid, 'pg_class'), '') as comment from pg_class
   where relnamespace = to_regnamespace(quote_ident(current_schema())) and relkind in ('r', 'p'))`
 
-/** A disabled trigger counts as missing. Triggers that users add for their own purposes are no parts. */
+/**
+ * A disabled trigger counts as missing. Triggers that users add for their own purposes do not count as parts.
+ */
 const presentParts = sql`(
   select t.name as "table", part.kind, part.name::text from ${schemaTables} t, lateral (
     select 'table' as kind, t.name
@@ -21,8 +23,9 @@ const presentParts = sql`(
   ) part)`
 
 /**
- * Selects a text such as `the trigger log_change of nodes`, or null if nothing is missing. An operator may
- * drop the tables of a custom plugin, so a table is demanded only if the list has it as a part.
+ * Selects a description such as `the trigger log_change of nodes`, or null if nothing is missing. An operator
+ * may drop the tables of a custom plugin, so a table is required only if `datastore_parts` lists it as a
+ * part.
  */
 export const missingPart = sql<string | null>`(
   select concat('the ', kind, ' ', name, case when kind <> 'table' then ' of ' || "table" end)
@@ -31,7 +34,8 @@ export const missingPart = sql<string | null>`(
   order by kind <> 'table', "table", kind, name limit 1)`
 
 /**
- * The same for a datastore from before 0.4.0, which has no list: every table of the core has a primary key.
+ * Like `missingPart`, for a datastore from before 0.4.0, which has no `datastore_parts`. It relies on every
+ * core table having a primary key.
  */
 export const missingBasicPart = sql<string | null>`(
   select concat('the ', kind, ' of ', "table") from (
@@ -41,13 +45,13 @@ export const missingBasicPart = sql<string | null>`(
   ) missing order by "table" limit 1)`
 
 /**
- * Replaces the list by the parts that exist now. Call it in the transaction of a migration, after its
- * comments are set.
+ * Replaces the list in `datastore_parts` with the parts that exist now. Call it in the transaction of a
+ * migration, after its comments are set.
  */
 export async function recordParts(trx: AnyDatabase): Promise<void> {
   const listed = sql<{ hasList: boolean }>`select to_regclass('datastore_parts') is not null as "hasList"`
-  if (!(await one(trx, listed)).hasList) return
-  // A restore with --no-comments leaves only the names and the triggers to know Troop's tables by.
+  if (!(await queryOneRow(trx, listed)).hasList) return
+  // A restore with --no-comments leaves only the names and the triggers to identify Troop's tables.
   await sql`
     delete from datastore_parts;
     insert into datastore_parts

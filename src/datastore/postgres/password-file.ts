@@ -11,9 +11,9 @@ export interface Login {
 }
 
 /**
- * Returns the password of the first line that fits. Returns undefined if none does, or the file cannot be
- * read.
- * @throws {LoginRefused} if a line fits, but others than the owner have access to the file
+ * Returns the password of the first matching line. Returns undefined if no line matches, or the file cannot
+ * be read.
+ * @throws {LoginRefused} if a line matches, but users other than the owner have access to the file
  */
 export async function readPasswordFile(path: string, login: Login): Promise<string | undefined> {
   const password = findPassword(await readFile(path, 'utf8').catch(() => ''), login)
@@ -28,8 +28,8 @@ function findPassword(text: string, { host, port, database, user }: Login): stri
   const wanted = [host, String(port), database, user]
   for (const line of text.split(/\r?\n/)) {
     const fields = entry.exec(line)?.slice(1) ?? []
-    const fits = wanted.every((value, i) => fields[i] === '*' || unescaped(fields[i]) === value)
-    if (fits) return unescaped(fields[4])
+    const matches = wanted.every((value, i) => fields[i] === '*' || unescaped(fields[i]) === value)
+    if (matches) return unescaped(fields[4])
   }
   return undefined
 }

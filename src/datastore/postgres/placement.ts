@@ -1,6 +1,6 @@
 // Chooses the schema of a session. Kong has tables with the names of Troop's, such as `consumers`, so Troop
-// never has a schema with Kong's tables in its search path. Each session decides from the catalog, so all
-// nodes and commands agree.
+// never has a schema with Kong's tables in its search path. Each session decides from the Postgres system
+// catalog, so all nodes and commands agree.
 
 /** The schema for Troop's tables is named after the one with Kong's: `troop_beside_public`. */
 const besidePrefix = 'troop_beside_'
@@ -9,16 +9,18 @@ const besidePrefix = 'troop_beside_'
 export interface Schemas {
   /** The existing schemas of the user's search path. */
   readonly path: readonly string[]
+  /** The schemas that contain Kong's tables. */
   readonly ofKong: readonly string[]
+  /** The schemas that contain Troop's tables. */
   readonly ofTroop: readonly string[]
   /** The schemas that are named with `besidePrefix`. */
   readonly beside: readonly string[]
 }
 
 /**
- * Kong records its migrations in `schema_meta`, and did so in `schema_migrations` before 0.15. Troop is known
- * by a function, since a failed start of 0.1.0 leaves its empty record table behind. The query runs on old
- * servers too, which are refused later with a better message.
+ * Kong records its migrations in `schema_meta`, and did so in `schema_migrations` before 0.15. Troop is
+ * recognized by an SQL function, since a failed start of 0.1.0 leaves its empty migrations table behind. The
+ * query runs on old servers too, which are rejected later with a better message.
  */
 export const schemasQuery = `select current_schemas(false)::text[] as path,
   array(select nspname::text from pg_class c
@@ -30,33 +32,33 @@ export const schemasQuery = `select current_schemas(false)::text[] as path,
 
 export interface Placement {
   /**
-   * The only schema of the search path, which may be missing yet. Undefined for the search path of the user.
+   * The only schema to put in the search path. It may not exist yet. Undefined keeps the user's search path.
    */
   readonly schema: string | undefined
   /** The schema that would be in the search path if it did not have Kong's tables. */
   readonly avoided?: string
   /**
-   * A schema that holds a gateway of Troop already, while `schema` would begin an empty one in place of
-   * `avoided`.
+   * A schema that already holds a Troop gateway. Set if using `schema` instead of `avoided` would start a
+   * second, empty gateway.
    */
   readonly inUse?: string
 }
 
 /**
  * @param configured  the value of `postgres.schema`
- * @param ofSession   the schema that the session had, which a pooler or another of its clients may have set.
- *   It counts only if it has a gateway and the user's search path has not, as with PgBouncer's
+ * @param sessionSchema   the schema that the session had, which a pooler or another of its clients may have
+ *   set. It counts only if it has a gateway and the user's search path has none, as with PgBouncer's
  *   `connect_query`.
  */
 export function choosePlacement(
   schemas: Schemas,
   configured: string | undefined,
-  ofSession: string | null,
+  sessionSchema: string | null,
 ): Placement {
   const hasGateway = (name: string) =>
     schemas.ofTroop.includes(name) || schemas.beside.includes(besidePrefix + name)
-  const isAdopted = ofSession !== null && hasGateway(ofSession) && !schemas.path.some(hasGateway)
-  return avoidKong(schemas, configured ?? (isAdopted ? ofSession : undefined))
+  const isAdopted = sessionSchema !== null && hasGateway(sessionSchema) && !schemas.path.some(hasGateway)
+  return avoidKong(schemas, configured ?? (isAdopted ? sessionSchema : undefined))
 }
 
 function avoidKong(schemas: Schemas, configured: string | undefined): Placement {

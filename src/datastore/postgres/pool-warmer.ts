@@ -1,24 +1,25 @@
-// Keeps some connections of a pool open, so that requests after a quiet time need not wait for new ones. Many
-// nodes share the server's `max_connections`, so a node takes spare connections only while the server has
-// plenty.
+// Keeps some connections of a pool open, so that requests after an idle period need not wait for new ones.
+// Many nodes share the server's `max_connections`, so a node takes spare connections only while the server
+// has plenty.
 import type { Clock } from '../../base/clock.ts'
 
 export interface WarmedPool {
   /** Open connections, and connections that are opening. */
   size(): number
-  /** Returns the part of the server's `max_connections` that is in use. */
+  /** Returns the fraction of the server's `max_connections` that is in use. */
   readLoad(): Promise<number>
   /** Opens missing connections in the background. Surplus ones close when they are unused. */
   keepWarm(count: number): void
 }
 
 /**
- * One for heartbeats and pulls, and three for requests at the same time. Further requests wait for one of
- * these.
+ * One connection for heartbeats and reads of the event log, and three for concurrent requests. Further
+ * requests wait for one of these.
  */
 const warmMax = 4
 /**
- * Loads at which a node takes one more connection, and keeps only one. The gap keeps nodes from alternating.
+ * Below the first server load, a node opens one more connection. Above the second, it keeps only one. The gap
+ * keeps nodes from oscillating.
  */
 const growsBelow = 0.5
 const shrinksAbove = 0.75
@@ -42,7 +43,7 @@ export async function keepPoolWarm(
   let nextReadMs = clock.monotonic()
   while (!signal.aborted) {
     if (pool.size() < warm || clock.monotonic() >= nextReadMs) {
-      // Heartbeats and the test of the replica report a server that fails.
+      // The error can be ignored, because heartbeats and the replica's health check report a failing server.
       const load = await pool.readLoad().catch(() => undefined)
       if (load !== undefined) {
         const before = warm

@@ -1,19 +1,19 @@
-// The statements that one session of the server keeps planned. Postgres itself plans a statement again when
+// The statements that one session of the server keeps prepared. Postgres itself plans a statement again when
 // one of its tables is altered or replaced, and takes the table locks at each execution.
 import { hash } from 'node:crypto'
 import type pg from 'pg'
 
-const mark = '/* prepared */ '
+const preparedMarker = '/* prepared */ '
 
-/** Each takes about 50 KB in the server. A session that has this many drops them all. */
+/** Each prepared statement takes about 50 KB in the server. A session that has this many drops them all. */
 export const preparedMax = 100
 
 /**
- * Marks a statement that sessions keep prepared. Its plan may be made for empty tables and then stay, so the
- * statement must not leave Postgres the choice to scan a table that grows.
+ * Marks a statement that sessions keep prepared. Its plan may be built for empty tables and then be reused,
+ * so the statement must not leave Postgres the choice to scan a table that grows.
  */
 export function prepared(text: string): string {
-  return mark + text
+  return preparedMarker + text
 }
 
 /**
@@ -26,8 +26,9 @@ export function isStalePreparation(error: unknown): boolean {
 }
 
 export class PreparedStatements {
-  /** By text. */
+  /** Statement names by SQL text. */
   readonly #names = new Map<string, string>()
+  /** The statements that the message in flight prepares. */
   #unconfirmed: string[] = []
   /** Includes the names of failed messages, which the server may or may not have. */
   #count = 0
@@ -36,9 +37,12 @@ export class PreparedStatements {
     return this.#count >= preparedMax
   }
 
-  /** Returns undefined for a statement that is sent as text. The caller must prepare a new name. */
+  /**
+   * Returns undefined for a statement that is sent as text. The caller must prepare the statement if `isNew`
+   * is true.
+   */
   nameOf(text: string): { readonly name: string; readonly isNew: boolean } | undefined {
-    if (!text.startsWith(mark)) return undefined
+    if (!text.startsWith(preparedMarker)) return undefined
     const known = this.#names.get(text)
     if (known) return { name: known, isNew: false }
     if (this.isFull) return undefined

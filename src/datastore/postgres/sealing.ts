@@ -1,12 +1,15 @@
-// How one activation of the keyring seals rows. The datastore records the key and the columns, so all nodes
-// seal alike, whatever their versions and plugins declare.
+// Seals (encrypts) and decrypts rows for one activation of the keyring. An activation is the stored choice of
+// a key and of the columns to seal. The datastore records it, so all nodes seal the same way, whatever their
+// versions and plugins declare.
 import { type RawBuilder, sql } from 'kysely'
 import type { Json, Row } from '../../base/json.ts'
 import { Keyring, type SealingKey } from '../../base/keyring.ts'
 import { decryptLiveRow, findSealed, sealValue } from '../../base/sealed-row.ts'
 import { DatastoreUnusable, SealedInput } from './errors.ts'
 
-/** Rows are found by a `key`, which a trigger therefore keeps sealed. This is a stored format. */
+/**
+ * Rows are looked up by a `key` column, so a trigger ensures that it stays sealed. This is a stored format.
+ */
 export type SealedKind = 'value' | 'key'
 
 /** By table and column. */
@@ -26,7 +29,8 @@ export const noActivation: Activation = Object.freeze({ id: 0, key_id: null, col
 export const newestActivation = 'select id, key_id, columns from datastore_keyring order by id desc limit 1'
 
 /**
- * Writers share this lock, and an activation takes it alone. So a transaction has one key from start to end.
+ * Writers share this lock, and an activation takes it exclusively. So a transaction has one key from start to
+ * end.
  */
 export const keyringLock = `hashtextextended('troop keyring:' || current_schema(), 0)`
 
@@ -55,7 +59,7 @@ export class Sealing {
   /**
    * Returns a row as it is to be stored.
    * @throws {SealedInput} for a value that looks sealed, in any column and also without keys, since
-   *   exports and nodes would take it for a damaged one
+   *   exports and nodes would mistake it for a damaged sealed value
    */
   seal(table: string, row: Row): Row {
     const sealed = findSealed(row)
@@ -63,7 +67,7 @@ export class Sealing {
     return this.sealFilter(table, row)
   }
 
-  /** A value that is sealed already is sealed once more, so that a text from a dump finds no row. */
+  /** A value that is sealed already is sealed once more, so that a ciphertext from a dump finds no row. */
   sealFilter<Values extends Row>(table: string, values: Values): Values {
     const [key, columns] = [this.#key, this.activation.columns[table]]
     if (!key || !columns) return values
@@ -75,6 +79,7 @@ export class Sealing {
     return sealed as Values
   }
 
+  /** Returns the row with its sealed values decrypted. */
   open(table: string, row: Row): Row {
     return decryptLiveRow(this.#keyring, table, row)
   }
@@ -84,7 +89,10 @@ export class Sealing {
   }
 }
 
-/** For a process without keys. The gate keeps it away from a datastore with an active key. */
+/**
+ * For a process without keys. The gate (the check before each statement) stops it from using a datastore with
+ * an active key.
+ */
 export const noSealing = new Sealing(new Keyring([]), noActivation)
 
 /**

@@ -1,8 +1,8 @@
 // Finds the server of a pool among the hosts of its URL, and again after a failover.
 //
 // All connections of a finder go to one server. It is kept until a connection fails and a search finds
-// another one; then the connections to the former server are closed at once, so that no caller waits for each
-// of them to time out.
+// another one; then the connections to the previous server are closed at once, so that no caller waits for
+// each of them to time out.
 import { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
@@ -16,7 +16,7 @@ import { isUnavailable, toDatastoreError } from './failure.ts'
 import { isTimeout, type Link, PostgresSession } from './session.ts'
 
 export interface ServerFinderOptions {
-  /** Called for each search, so that it has the newest password and certificates. */
+  /** Called for each search, so that the search uses the newest password and certificates. */
   readonly candidates: () => Promise<readonly Candidate[]>
   /** Time for each attempt of a search. */
   readonly timeoutMs: number
@@ -24,16 +24,16 @@ export interface ServerFinderOptions {
 }
 
 /**
- * The next host is tried after this time, while the attempt before it goes on (as in RFC 8305). It is enough
- * for a login at 80 ms, so an earlier host that works wins.
+ * The next host is tried after this time, while the attempt before it continues (as in RFC 8305). It is
+ * enough for a login at a round-trip time of 80 ms, so an earlier host that works wins.
  */
 const headStartMs = 500
 
 export class ServerFinder {
   readonly #options: ServerFinderOptions
-  /** To the current server. */
+  /** The open sockets to the current server. */
   readonly #sockets = new Set<Socket>()
-  readonly #silent = new UnresponsiveAddresses(systemClock)
+  readonly #silentAddresses = new UnresponsiveAddresses(systemClock)
   readonly #stopping = new AbortController()
   #route: ConnectionTarget | undefined
   #search: Promise<ConnectionTarget> | undefined
@@ -49,7 +49,7 @@ export class ServerFinder {
 
   /** Returns the route and the socket for a new connection. A search must have succeeded. */
   link(): Link {
-    const link = linkBy(this.#route as ConnectionTarget, this.#silent.dial())
+    const link = createLink(this.#route as ConnectionTarget, this.#silentAddresses.dial())
     const { socket } = link
     this.#sockets.add(socket)
     socket.once('close', () => this.#sockets.delete(socket))
@@ -60,28 +60,29 @@ export class ServerFinder {
    * Searches in the background, e.g. after a connection broke. The current server stays unless another is
    * found.
    */
-  doubt(): void {
+  recheckPrimary(): void {
     this.find().catch((error) => this.#options.logger.debug('no datastore server found', { error }))
   }
 
   /**
-   * Returns true if another route is worth trying after a connection by `failed` could not be opened.
+   * Returns true if another route is worth trying after a connection over the route `failed` could not be
+   * opened.
    * @throws {DatastoreAway} {DatastoreError} if the search finds no server
    */
-  async replaces(failed: ConnectionTarget | undefined, error: unknown): Promise<boolean> {
+  async findsOtherRoute(failed: ConnectionTarget | undefined, error: unknown): Promise<boolean> {
     // After a timeout, the caller has waited long enough.
-    if (isTimeout(error)) this.doubt()
+    if (isTimeout(error)) this.recheckPrimary()
     else if (isDeepStrictEqual(failed, this.#route)) await this.find()
     return !isDeepStrictEqual(failed, this.#route)
   }
 
-  /** Ends a search. The owners of connections close them. */
+  /** Aborts a running search. Connections are closed by their owners. */
   stop(): void {
     this.#stopping.abort()
   }
 
   /**
-   * Searches, or joins the search that runs.
+   * Starts a search, or joins the one in progress.
    * @throws {DatastoreAway} {DatastoreError}
    */
   find(): Promise<ConnectionTarget> {
@@ -103,13 +104,13 @@ export class ServerFinder {
   }
 
   async #race(candidates: readonly Candidate[]): Promise<ConnectionTarget> {
-    const over = new AbortController()
-    const signal = AbortSignal.any([over.signal, this.#stopping.signal])
-    let turn: Promise<unknown> = Promise.resolve()
+    const raceOver = new AbortController()
+    const signal = AbortSignal.any([raceOver.signal, this.#stopping.signal])
+    let nextStart: Promise<unknown> = Promise.resolve()
     const attempts = candidates.map((routes) => {
-      const attempt = turn.then(() => tryRoutes(routes, (route) => this.#probe(route, signal)))
+      const attempt = nextStart.then(() => tryRoutes(routes, (route) => this.#probe(route, signal)))
       const failed = new Promise((resolve) => attempt.catch(resolve))
-      turn = turn.then(() => Promise.race([failed, systemClock.sleep(headStartMs, signal)]))
+      nextStart = nextStart.then(() => Promise.race([failed, systemClock.sleep(headStartMs, signal)]))
       return attempt
     })
     try {
@@ -117,7 +118,7 @@ export class ServerFinder {
     } catch (error) {
       throw summarize((error as AggregateError).errors)
     } finally {
-      over.abort()
+      raceOver.abort()
     }
   }
 
@@ -125,7 +126,7 @@ export class ServerFinder {
     signal.throwIfAborted()
     const { timeoutMs } = this.#options
     const session = new PostgresSession({
-      link: linkBy(route, this.#silent.dial(), signal),
+      link: createLink(route, this.#silentAddresses.dial(), signal),
       application_name: 'troop search',
       connectionTimeoutMillis: timeoutMs,
       query_timeout: timeoutMs,
@@ -135,10 +136,10 @@ export class ServerFinder {
   }
 
   #adopt(route: ConnectionTarget): ConnectionTarget {
-    const former = this.#route?.name ?? route.name
+    const previous = this.#route?.name ?? route.name
     this.#route = route
-    if (former !== route.name) {
-      this.#options.logger.warn('datastore server changed', { from: former, to: route.name })
+    if (previous !== route.name) {
+      this.#options.logger.warn('datastore server changed', { from: previous, to: route.name })
       for (const socket of this.#sockets) socket.destroy()
     }
     return route
@@ -146,7 +147,7 @@ export class ServerFinder {
 }
 
 /** pg connects a socket by port and host, or by a path, and has no option for the lookup. */
-function linkBy(route: ConnectionTarget, { lookup, onSilent }: Dial, signal?: AbortSignal): Link {
+function createLink(route: ConnectionTarget, { lookup, onSilent }: Dial, signal?: AbortSignal): Link {
   const socket = new Socket(signal && { signal })
   const connect = socket.connect.bind(socket)
   const { host, port } = route
@@ -174,15 +175,15 @@ async function tryRoutes(
       if (error instanceof WrongRole || isUnavailable(error)) break
     }
   }
-  // A server without TLS is no fault if the next route does without.
+  // "Does not support SSL" is not the real error if the next route does not use TLS.
   throw errors.find((error) => !/does not support SSL/.test(describeError(error))) ?? errors[0]
 }
 
-/** A server that refuses the login says more than the others, which are down or standbys. */
+/** A rejected login is more informative than the errors of the other servers, which are down or standbys. */
 function summarize(errors: readonly unknown[]): unknown {
   if (errors.length === 1) return errors[0]
-  const telling = errors
+  const loginError = errors
     .map((error) => toDatastoreError(error, true))
     .find((error) => error instanceof LoginRefused)
-  return telling ?? new AggregateError(errors, 'none of the hosts in the URL can be used')
+  return loginError ?? new AggregateError(errors, 'none of the hosts in the URL can be used')
 }

@@ -4,8 +4,8 @@
 // session that becomes free, whichever was opened for it. pg's own pool makes it wait for the new one.
 //
 // The invariants:
-//   - While the pool has a session, the server's refusal of another one is passed to no caller.
-//   - Writes hold all open sessions only if there is just one. So other statements go on while writes wait
+//   - While the pool has a session, no caller gets an error because the server rejects another session.
+//   - Writes hold all open sessions only if there is just one. So other statements continue while writes wait
 //     for a lock.
 import { systemClock, type Timer } from '../../base/clock.ts'
 import { yieldToEventLoop } from '../../base/event-loop.ts'
@@ -18,7 +18,8 @@ export interface SessionPoolOptions {
   /** Time that a caller waits for a session. */
   readonly waitMs: number
   /**
-   * Time that a caller waits in addition if the server is full: as long as a statement may take. Default 0.
+   * Extra time that a caller waits if the server has no free connections: as long as a statement may take.
+   * Default 0.
    */
   readonly fullWaitMs?: number
   /** A session that is unused for this long is closed, or tested if it is to stay warm. */
@@ -29,7 +30,7 @@ export interface SessionPoolOptions {
   readonly onNotOpened?: (error: unknown) => void
 }
 
-/** `urgent` goes ahead of the other callers that wait. `write` is a transaction that may wait for long. */
+/** `urgent` goes ahead of other waiting callers. `write` is a transaction that may wait a long time. */
 export type Purpose = 'urgent' | 'read' | 'write'
 
 export interface PoolUse {
@@ -39,11 +40,11 @@ export interface PoolUse {
 }
 
 /** Keeps a pool small, at the price of a short wait when load begins. */
-export interface Thrift {
-  /** The pool doubles each time that its queue has not been empty for this long. */
-  readonly patienceMs: number
+export interface SlowGrowth {
+  /** The pool doubles whenever callers have been queuing without a break for this long. */
+  readonly growAfterMs: number
   /** Replaces `idleMs` for all sessions but one. */
-  readonly surplusMs: number
+  readonly surplusIdleMs: number
 }
 
 /** Receives notifications on a session, which the pool keeps open and still lends to others. */
@@ -82,12 +83,15 @@ interface Waiter {
 }
 
 export class SessionPool {
-  /** Without it, a session is opened at once for each caller that finds none free. */
-  thrift: Thrift | undefined
+  /** If undefined, a session is opened at once for each caller that finds none free. */
+  slowGrowth: SlowGrowth | undefined
   readonly #options: SessionPoolOptions
   /** Includes sessions that are opening. */
   readonly #sessions = new Set<PostgresSession>()
-  /** Each with the caller that gets the error if it fails; undefined if it is to stay warm. */
+  /**
+   * The sessions that are opening, each with the caller that gets the error if it fails. The caller is
+   * undefined for a session that is opened to keep the pool warm.
+   */
   readonly #opening = new Map<PostgresSession, Waiter | undefined>()
   /** The last one is lent first, so that surplus sessions stay unused and are closed. */
   readonly #idle: { readonly session: PostgresSession; readonly timer: Timer }[] = []
@@ -97,16 +101,16 @@ export class SessionPool {
   /** The sessions that are lent to writes. */
   readonly #writing = new Set<PostgresSession>()
   readonly #listeners = new Set<SessionListener>()
-  /** For each listening session that is lent. */
+  /** One timer for each listening session that is in use. */
   readonly #busyTimers = new Map<PostgresSession, Timer>()
-  /** Sessions that are closed when they come back. */
+  /** Sessions that are closed when they are released. */
   readonly #retired = new WeakSet<PostgresSession>()
-  /** Runs while a thrifty pool has a queue. */
-  #patience: Timer | undefined
+  /** Runs while callers queue in a pool with slow growth. */
+  #growthTimer: Timer | undefined
   #pausedUntilMs = Number.NEGATIVE_INFINITY
-  /** When the server last refused a session because it was full. */
-  #refusedAtMs = Number.NEGATIVE_INFINITY
-  #warm = 0
+  /** When the server last rejected a session because it was full. */
+  #rejectedAtMs = Number.NEGATIVE_INFINITY
+  #warmCount = 0
   #ended: PromiseWithResolvers<void> | undefined
 
   constructor(options: SessionPoolOptions) {
@@ -129,7 +133,7 @@ export class SessionPool {
     return session && this.#mayLend(session, purpose) ? this.#lend(session, purpose) : this.#wait(purpose)
   }
 
-  /** Takes a certain session. Returns false if it is not idle. */
+  /** Takes a specific session. Returns false if it is not idle. */
   takeIfIdle(session: PostgresSession): boolean {
     const isIdle = this.#isIdle(session)
     if (isIdle) this.#lend(session)
@@ -137,10 +141,10 @@ export class SessionPool {
   }
 
   /**
-   * @param isBroken  closes the idle sessions, too: they probably have the same fault, and each would cost a
-   *   timeout. A listening session is tested instead, since a full server would not replace it.
+   * @param isBroken  closes the idle sessions, too: they probably have the same problem, and each would cost
+   *   a timeout. A listening session is tested instead, since a full server would not replace it.
    */
-  giveBack(session: PostgresSession, isBroken: boolean): void {
+  release(session: PostgresSession, isBroken: boolean): void {
     this.#writing.delete(session)
     if (isBroken) this.#discard(session)
     else this.#offer(session)
@@ -166,15 +170,15 @@ export class SessionPool {
   /**
    * Closes each session as soon as it is free, also a listening one. New sessions may reach another server.
    */
-  retireAll(isOutdated = (_session: PostgresSession) => true): void {
-    for (const session of [...this.#sessions].filter(isOutdated)) this.#retire(session)
+  retireAll(isStale = (_session: PostgresSession) => true): void {
+    for (const session of [...this.#sessions].filter(isStale)) this.#retire(session)
   }
 
   /**
    * Keeps `count` sessions open while they are unused. Opens missing ones once; a failure shows in `size`.
    */
   keepWarm(count: number): void {
-    this.#warm = count
+    this.#warmCount = count
     while (!this.#ended && this.size < Math.min(count, this.#options.max)) void this.#open(undefined)
   }
 
@@ -194,7 +198,7 @@ export class SessionPool {
       this.#proceed()
     }
     const timer = systemClock.after(waitMs, () => {
-      const isFull = systemClock.monotonic() - this.#refusedAtMs < waitMs + fullWaitMs
+      const isFull = systemClock.monotonic() - this.#rejectedAtMs < waitMs + fullWaitMs
       if (isFull) waiter.timer = systemClock.after(fullWaitMs, giveUp)
       else giveUp()
     })
@@ -210,33 +214,33 @@ export class SessionPool {
     this.#waiters.delete(waiter)
     this.#urgent.delete(waiter)
     if (this.#waiters.size > 0) return
-    this.#patience?.cancel()
-    this.#patience = undefined
+    this.#growthTimer?.cancel()
+    this.#growthTimer = undefined
   }
 
   #waitersWithOpening(): ReadonlySet<Waiter | undefined> {
     return new Set(this.#opening.values())
   }
 
-  /** Opens a session for each caller as far as there is room, or completes `end`. */
+  /** Opens a session for each caller up to the pool's limit, or completes `end`. */
   #proceed(): void {
-    // A write can wait beside an idle session, until another write loses its session.
+    // A write can be waiting although a session is idle, until another write loses its session.
     const idle = this.#idle.at(-1)?.session
     if (idle) this.#handOver(idle)
-    this.#openUpTo(this.thrift ? 1 : this.#options.max)
-    if (this.thrift && this.#waiters.size > 0) this.#patience ??= this.#growLater(this.thrift)
+    this.#openUpTo(this.slowGrowth ? 1 : this.#options.max)
+    if (this.slowGrowth && this.#waiters.size > 0) this.#growthTimer ??= this.#growLater(this.slowGrowth)
     if (!this.#ended || this.#waiters.size > 0) return
     if (this.#idle.length > 0) this.#close(...this.#idle.map(({ session }) => session))
     for (const session of this.#opening.keys()) session.connection.stream.destroy()
     if (this.size === 0) this.#ended.resolve()
   }
 
-  #growLater({ patienceMs }: Thrift): Timer {
-    const timer = systemClock.after(patienceMs, async () => {
-      // If this process was the slow one, the answer is in the socket already.
+  #growLater({ growAfterMs }: SlowGrowth): Timer {
+    const timer = systemClock.after(growAfterMs, async () => {
+      // If this process was the slow one, the server's reply is in the socket already.
       await yieldToEventLoop()
-      if (this.#patience !== timer) return
-      this.#patience = undefined
+      if (this.#growthTimer !== timer) return
+      this.#growthTimer = undefined
       this.#openUpTo(2 * (this.size - this.#opening.size))
       this.#proceed()
     })
@@ -245,7 +249,7 @@ export class SessionPool {
 
   #openUpTo(size: number): void {
     const limit = systemClock.monotonic() < this.#pausedUntilMs ? 1 : Math.min(size, this.#options.max)
-    // Only writes wait beside idle sessions. If two are idle, further ones would not help them.
+    // Only writes wait while sessions are idle. If two are idle, further ones would not help them.
     if (this.#idle.length > 1) return
     const withOpening = this.#waitersWithOpening()
     for (const waiter of this.#waiters) {
@@ -273,13 +277,13 @@ export class SessionPool {
   }
 
   /**
-   * A full server may also reset a login or let it time out, so a thrifty pool relies on its open sessions in
-   * any case.
+   * A full server may also reset a login or let it time out, so a pool with slow growth relies on its open
+   * sessions in any case.
    */
   #onOpeningFailed(error: unknown, waiter: Waiter | undefined): void {
-    const isRefused = this.size > 0 && isServerFull(error)
-    if (isRefused) this.#refusedAtMs = systemClock.monotonic()
-    if (isRefused || (this.thrift && this.size > this.#opening.size)) {
+    const isRejected = this.size > 0 && isServerFull(error)
+    if (isRejected) this.#rejectedAtMs = systemClock.monotonic()
+    if (isRejected || (this.slowGrowth && this.size > this.#opening.size)) {
       this.#pausedUntilMs = systemClock.monotonic() + openingPauseMs
       this.#options.onNotOpened?.(error)
     } else if (waiter) {
@@ -289,9 +293,9 @@ export class SessionPool {
   }
 
   #discard(session: PostgresSession): void {
-    const idle = this.#idle.map((one) => one.session)
-    for (const listening of idle.filter((one) => this.#listens(one))) void this.#test(listening)
-    this.#close(session, ...idle.filter((one) => !this.#listens(one)))
+    const idle = this.#idle.map((entry) => entry.session)
+    for (const listening of idle.filter((entry) => this.#listens(entry))) void this.#test(listening)
+    this.#close(session, ...idle.filter((entry) => !this.#listens(entry)))
   }
 
   #retire(session: PostgresSession): void {
@@ -351,27 +355,28 @@ export class SessionPool {
   }
 
   /**
-   * A thrifty pool lends a listening session first, so that the others close. Any other pool lends it last.
+   * A pool with slow growth lends a listening session first, so that the others close. Any other pool lends
+   * it last.
    */
   #enterIdle(session: PostgresSession): void {
     const isSurplus = this.size > 1 && !this.#listens(session)
-    const idleMs = this.thrift && isSurplus ? this.thrift.surplusMs : this.#options.idleMs
-    this.#idle.push({ session, timer: systemClock.after(idleMs, () => this.#review(session)) })
-    const rank = (one: PostgresSession) => Number(this.#listens(one)) * (this.thrift ? 1 : -1)
+    const idleMs = this.slowGrowth && isSurplus ? this.slowGrowth.surplusIdleMs : this.#options.idleMs
+    this.#idle.push({ session, timer: systemClock.after(idleMs, () => this.#onIdleTimeout(session)) })
+    const rank = (entry: PostgresSession) => Number(this.#listens(entry)) * (this.slowGrowth ? 1 : -1)
     this.#idle.sort((a, b) => rank(a.session) - rank(b.session))
   }
 
   /**
-   * Sessions that are opening do not count: a full pooler lets them wait, and would give this one's place to
-   * another client.
+   * Closes or tests a session whose idle time has run out. Sessions that are opening do not count: a full
+   * pooler lets them wait, and would give this session's slot to another client.
    */
-  #review(session: PostgresSession): void {
-    if (this.size - this.#opening.size > this.#warm && !this.#listens(session)) this.#close(session)
+  #onIdleTimeout(session: PostgresSession): void {
+    if (this.size - this.#opening.size > this.#warmCount && !this.#listens(session)) this.#close(session)
     else void this.#test(session)
   }
 
   /**
-   * A firewall or a failover can end a session without a word. A test finds that out before a request does.
+   * A firewall or a failover can drop a session silently. A test query detects that before a request does.
    */
   async #test(session: PostgresSession): Promise<void> {
     try {

@@ -1,4 +1,4 @@
-// Makes server settings hold for each statement. Behind a pooler such as PgBouncer, each transaction may run
+// Applies server settings to every statement. Behind a pooler such as PgBouncer, each transaction may run
 // in another session of the server, which other programs use too. There, settings must begin and end with a
 // transaction.
 import pg from 'pg'
@@ -13,7 +13,9 @@ export type Settings = Readonly<Record<string, string | number | null>>
 export interface SchemaUse {
   /** The first schema of the search path, whether Troop has set that or not. */
   readonly schema: string | undefined
-  /** True if the session would have another schema without `DatabaseOptions.formerSchema`. */
+  /**
+   * True if the session uses this schema only because it was used before (`DatabaseOptions.formerSchema`).
+   */
   readonly isSchemaKept: boolean
 }
 
@@ -36,13 +38,16 @@ export const isConfiguredReadOnly = `set_config('default_transaction_read_only',
 /** SQL cannot raise an error, so `checkReadOnly` reads this setting, which does not exist. */
 const leftReadOnly = 'troop.session_was_left_read_only'
 
-/** Makes the transaction read-only if the configuration says so, and fails if only the session does. */
+/**
+ * Makes the transaction read-only if the server's configuration requires it, and fails if only the session is
+ * read-only.
+ */
 const checkReadOnly = `case when ${isConfiguredReadOnly} then set_config('transaction_read_only', 'on', true)
   when current_setting('transaction_read_only')::boolean and not pg_is_in_recovery()
   then current_setting('${leftReadOnly}') end`
 
 /**
- * Must precede every query, so it cannot have a condition, and a standby refuses it. It ends with the
+ * Must precede every query, so it cannot have a condition, and a standby rejects it. It ends with the
  * transaction even without `local`, which would log a warning outside of `begin`.
  */
 const allowWrites = 'set transaction_read_only = off'
@@ -53,18 +58,22 @@ const readCommitted = `set transaction_isolation = 'read committed'`
 export class SessionSettings {
   readonly #client: pg.Client
   readonly #settings: Settings
-  readonly #formerSchema: string | undefined
+  readonly #previousSchema: string | undefined
   #placement: Placement
   #use: SchemaUse = { schema: undefined, isSchemaKept: false }
   #isPooled = false
-  /** Undefined behind a pooler, and once a prepared statement was stale, which would else happen again. */
+  /**
+   * Undefined behind a pooler, and once a prepared statement was stale, which would otherwise happen again.
+   */
   #prepared: PreparedStatements | undefined = new PreparedStatements()
-  /** True from a failure of `checkReadOnly` until any other, since the server may be a standby by then. */
+  /**
+   * True from a failure of `checkReadOnly` until any other error, since the server may be a standby by then.
+   */
   #sendsAllowWrites = false
 
-  /** @param schema  the only one of the search path, unless it has Kong's tables */
+  /** @param schema  the only schema in the search path, unless it has Kong's tables */
   constructor(client: pg.Client, settings: Settings, schema?: string, formerSchema?: string) {
-    this.#formerSchema = formerSchema
+    this.#previousSchema = formerSchema
     this.#client = client
     this.#settings = settings
     this.#placement = { schema }
@@ -85,7 +94,7 @@ export class SessionSettings {
   }
 
   /**
-   * Changes the session if it belongs to this client alone. A pooler shows by the process id in its
+   * Changes the session if it belongs to this client alone. A pooler is detected by the process id in its
    * handshake, which it must invent, since it has not chosen a session yet. Only a database with Kong's
    * tables costs a second round trip.
    */
@@ -97,7 +106,7 @@ export class SessionSettings {
       .query(
         `${sessionSchemaQuery}; ${setConfig({ search_path: null }, 'transaction')}; ${schemasQuery}; ${change()}`,
       )
-      .catch((error) => this.#excuseOldServer(error))
+      .catch((error) => this.#ignoreIfOldServer(error))
     if (results === undefined) return
     const [session, , schemas, changed] = results as [
       pg.QueryResult,
@@ -108,21 +117,21 @@ export class SessionSettings {
     this.#isPooled = changed.rows.length === 0
     if (this.#isPooled) this.#prepared = undefined
     const { schema: configured } = this.#placement
-    this.#place(schemas.rows[0] as Schemas, session.rows[0].name)
+    this.#chooseSchema(schemas.rows[0] as Schemas, session.rows[0].name)
     if (this.#placement.schema !== configured) await this.#client.query(change())
   }
 
-  /** A search path can depend on the user, and another schema would be an empty or a foreign cluster. */
-  #place(schemas: Schemas, ofSession: string | null): void {
-    const chosen = choosePlacement(schemas, this.#placement.schema, ofSession)
+  /** A search path can depend on the user, and another schema would be empty or belong to another cluster. */
+  #chooseSchema(schemas: Schemas, sessionSchema: string | null): void {
+    const chosen = choosePlacement(schemas, this.#placement.schema, sessionSchema)
     const schema = chosen.schema ?? schemas.path[0]
-    const kept = schemas.ofTroop.find((name) => name === this.#formerSchema && name !== schema)
+    const kept = schemas.ofTroop.find((name) => name === this.#previousSchema && name !== schema)
     this.#placement = kept ? { schema: kept } : chosen
     this.#use = { schema: kept ?? schema, isSchemaKept: kept !== undefined }
   }
 
   /**
-   * pg reports an error before it learns that the transaction has failed, and then only a rollback can run.
+   * pg reports an error before it detects that the transaction has failed, and then only a rollback can run.
    */
   beginsTransaction(text: string): boolean {
     return this.#client.getTransactionStatus() === 'I' && text !== 'rollback'
@@ -130,19 +139,19 @@ export class SessionSettings {
 
   /**
    * Runs a statement under the settings, in one round trip. Several statements return an array of results.
-   * @param guard  a statement that runs first in the same transaction, and whose result is dropped
+   * @param precondition  a statement that runs first in the same transaction, and whose result is dropped
    */
-  async query(statement: Statement, guard?: string): Promise<unknown> {
-    const guards = guard ? [guard] : []
+  async query(statement: Statement, precondition?: string): Promise<unknown> {
+    const preconditions = precondition ? [precondition] : []
     if (!this.beginsTransaction(statement.text)) return this.#queryAfter([], statement)
-    if (this.#isPooled) return this.#beginPooled(statement, guards)
+    if (this.#isPooled) return this.#beginPooled(statement, preconditions)
     if (this.#prepared?.isFull) await this.#dropPrepared()
     try {
-      return await this.#queryAfter(guards, statement)
+      return await this.#queryAfter(preconditions, statement)
     } catch (error) {
       if (!isStalePreparation(error)) throw error
       if (beginOf(statement)) await this.#client.query('rollback')
-      return this.#queryAfter(guards, statement)
+      return this.#queryAfter(preconditions, statement)
     }
   }
 
@@ -152,11 +161,11 @@ export class SessionSettings {
   }
 
   /** Takes a second attempt when it first meets a session that another program has left read-only. */
-  async #beginPooled(statement: Statement, guards: readonly string[]): Promise<unknown> {
+  async #beginPooled(statement: Statement, preconditions: readonly string[]): Promise<unknown> {
     const settings = `${this.#setConfig('transaction')}, ${allowViews}`
     const begin = beginOf(statement)
-    if (begin?.includes('read only')) return this.#queryAfter([settings, ...guards], statement)
-    const preludes = [`${settings}, ${checkReadOnly}`, ...guards]
+    if (begin?.includes('read only')) return this.#queryAfter([settings, ...preconditions], statement)
+    const preludes = [`${settings}, ${checkReadOnly}`, ...preconditions]
     if (!begin) preludes.unshift(readCommitted)
     try {
       return await this.#queryAfter(this.#sendsAllowWrites ? [allowWrites, ...preludes] : preludes, statement)
@@ -178,10 +187,10 @@ export class SessionSettings {
   }
 
   /**
-   * An old server lacks some settings. Its session must open, so that `requirePostgres15` can name the real
-   * fault.
+   * An old server lacks some settings. Its session must open, so that `requirePostgres15` can report the real
+   * problem.
    */
-  async #excuseOldServer(error: unknown): Promise<undefined> {
+  async #ignoreIfOldServer(error: unknown): Promise<undefined> {
     if (codeOf(error) !== unknownSetting) throw error
     const { rows } = await this.#client.query(
       `select current_setting('server_version_num')::int < 150000 as old`,
@@ -198,7 +207,7 @@ export class SessionSettings {
 
 /**
  * Returns a statement that changes the settings. Unlike `set`, it takes lists such as `search_path` as one
- * text.
+ * string.
  */
 export function setConfig(settings: Settings, scope: Scope): string {
   const calls = Object.entries(settings).map(

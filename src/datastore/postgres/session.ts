@@ -10,7 +10,7 @@ import { LoginRefused } from './errors.ts'
 import { type Login, readPasswordFile } from './password-file.ts'
 import { SessionSettings, type Settings } from './session-settings.ts'
 
-/** The way to a server, and a socket that is not connected yet. */
+/** The route to a server, and a socket that is not connected yet. */
 export interface Link {
   readonly route: ConnectionTarget
   readonly socket: Socket
@@ -23,14 +23,14 @@ export interface SessionConfig extends pg.ClientConfig {
   readonly link?: Link
   /** Server settings of the session. */
   readonly settings?: Settings
-  /** See `DatabaseOptions`. These two count only together with `settings`. */
+  /** See `DatabaseOptions`. These two apply only together with `settings`. */
   readonly schema?: string | undefined
   readonly formerSchema?: string | undefined
 }
 
 type Connected = (error: Error | null, client?: PostgresSession) => void
 
-/** Time for an orderly close. A server on another continent answers within it. */
+/** Time for an orderly close. A server on another continent responds within it. */
 const closeLimitMs = 500
 
 /**
@@ -62,8 +62,8 @@ export class PostgresSession extends pg.Client {
   }
 
   /**
-   * Use it instead of `end`, which waits for the server: the socket to a silent one would keep the process
-   * alive.
+   * Use it instead of `end`, which waits for the server: the socket to an unresponsive server would keep the
+   * process alive.
    */
   async close(): Promise<void> {
     await waitAtMost(systemClock, closeLimitMs, this.end())
@@ -99,7 +99,7 @@ export function hideVariables(): Disposable {
 
 /**
  * Called by pg if the server requires a password and the settings have none. Looks where libpq does.
- * @param login  pg passes it, although its types do not say so
+ * @param login  pg passes it, although its types do not declare it
  */
 export async function defaultPassword(login?: Login): Promise<string> {
   const { PGPASSWORD, PGPASSFILE, HOME } = process.env

@@ -1,4 +1,4 @@
-// Tells a pooler in transaction mode from one in session mode.
+// Detects whether a connection pooler runs in transaction mode or in session mode.
 import { type Kysely, sql } from 'kysely'
 import type { PostgresSession } from './session.ts'
 import type { Tables } from './tables.ts'
@@ -12,8 +12,8 @@ const rounds = 10
 
 /**
  * Returns true if a connection does not keep its session of the server between transactions. A pooler that
- * prefers the session used last gives the same one to two connections. A pooler that takes turns gives two to
- * one connection.
+ * prefers the session used last gives the same one to two connections. A pooler that rotates its sessions
+ * gives two of them to one connection.
  *
  * @param probe  a new connection, which is opened and closed here
  * @param other  uses other connections to the same pooler
@@ -26,7 +26,7 @@ export async function probeSharing(probe: PostgresSession, other: Kysely<Tables>
     await probe.connect()
     const first = await ownPid()
     for (let round = 0; round < rounds; round++) {
-      // The probe asks twice in a row. If it alternated with `other`, each could keep one of two rotating
+      // The probe queries twice in a row. If it alternated with `other`, each could keep one of two rotating
       // sessions.
       if ((await ownPid()) !== first || (await ownPid()) !== first) return true
       if ((await otherPid()) === first) return true

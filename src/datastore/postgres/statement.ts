@@ -6,7 +6,7 @@ export interface Statement {
   /** Without values, it may consist of several statements. */
   readonly text: string
   readonly values: readonly unknown[]
-  /** Further statements of the same message, for a text without values. Each can be `prepared`. */
+  /** Further statements of the same message, if `text` has no values. Each can be `prepared`. */
   readonly following?: readonly string[]
   /** Begins a transaction first. */
   readonly opens?: Opening
@@ -15,11 +15,14 @@ export interface Statement {
 
 export interface Opening {
   readonly begin: string
-  /** They run after the guard. */
+  /** Statements that run after the `first` statements of `sendStatement`. */
   readonly preludes: readonly Prelude[]
 }
 
-/** One statement whose result is dropped. Its values may become part of a text, so they are no secrets. */
+/**
+ * One statement whose result is dropped. Its values may become part of the SQL text, so they must not be
+ * secrets.
+ */
 export interface Prelude {
   readonly text: string
   readonly values?: readonly (string | null)[]
@@ -35,7 +38,7 @@ export function beginOf({ opens, text }: Statement): string | undefined {
 /**
  * Several statements return an array of results.
  * @param first     statements that run right after any `begin`, and whose results are dropped
- * @param prepared  of the session; undefined if it can keep none
+ * @param prepared  the session's prepared statements; undefined if it cannot keep any
  */
 export async function sendStatement(
   client: pg.Client,
@@ -64,15 +67,17 @@ interface Message {
 
 /** The statements of one text share a transaction, and the server runs none before it has them all. */
 async function sendText(client: pg.Client, { preludes, statement, prepared }: Message): Promise<unknown> {
-  const textOf = ({ text, values }: Prelude): string => {
-    if (values) return text.replaceAll(/\$(\d+)/g, (_, place) => literal(values[place - 1] ?? null))
+  const toSql = ({ text, values }: Prelude): string => {
+    if (values) return text.replaceAll(/\$(\d+)/g, (_, number) => literal(values[number - 1] ?? null))
     const { name, isNew } = prepared?.nameOf(text) ?? {}
     if (!name) return text
     return isNew ? `prepare ${name} as ${text}; execute ${name}` : `execute ${name}`
   }
   const begin = beginning.exec(statement.text)?.[0] ?? ''
-  const own = [statement.text.slice(begin.length), ...(statement.following ?? [])].map((text) => ({ text }))
-  const text = [begin, ...[...preludes, ...own].map(textOf)].filter(Boolean).join('; ')
+  const mainStatements = [statement.text.slice(begin.length), ...(statement.following ?? [])].map((text) => ({
+    text,
+  }))
+  const text = [begin, ...[...preludes, ...mainStatements].map(toSql)].filter(Boolean).join('; ')
   const results = [await client.query({ ...statement, text, values: [] })]
     .flat()
     .filter(({ command }) => command !== 'PREPARE')
@@ -128,7 +133,7 @@ class QueryWithPreludes extends Query {
       bind(prelude)
       connection.execute({}, true)
     }
-    // Only pg can convert values other than texts.
+    // Only pg can convert values other than strings.
     if (statement.values.some((value) => typeof value !== 'string')) {
       super.prepare(connection)
       return

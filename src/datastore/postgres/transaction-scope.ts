@@ -45,7 +45,9 @@ export class TransactionScope implements PostgresPool {
     }
   }
 
-  /** kysely knows one result per text. Of several statements, it gets that of the last. */
+  /**
+   * kysely expects one result per query. If the SQL has several statements, it gets the result of the last.
+   */
   readonly #query = async (text: string, parameters?: readonly unknown[]): Promise<unknown> =>
     [await this.#connection.query(text, parameters)].flat().at(-1)
 

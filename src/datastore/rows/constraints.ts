@@ -17,7 +17,7 @@ const uniqueViolation = '23505'
 const foreignKeyViolation = '23503'
 
 /** The part of Postgres' error that is the same in all languages. */
-interface Refusal {
+interface ConstraintErrorFields {
   readonly constraint?: string
   /** The table that has the constraint. */
   readonly table?: string
@@ -26,7 +26,7 @@ interface Refusal {
 
 /**
  * Returns the error of a violated constraint, or `error` itself if it has another cause.
- * @param rows  what the statement wrote, as it was sent; one of which violates the constraint
+ * @param rows  what the statement wrote, as it was sent; one of these rows violates the constraint
  */
 export function toViolation(
   error: unknown,
@@ -34,7 +34,7 @@ export function toViolation(
   rows: readonly Row[],
   sealing: Pick<Sealing, 'open'>,
 ): unknown {
-  const { sqlState, cause = {} } = (error ?? {}) as { sqlState?: unknown; cause?: Refusal }
+  const { sqlState, cause = {} } = (error ?? {}) as { sqlState?: unknown; cause?: ConstraintErrorFields }
   const { constraint = '', table = entity.name, detail = '' } = cause
   const message = entity.constraints?.[constraint]
   if (message) return new ValidationError(message)
@@ -51,11 +51,11 @@ export function toViolation(
 }
 
 /**
- * Returns the reason why a commit was refused by migrations/gateway/0002_required_versions.ts, or `error`
+ * Returns the reason why a commit was rejected by migrations/gateway/0002_required_versions.ts, or `error`
  * itself.
  */
-export function toRefusal(error: unknown): unknown {
-  const { cause } = (error ?? {}) as { cause?: Refusal & { message: string; hint: string } }
+export function toCommitRejection(error: unknown): unknown {
+  const { cause } = (error ?? {}) as { cause?: ConstraintErrorFields & { message: string; hint: string } }
   return cause?.constraint === 'require_version' ? new NodesTooOld(cause, error) : error
 }
 
@@ -77,9 +77,9 @@ function uniqueColumns(constraint: string, entity: Table): readonly string[] {
 
 /** Returns the values of the row that `detail` is about: `Key (name, route)=(acl, null) already exists.` */
 function valuesOf(columns: readonly string[], rows: readonly Row[], detail: string): Row {
-  const isNamed = (row: Row) =>
+  const matchesDetail = (row: Row) =>
     detail.includes(`=(${columns.map((column) => row[column] ?? null).join(', ')})`)
-  const row = (rows.length > 1 && rows.find(isNamed)) || rows[0] || {}
+  const row = (rows.length > 1 && rows.find(matchesDetail)) || rows[0] || {}
   return Object.fromEntries(columns.map((column) => [column, row[column] ?? null]))
 }
 

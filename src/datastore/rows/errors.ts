@@ -1,4 +1,4 @@
-// Errors of violated constraints, with the messages of the Admin API.
+// Errors for violated constraints and failed row operations, with the messages of the Admin API.
 
 import { codeOf, TroopError } from '../../base/errors.ts'
 import type { Json, Row } from '../../base/json.ts'
@@ -31,28 +31,36 @@ export class DoesNotExist extends TroopError {
   }
 }
 
-/** The first row that registered nodes cannot serve, as they are too old. */
+/**
+ * A write was rejected because some registered nodes are too old to serve a row. The message is about the
+ * first such row.
+ */
 export class NodesTooOld extends TroopError {
   constructor({ message, hint }: { readonly message: string; readonly hint: string }, cause: unknown) {
     super('nodes-too-old', message, { cause, hint, expose: true })
   }
 }
 
-/** Has the code of a failed connection: the primary is known to be away, and no replica stands in for it. */
+/**
+ * The primary is known to be unreachable, and no replica can serve the read. It has the same code as a failed
+ * connection.
+ */
 export class NoReplica extends TroopError {
   constructor() {
     super('datastore-away', 'no read replica is responding')
   }
 }
 
-/** False if a read has failed because the datastore is away or busy, so that other keys would fail too. */
+/**
+ * False if a read has failed because the datastore is unreachable or busy, so that other keys would fail too.
+ */
 export function mayDependOnKeys(error: unknown): boolean {
   return codeOf(error) !== 'datastore-away' && !isBusy(error)
 }
 
 /** A row changed after the caller read it. */
 export class RowsChanged extends TroopError {
-  /** Of the log; null if the log no longer reaches back to what the caller read. */
+  /** The log event that changed the row; null if the log no longer reaches back to the caller's read. */
   readonly event: Row | null
 
   constructor(event: Row | null) {
@@ -61,7 +69,7 @@ export class RowsChanged extends TroopError {
   }
 }
 
-/** The row can't be deleted. */
+/** The row can't be deleted, because other rows refer to it. */
 export class StillReferenced extends TroopError {
   /** The table of the rows that refer to it. */
   readonly table: string

@@ -2,9 +2,9 @@ import { type RawBuilder, sql } from 'kysely'
 import type { Table } from '../../model/tables/define.ts'
 
 /**
- * Returns a condition for expired rows, by the server's clock; null if the entity does not expire. Logged
- * entities store ms since 1970, others a `timestamptz`. The statement's time is constant, so an index can be
- * used.
+ * Returns a condition for expired rows, by the server's clock; null if the entity does not expire. Entities
+ * whose changes go to the event log store ms since 1970, others a `timestamptz`. The statement's time is
+ * constant, so an index can be used.
  *
  * @param table  alias, if the query has several tables
  */

@@ -1,5 +1,6 @@
-// A write that starts over has released its subjects. If it had waited long, its client may have given up and
-// written the same row again, and the rerun must not undo that newer write.
+// Protects newer data from a write that is retried after a stalled commit. Such a write has released its
+// locks. If it has waited long, its client may have given up and written the same row again, and the retry
+// must not undo that newer write.
 import { isDeepStrictEqual } from 'node:util'
 import { DatastoreError } from '../postgres/errors.ts'
 import type { RowWrite, StoreTransaction, WriteCall, WrittenRow } from './store.ts'
@@ -8,9 +9,9 @@ import type { RowWrite, StoreTransaction, WriteCall, WrittenRow } from './store.
 export const stalledMs = 500
 
 /**
- * Returns the call for such a rerun. It reports its own errors as usual, but writes only if the row is still
+ * Returns the call for such a retry. It reports its own errors as usual, but writes only if the row is still
  * as the first attempt read it.
- * @param attempt  undefined if that row is unknown
+ * @param attempt  the first attempt; undefined if its row is unknown
  */
 export function asLateWrite([actor, work, options]: WriteCall, attempt?: RowWrite): WriteCall {
   let isCurrent = false

@@ -1,6 +1,7 @@
-// Stands in for the transaction of a write of one row, and holds no lock. The call that writes the row
-// commits it, if the row is still as it was read. A row that is not logged needs no lock of the log, and is
-// written alone.
+// A lock-free substitute for a transaction, for a write of a single row. The call that writes the row also
+// commits it, together with other writes (shared-commits.ts), if the row is still as it was read. Anything
+// else throws `RunAlone`, and the write is retried in a real transaction. So does a write to a table outside
+// the event log, which needs no lock on the log.
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
@@ -31,8 +32,9 @@ const expiryMarginMs = 60_000
 
 export class OneRowTransaction implements StoreTransaction {
   readonly #deps: OneRowDeps
+  /** `as-locked`: the row to write has been read, so a real transaction would hold its lock now. */
   #state: 'open' | 'as-locked' | 'written' = 'open'
-  /** As in a real transaction, it lasts even if the work catches it. */
+  /** The first error. As in a real transaction, it fails all later calls even if the work catches it. */
   #failure: unknown
 
   constructor(deps: OneRowDeps) {
@@ -40,7 +42,7 @@ export class OneRowTransaction implements StoreTransaction {
   }
 
   /**
-   * @throws {RunAlone} also if the work refuses or finds nothing to write. Its reads held no lock, so they
+   * @throws {RunAlone} also if the work throws or finds nothing to write. Its reads held no lock, so they
    *   may have missed an earlier write that is still committing.
    */
   async run(work: (transaction: StoreTransaction) => Promise<unknown>): Promise<void> {
@@ -61,11 +63,11 @@ export class OneRowTransaction implements StoreTransaction {
     this.#read((rows) => rows.countUpTo(entity, rowsMax))
   readonly count = (...entities: readonly Table[]) => this.#read((rows) => rows.count(...entities))
   readonly distinct = (entity: Table, column: string) => this.#read((rows) => rows.distinct(entity, column))
-  readonly insertMany = () => this.#giveUp()
-  readonly writeAll = () => this.#giveUp()
+  readonly insertMany = () => this.#fallBackToTransaction()
+  readonly writeAll = () => this.#fallBackToTransaction()
 
   insert(entity: Table, after: Row): Promise<Row> {
-    return entity.logged === false ? this.#giveUp() : this.#commit({ entity, after })
+    return entity.logged === false ? this.#fallBackToTransaction() : this.#commit({ entity, after })
   }
 
   async update(
@@ -76,20 +78,22 @@ export class OneRowTransaction implements StoreTransaction {
     const before = await this.#findToWrite(entity, where)
     if (!before) return null
     const after = await revise(before.row)
-    return changesNothing(before.row, after) ? this.#giveUp() : this.#commit({ entity, before, after })
+    return changesNothing(before.row, after)
+      ? this.#fallBackToTransaction()
+      : this.#commit({ entity, before, after })
   }
 
   async remove(
     entity: Table,
     where: Filter,
-    agree?: (current: Row) => void | Promise<void>,
+    checkRemovable?: (current: Row) => void | Promise<void>,
   ): Promise<Row | null> {
     const before = await this.#findToWrite(entity, where)
     if (!before) return null
     // An expired row is removed on the way to another write, and `take` must not return it.
-    const endMs = Number(before.row[entity.expires ?? ''] ?? Number.POSITIVE_INFINITY)
-    if (endMs < this.#deps.clock.now() + expiryMarginMs) return this.#giveUp()
-    await agree?.(before.row)
+    const expiresAtMs = Number(before.row[entity.expires ?? ''] ?? Number.POSITIVE_INFINITY)
+    if (expiresAtMs < this.#deps.clock.now() + expiryMarginMs) return this.#fallBackToTransaction()
+    await checkRemovable?.(before.row)
     return this.#commit({ entity, before })
   }
 
@@ -98,19 +102,21 @@ export class OneRowTransaction implements StoreTransaction {
   }
 
   async #findToWrite(entity: Table, where: Filter): Promise<VersionedRow | null> {
-    if (entity.logged === false) return this.#giveUp()
+    if (entity.logged === false) return this.#fallBackToTransaction()
     const found = await this.#read(() => this.#deps.shared.find(entity, where))
     if (found) this.#state = 'as-locked'
     return found
   }
 
   /**
-   * A check that reads under the lock of a row may rely on it, since it keeps new rows from referring to that
-   * one.
+   * Reads are not possible once the row to write has been read. The caller may rely on the row's lock, which
+   * in a real transaction keeps new rows from referring to it.
    */
   #read<T>(read: (rows: RowReader) => Promise<T>): Promise<T> {
     assert(this.#state !== 'written', 'a write of one row goes on after its commit')
-    return this.#state === 'as-locked' ? this.#giveUp() : this.#call(() => read(this.#deps.reader))
+    return this.#state === 'as-locked'
+      ? this.#fallBackToTransaction()
+      : this.#call(() => read(this.#deps.reader))
   }
 
   async #commit(write: RowWrite): Promise<Row> {
@@ -120,7 +126,7 @@ export class OneRowTransaction implements StoreTransaction {
     return row
   }
 
-  #giveUp(): Promise<never> {
+  #fallBackToTransaction(): Promise<never> {
     return this.#call(() => Promise.reject(new RunAlone()))
   }
 

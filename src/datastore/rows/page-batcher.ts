@@ -13,7 +13,7 @@ interface Batch {
 
 export class PageBatcher {
   readonly #db: Kysely<Tables>
-  /** Undefined once its statement is sent. */
+  /** The batch that is collecting pages. Undefined once its statement is sent. */
   #open: Batch | undefined
 
   constructor(db: Kysely<Tables>) {

@@ -7,11 +7,15 @@ import type { Sealing } from '../postgres/sealing.ts'
 import type { Tables } from '../postgres/tables.ts'
 import type { Filter, IdPage, Listing, PageRequest, RowReader } from './store.ts'
 
+/** A row as JSON, from `to_jsonb`. */
 export interface Image {
   readonly image: Row
 }
 
-/** Runs a read with the sealing of its snapshot. See `SealingSource.use`. */
+/**
+ * Runs a read with the sealing (encryption key and columns) that is valid in its snapshot. See
+ * `SealingSource.use`.
+ */
 export type WithSealing = <T>(read: (sealing: Sealing) => Promise<T>) => Promise<T>
 
 export class PostgresReader implements RowReader {
@@ -106,7 +110,7 @@ export function selectOne(entity: Table, condition: RawBuilder<unknown>): RawBui
     order by entity.created_at, entity.id limit 1`
 }
 
-/** Returns the condition of a whole statement for values that may be secrets, with `Sealing.check`. */
+/** Returns a statement's complete `where` condition, including `Sealing.check`. The values may be secrets. */
 export function matches(sealing: Sealing, entity: Table, where: Filter): RawBuilder<unknown> {
   const [condition, { check }] = [matchesAny(sealing, entity, [where]), sealing]
   return check ? sql`${check} and ${condition}` : condition
@@ -134,7 +138,7 @@ export function hasValues(where: Filter): RawBuilder<unknown> {
 
 export function hasTags(tags: IdPage['tags']): RawBuilder<unknown> {
   if (!tags) return sql`true`
-  // As above: no row has such a tag.
+  // No row has a tag with a zero byte, since Postgres cannot store one.
   const isStorable = (tag: string) => !tag.includes('\0')
   if ('some' in tags) return sql`entity.tags ?| ${tags.some.filter(isStorable)}::text[]`
   return tags.every.every(isStorable) ? sql`entity.tags ?& ${tags.every}::text[]` : sql`false`

@@ -1,4 +1,4 @@
-// Reads the rows that relations lead to within the statement that finds a row, and so under the same stamp.
+// Reads related rows within the statement that finds a row, so that they have the same stamp (log position).
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { RelatedRows, Relation } from './store.ts'
@@ -31,7 +31,7 @@ export function selectRelated(from: string, relations: readonly Relation[]): Raw
   return sql`jsonb_build_array(${sql.join(lists, sql`, `)})`
 }
 
-/** Returns the complete answers to lookups that a tree holds. */
+/** Returns the lookup results in a tree, except for those that `relatedRowsMax` has truncated. */
 export function relatedRowsOf({ image, related }: RowTree, relations: readonly Relation[]): RelatedRows[] {
   return relations.flatMap(({ column, entity, lookup, next }, i) => {
     const key = image[column]

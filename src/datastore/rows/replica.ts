@@ -1,4 +1,4 @@
-// Reads from the read replica if it answers, otherwise from the primary. Lookups never wait for a failed
+// Reads from the read replica if it responds, otherwise from the primary. Lookups never wait for a failed
 // replica; it is tested in the background.
 import { sql } from 'kysely'
 import { type Clock, waitAtMost, withTimeout } from '../../base/clock.ts'
@@ -15,20 +15,20 @@ export interface ReplicaDeps {
 }
 
 /**
- * Lookups take a few milliseconds. Higher tolerates a busy replica, and delays the first lookup after it
- * fails.
+ * Lookups take a few milliseconds. A higher value tolerates a busy replica, but delays the first lookup after
+ * it fails.
  */
-const answerTimeoutMs = 1000
+const responseTimeoutMs = 1000
 /** Time between tests of a failed replica. */
-const trialIntervalMs = 10_000
+const probeIntervalMs = 10_000
 
 export class Replica {
   readonly #deps: ReplicaDeps
   /** False until the first test succeeds, so that a misconfigured replica delays no lookup. */
   #isUsable = false
-  #nextTrialMs = Number.NEGATIVE_INFINITY
+  #nextProbeMs = Number.NEGATIVE_INFINITY
   /** Resolves at the end of the last test, or once that has taken as long as a lookup may. */
-  #trial: Promise<void> = Promise.resolve()
+  #lastProbe: Promise<void> = Promise.resolve()
   /** True after the failure was logged. */
   #isReported = false
 
@@ -40,9 +40,9 @@ export class Replica {
    * Runs `read`, a single statement, on the replica, or on the primary if the replica is unusable or fails.
    */
   async read<T>(read: (connections: Connections) => Promise<T>): Promise<T> {
-    this.#tryIfDue()
-    const answer = this.#isUsable ? await this.#ask(read) : undefined
-    return answer ? answer.result : read(this.#deps.database.primary)
+    this.#probeIfDue()
+    const response = this.#isUsable ? await this.#queryReplica(read) : undefined
+    return response ? response.result : read(this.#deps.database.primary)
   }
 
   /**
@@ -50,15 +50,17 @@ export class Replica {
    * test.
    * @throws {NoReplica}
    */
-  async readAlone<T>(read: (connections: Connections) => Promise<T>): Promise<T> {
-    this.#tryIfDue()
-    if (!this.#isUsable && !this.#isReported) await this.#trial
-    const answer = this.#isUsable ? await this.#ask(read) : undefined
-    if (!answer) throw new NoReplica()
-    return answer.result
+  async readReplicaOnly<T>(read: (connections: Connections) => Promise<T>): Promise<T> {
+    this.#probeIfDue()
+    if (!this.#isUsable && !this.#isReported) await this.#lastProbe
+    const response = this.#isUsable ? await this.#queryReplica(read) : undefined
+    if (!response) throw new NoReplica()
+    return response.result
   }
 
-  async #ask<T>(read: (connections: Connections) => Promise<T>): Promise<{ readonly result: T } | undefined> {
+  async #queryReplica<T>(
+    read: (connections: Connections) => Promise<T>,
+  ): Promise<{ readonly result: T } | undefined> {
     try {
       return { result: await this.#withTimeout(read(this.#deps.database.replica)) }
     } catch (error) {
@@ -67,20 +69,21 @@ export class Replica {
     }
   }
 
-  #tryIfDue(): void {
+  #probeIfDue(): void {
     const { database, clock } = this.#deps
     if (database.replica === database.primary || this.#isUsable) return
-    if (clock.monotonic() >= this.#nextTrialMs) this.#trial = waitAtMost(clock, answerTimeoutMs, this.#try())
+    if (clock.monotonic() >= this.#nextProbeMs)
+      this.#lastProbe = waitAtMost(clock, responseTimeoutMs, this.#probe())
   }
 
-  async #try(): Promise<void> {
+  async #probe(): Promise<void> {
     const { database, clock, logger } = this.#deps
-    this.#nextTrialMs = clock.monotonic() + trialIntervalMs
+    this.#nextProbeMs = clock.monotonic() + probeIntervalMs
     try {
-      const look = () => sql`select from events limit 1`.execute(database.replica)
+      const testQuery = () => sql`select from events limit 1`.execute(database.replica)
       // The first query may include the time to connect, which lookups do not need.
-      await look()
-      await this.#withTimeout(look())
+      await testQuery()
+      await this.#withTimeout(testQuery())
       this.#isUsable = true
       if (this.#isReported) logger.info('read replica used again')
       this.#isReported = false
@@ -92,7 +95,7 @@ export class Replica {
   #disable(error: unknown): void {
     const { clock, logger } = this.#deps
     this.#isUsable = false
-    this.#nextTrialMs = clock.monotonic() + trialIntervalMs
+    this.#nextProbeMs = clock.monotonic() + probeIntervalMs
     if (this.#isReported) return
     this.#isReported = true
     logger.warn('read replica not used: it does not answer', {
@@ -101,12 +104,12 @@ export class Replica {
     })
   }
 
-  #withTimeout<T>(answer: Promise<T>): Promise<T> {
+  #withTimeout<T>(response: Promise<T>): Promise<T> {
     return withTimeout(
       this.#deps.clock,
-      answerTimeoutMs,
-      answer,
-      () => new Error(`no response within ${answerTimeoutMs} ms`),
+      responseTimeoutMs,
+      response,
+      () => new Error(`no response within ${responseTimeoutMs} ms`),
     )
   }
 }

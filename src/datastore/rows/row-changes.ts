@@ -1,5 +1,5 @@
-// Writes many rows of several tables in one transaction, whatever unique values they exchange, unless one of
-// them changed since they were read.
+// Writes many rows of several tables in one transaction. The rows may swap unique values. Fails if one of
+// them has changed since it was read.
 
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
@@ -17,7 +17,7 @@ import type { RowChange, StoreTransaction } from './store.ts'
  * Inserting them takes about 25 ms. Deleting consumers takes up to a second, as Postgres looks for the rows
  * that refer to each.
  */
-const rowsAtOnce = 1000
+const batchRowsMax = 1000
 
 interface SortedChanges {
   readonly entities: readonly Table[]
@@ -34,7 +34,7 @@ interface Reference {
   readonly column: string
 }
 
-/** The answers to `selectConflict` and `selectReferences`. */
+/** The results of `selectConflict` and `selectReferences`. */
 interface Inspection {
   /** Null without a conflict. */
   readonly conflict: readonly [event: Row | null] | null
@@ -42,7 +42,7 @@ interface Inspection {
 }
 
 /**
- * Takes three round trips for up to `rowsAtOnce` rows, however many tables they belong to.
+ * Takes three round trips for up to `batchRowsMax` rows, however many tables they belong to.
  * @throws {RowsChanged} {AlreadyExists} {DoesNotExist} {StillReferenced}
  */
 export async function writeChanges(
@@ -68,7 +68,7 @@ export async function writeChanges(
   try {
     for (const statement of writeStatements(batch, sorted, referring ?? [])) {
       batch.add(statement)
-      if (batch.rowCount >= rowsAtOnce) await batch.send()
+      if (batch.rowCount >= batchRowsMax) await batch.send()
     }
     await batch.send()
   } catch (error) {
@@ -86,7 +86,10 @@ function sealChange(sealing: Sealing, change: RowChange): RowChange {
   return after === change.after ? change : { ...change, after }
 }
 
-/** For stores without constraints that can wait: they refuse exchanged values. */
+/**
+ * Writes the changes one by one, for stores without deferrable constraints. Those reject swapped unique
+ * values.
+ */
 export async function writeEach(transaction: StoreTransaction, changes: readonly RowChange[]): Promise<void> {
   const removed = changes.filter(({ before, after }) => before && after?.id !== before.id)
   for (const { entity, before, after } of changes) {
@@ -98,7 +101,7 @@ export async function writeEach(transaction: StoreTransaction, changes: readonly
     await transaction.remove(entity, { id: before?.id as string })
 }
 
-/** The ids of other rows that rows begin to refer to, by table. */
+/** Returns the ids of the rows that the changes add references to, by table. */
 function newReferences(changes: readonly RowChange[]): ReadonlyMap<string, ReadonlySet<string>> {
   const tables = new Map<string, Set<string>>()
   for (const [entity, rows] of Map.groupBy(changes, ({ entity }) => entity)) {
@@ -117,13 +120,14 @@ function* lockStatements(
   changes: readonly RowChange[],
   { entities, updated, deleted }: SortedChanges,
 ): Iterable<RawBuilder<unknown>> {
-  // Two at once could wait for each other's rows.
+  // Two concurrent bulk writes could deadlock on each other's rows.
   yield sql`select pg_advisory_xact_lock(hashtextextended('troop changes:' || current_schema(), 0))`
-  // As deletions do: first the row that others refer to, then these. So neither waits for the other.
+  // Same lock order as deletions, to avoid a deadlock: first the referenced row, then the rows that refer to
+  // it.
   for (const [table, ids] of newReferences(changes)) yield* lockRows(table, [...ids], 'key share')
   for (const entity of entities) {
     const idsIn = (rows: readonly RowChange[]) => idsOf(rows.filter((change) => change.entity === entity))
-    // Others may refer to a row that is updated.
+    // Other transactions may still add references to a row that is being updated.
     yield* lockRows(entity.name, idsIn(updated), 'no key update')
     yield* lockRows(entity.name, idsIn(deleted), 'update')
   }
@@ -159,7 +163,8 @@ function selectConflict({ updated, deleted }: SortedChanges, since: Position): R
 
 /**
  * Selects the columns of custom plugins that refer to tables with replaced rows. A plan lacks their rows if
- * these are issued, or if this node does not have the plugin, so only Postgres knows all of these tables.
+ * the plugin issues them at run time (such as tokens), or if this node does not have the plugin, so only
+ * Postgres has the full list of these tables.
  */
 function selectReferences({ entities, deleted }: SortedChanges): RawBuilder<unknown> {
   const targets = new Set(deleted.filter(({ after }) => after).map(({ entity }) => entity.name))
@@ -192,7 +197,7 @@ function* writeStatements(
   yield* setConstraints(entities, 'immediate')
 }
 
-/** By name: ALL would include the triggers of the log, whose lock all writers share. */
+/** Lists the constraints by name: ALL would include the triggers of the log, whose lock all writers share. */
 function* setConstraints(
   entities: readonly Table[],
   mode: 'deferred' | 'immediate',
@@ -233,11 +238,11 @@ function recordsOf(
   return sql`jsonb_populate_recordset(null::${sql.table(name)}, ${rows})`
 }
 
-/** In the order of the changes. */
+/** Splits the changes into batches for one table each, in the order of the changes. */
 function* batches(changes: readonly RowChange[]): Iterable<readonly [Table, readonly RowChange[]]> {
   for (const [entity, all] of Map.groupBy(changes, ({ entity }) => entity))
-    for (let from = 0; from < all.length; from += rowsAtOnce)
-      yield [entity, all.slice(from, from + rowsAtOnce)]
+    for (let from = 0; from < all.length; from += batchRowsMax)
+      yield [entity, all.slice(from, from + batchRowsMax)]
 }
 
 function uniqueConstraints({ name, fields, once }: Table): string[] {

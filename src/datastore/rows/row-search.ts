@@ -1,4 +1,4 @@
-// Searches, sorts and counts rows for people who browse them. It reads whole tables, which takes some 10 ms
+// Searches, sorts and counts rows for people who browse them. It reads entire tables, which takes some 10 ms
 // for 10,000 rows.
 
 import { type RawBuilder, sql } from 'kysely'
@@ -55,33 +55,33 @@ function conditionOf(sealing: Sealing, entity: Table, request: SearchRequest): R
     const column = sql.ref(`entity.${name}`)
     return ids === null ? sql`${column} is null` : sql`${column} = any(${ids}::uuid[])`
   })
-  // A sealed value is found only as a whole.
+  // A sealed (encrypted) value is found only by an exact match.
   const { sealed = [], clear = [] } = Object.groupBy(request.columns, (column) =>
     sealing.isSealed(entity.name, column) ? 'sealed' : 'clear',
   )
   const found = words.map((word) => {
-    const isWhole = matchesAny(
+    const equalsSealedValue = matchesAny(
       sealing,
       entity,
       sealed.map((column) => ({ [column]: word })),
     )
-    return sql`(${hasWord({ ...request, columns: clear }, word)} or ${isWhole})`
+    return sql`(${hasWord({ ...request, columns: clear }, word)} or ${equalsSealedValue})`
   })
   return sql.join([matches(sealing, entity, where), hasTags(tags), ...choices, ...found], sql` and `)
 }
 
 function hasWord({ columns, related }: SearchRequest, word: string): RawBuilder<unknown> {
-  // Columns have the collation "C", in which `lower` knows ASCII alone.
+  // Columns have the collation "C", in which `lower` converts only ASCII letters.
   const contains = (text: RawBuilder<unknown>) =>
     sql`strpos(lower(${text} collate "default"), lower(${word})) > 0`
   const values = columns.map((column) => sql.ref(`entity.${column}`))
-  const own = values.length > 0 ? sql`concat_ws(' ', ${sql.join(values)})` : sql`''`
-  const others = related.map(
+  const ownText = values.length > 0 ? sql`concat_ws(' ', ${sql.join(values)})` : sql`''`
+  const inRelatedRows = related.map(
     ({ own, entity, other, column }) => sql`${sql.ref(`entity.${own}`)} in (
       select ${sql.ref(`other.${other}`)} from ${sql.table(entity.name)} other
       where ${contains(sql.ref(`other.${column}`))})`,
   )
   // Short words are part of many ids.
   const id = /^[\da-f-]{8,}$/i.test(word) ? [contains(sql`entity.id::text`)] : []
-  return sql`(${sql.join([contains(own), ...id, ...others], sql` or `)})`
+  return sql`(${sql.join([contains(ownText), ...id, ...inRelatedRows], sql` or `)})`
 }

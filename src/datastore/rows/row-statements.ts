@@ -25,8 +25,8 @@ export function insertion(entity: Table, rows: readonly Row[], json = parameterO
 export function assignments(entity: Table, row: Row, json = parameterOf([row])): Sql {
   const columns = columnsOf(entity, [row]).filter((column) => isMutable(entity, column))
   const given = columns.filter((column) => row[column] !== undefined)
-  const left = columns.filter((column) => row[column] === undefined)
-  const defaults = left.map((column) => sql`${sql.ref(column)} = default`)
+  const omitted = columns.filter((column) => row[column] === undefined)
+  const defaults = omitted.map((column) => sql`${sql.ref(column)} = default`)
   if (given.length === 0) return sql.join(defaults)
   const names = namesOf(given)
   return sql.join([sql`(${names}) = (select ${names} from ${toTableRows(entity, json)})`, ...defaults])
@@ -46,7 +46,7 @@ function columnsOf({ name, fields }: Table, rows: readonly Row[]): string[] {
   return Object.keys(fields)
 }
 
-/** One text costs kysely far less than a node for each column. */
+/** One raw string costs kysely far less than an AST node for each column. */
 function namesOf(columns: readonly string[]): Sql {
   return sql.raw(columns.map(pg.escapeIdentifier).join(', '))
 }

@@ -1,4 +1,5 @@
-// The writes of plugins: their `Writer` with entity names, which other threads and nodes can send.
+// The interface through which plugins write rows. It is like their `Writer`, but takes entity names, so that
+// calls can be sent from other threads and nodes.
 import type { Row } from '../../base/json.ts'
 import type { Filter } from './store.ts'
 

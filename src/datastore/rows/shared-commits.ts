@@ -1,13 +1,17 @@
-// The second way through a store: writes of one row that commit together.
+// Group commit for a store: single-row writes that commit together. A write's "subjects" are the names of the
+// locks that it needs.
 //
-// Invariant: a shared write equals the same write committed alone at its position. In any unusual case it
-// leaves nothing behind, and runs alone.
+// Invariant: a shared write equals the same write committed alone at its log position. In any unusual case it
+// leaves nothing behind, and is retried in a transaction of its own.
 import type { AuthoredWrite, RowWrite } from './store.ts'
 
 /** Nothing was written, and the write must start over in a transaction of its own. */
 export class RunAlone extends Error {}
 
-/** A commit held the write's subjects, but did not make it. Writes that waited for them now go first. */
+/**
+ * A shared commit locked the write's subjects, but did not apply the write. Writes that waited for those
+ * locks now go first.
+ */
 export class LeftOut extends RunAlone {
   readonly lockedMs: number
 
@@ -18,9 +22,9 @@ export class LeftOut extends RunAlone {
 }
 
 /**
- * Each write is a subtransaction, and more than 64 slow all snapshots of the server. The events come back
- * while the log is locked. They must fit into the buffer of the server's socket, which has 46 kB or more, so
- * that the server never waits for a node that is cut off.
+ * Each write is a subtransaction, and more than 64 of them slow down all snapshots of the server. The events
+ * come back while the log is locked. They must fit into the buffer of the server's socket, which has 46 kB or
+ * more, so that the server never waits for a node that is cut off.
  */
 export const commitMax = { writes: 60, bytes: 24_000 }
 

@@ -1,5 +1,5 @@
-// Reads rows together with the head of the log in one snapshot, so that the stamp tells exactly how new they
-// are.
+// Reads rows together with the head of the event log in one snapshot. The head's position and digest (the
+// stamp) show exactly how recent the rows are.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
@@ -17,7 +17,10 @@ interface StampedRow {
 export interface RowCondition {
   /** A condition on the table alias `entity`. */
   readonly where: RawBuilder<unknown>
-  /** See `Sealing.check`. It stands at the head, since Postgres would not run it in `where` without a row. */
+  /**
+   * See `Sealing.check`. It is part of the query for the log's head, since Postgres would not run it in
+   * `where` if no row matches.
+   */
   readonly check: RawBuilder<boolean> | undefined
 }
 
@@ -45,7 +48,7 @@ export async function readWithRelated(
   const tree = sql`jsonb_build_object('image', to_jsonb(entity), 'related', ${selectRelated('entity', relations)})`
   const { value, stamp } = await readSorted(db, selectImages(table, where, tree), byCreation, check)
   const trees = value as unknown as readonly RowTree[]
-  const related = trees.flatMap((one) => relatedRowsOf(one, relations))
+  const related = trees.flatMap((rowTree) => relatedRowsOf(rowTree, relations))
   return { value: trees.map(({ image }) => image), stamp, related }
 }
 

@@ -32,7 +32,7 @@ export class StatementBatch {
 
   /**
    * Returns a `jsonb` expression for `rows`, valid until `send`. Rows hold secrets, and Postgres logs the
-   * text of a statement that fails. So they travel ahead as parameters, into settings that end with the
+   * text of a statement that fails. So they are sent first as parameters, into settings that end with the
    * transaction.
    */
   rows(rows: readonly Row[]): RawBuilder<unknown> {
@@ -60,9 +60,9 @@ export class StatementBatch {
   }
 }
 
-/** Returns an array as a literal, for values that are no secrets. */
-export function arrayOf(type: 'text' | 'uuid', texts: readonly string[]): RawBuilder<unknown> {
-  const elements = texts.map((text) => `"${text.replaceAll(/["\\]/g, '\\$&')}"`)
+/** Returns an array as a literal, for values that are not secrets. */
+export function arrayOf(type: 'text' | 'uuid', values: readonly string[]): RawBuilder<unknown> {
+  const elements = values.map((text) => `"${text.replaceAll(/["\\]/g, '\\$&')}"`)
   return sql`${sql.raw(pg.escapeLiteral(`{${elements.join()}}`))}::${sql.raw(type)}[]`
 }
 

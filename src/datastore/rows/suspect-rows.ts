@@ -1,4 +1,5 @@
-// Reads the few rows of large tables that a node may be unable to run.
+// Finds "suspect" rows: the few rows of large tables that a node may be unable to run, such as those of a
+// plugin that it lacks.
 
 import { type RawBuilder, sql } from 'kysely'
 import type { Row } from '../../base/json.ts'
@@ -9,10 +10,10 @@ import { hasValues } from './postgres-reader.ts'
 
 /** A row is suspect if it meets one of the conditions. */
 export interface Suspects {
-  /** One of these columns contains one of the texts. */
+  /** One of these columns contains one of the strings in `texts`. */
   readonly columns: readonly string[]
   readonly texts: readonly string[]
-  /** The column `name` has another value than these. */
+  /** The column `name` has none of these values. */
   readonly otherNameThan?: readonly string[]
 }
 
@@ -35,7 +36,7 @@ export function postgresSuspects(database: Database): SuspectRows {
   }
 }
 
-/** Of each table. They arrive in one reply, which the main thread parses at once. */
+/** The row limit for each table. The rows arrive in one reply, which the main thread parses at once. */
 const rowsMax = 5000
 
 /**

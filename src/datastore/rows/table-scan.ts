@@ -1,5 +1,5 @@
-// Reads whole tables, as the same images that `to_jsonb` makes of their rows. Asking Postgres for these would
-// take it five times as long, and this thread twice as long.
+// Reads entire tables. It builds the same JSON objects ("images") that `to_jsonb` would make of the rows.
+// Using `to_jsonb` would take Postgres five times as long, and this thread twice as long.
 
 import { type RawBuilder, sql } from 'kysely'
 import { yieldToEventLoop } from '../../base/event-loop.ts'
@@ -16,14 +16,14 @@ import { headOf, selectHead } from './stamped.ts'
 import type { OwnerSelection, TakeRows } from './store.ts'
 
 /**
- * Rows per turn of the event loop. Processing them takes a few milliseconds. Higher blocks the thread for
- * longer.
+ * Rows per event loop iteration. Processing them takes a few milliseconds. A higher value blocks the thread
+ * for longer.
  */
 const scanRows = 200
 
 /**
- * Rows per round trip, which the unfinished tables share. Higher saves far nodes round trips, and holds more
- * rows in memory before they are taken.
+ * Rows per round trip, shared by the unfinished tables. A higher value saves round trips on remote nodes, but
+ * buffers more rows in memory.
  */
 const fetchRows = 4000
 
@@ -31,7 +31,8 @@ const fetchRows = 4000
  * Reads the rows of some entities, table after table. A table's rows come in no order, since sorting a large
  * one could exceed the statement timeout. Small tables take two round trips together.
  *
- * @param read  from `Database.readTransaction`, so that the head and all tables come from one snapshot
+ * @param read  from `Database.readTransaction`, so that the head of the event log and all tables come from
+ *   one snapshot
  * @param take  called with up to `scanRows` rows
  * @returns the number of rows
  * @throws {DatastoreAway} {DatastoreError}
@@ -50,7 +51,9 @@ export async function scanStamped(
   const isSelected =
     selection && (await selectOwners(read, selection.searches, new Sealing(keyring, activation)))
   const cursors = entities.map((entity, i) => {
-    const owned = isSelected ? selection.owned.find((one) => one.entity.name === entity.name) : undefined
+    const owned = isSelected
+      ? selection.owned.find((candidate) => candidate.entity.name === entity.name)
+      : undefined
     return new Cursor(`scanned_${i}`, entity, results[i] as Column[], keyring, owned?.owner)
   })
   let count = 0
@@ -86,21 +89,22 @@ class Cursor {
   readonly entity: Table
   readonly #name: RawBuilder<unknown>
   readonly #columns: readonly Column[]
-  readonly #texts: readonly TextColumn[]
+  readonly #textColumns: readonly TextColumn[]
   readonly #condition: RawBuilder<unknown>
   #state: 'new' | 'open' | 'exhausted' = 'new'
   #rows: Fetched[] = []
 
   /** @param owner  the column that must have one of the selected owners */
   constructor(name: string, entity: Table, columns: readonly Column[], keyring: Keyring, owner?: string) {
-    // Selected rows keep the order of a whole scan, in which plans list their deletions and warnings.
+    // Selected rows keep the order of a full scan, because that is the order in which configuration plans
+    // list their deletions and warnings.
     this.#condition = owner
       ? sql`${sql.ref(`entity.${owner}`)} in ${selectedOwners} order by entity.ctid`
       : hasValues(preloadFilter(entity))
     this.entity = entity
     this.#name = sql.id(name)
     this.#columns = columns
-    this.#texts = columns
+    this.#textColumns = columns
       .filter(({ type }) => !valueTypes.has(type))
       .map((column) => new TextColumn(entity, column, keyring))
   }
@@ -113,7 +117,7 @@ class Cursor {
     return this.#rows.length === 0 && this.#state === 'exhausted'
   }
 
-  /** Returns the statement that must precede the first fetch, and nothing after it. */
+  /** Returns the `declare` statement before the first fetch, and an empty list afterwards. */
   declare(): RawBuilder<unknown>[] {
     if (this.#state !== 'new') return []
     const declaration = sql`
@@ -126,7 +130,7 @@ class Cursor {
     return sql`fetch ${sql.lit(size)} from ${this.#name}`
   }
 
-  /** Takes the result of `fetch(size)`. */
+  /** Stores the result of `fetch(size)`. */
   fill(rows: Fetched[], size: number): void {
     this.#rows = rows
     this.#state = rows.length < size ? 'exhausted' : 'open'
@@ -135,7 +139,7 @@ class Cursor {
   /** Removes up to `scanRows` rows, and returns their images. */
   next(): Fetched[] {
     const rows = this.#rows.splice(0, scanRows)
-    for (const row of rows) for (const column of this.#texts) column.parse(row)
+    for (const row of rows) for (const column of this.#textColumns) column.parse(row)
     return rows
   }
 }
@@ -164,32 +168,36 @@ function selectColumn({ name, type }: Column): RawBuilder<unknown> {
   return sql`${type === 'jsonb' ? column : sql`to_jsonb(${column})`}::text as ${sql.ref(name)}`
 }
 
-/** Values of one column that rows share. If there are more, most rows have one of their own. */
+/**
+ * The most values of one column that are cached for sharing between rows. If there are more, most rows have a
+ * unique value.
+ */
 const sharedMax = 1000
 
 /**
- * A column that is read as text. Rows share equal values, which saves parsing, opening and half of the
+ * A column that is read as text. Rows share equal values, which saves parsing, decryption and half of the
  * memory.
  */
 class TextColumn {
   readonly #name: string
   readonly #isJson: boolean
-  readonly #open: (value: Json) => Json
+  readonly #decrypt: (value: Json) => Json
   readonly #values = new Map<string, Json>()
 
   constructor({ name: table }: Table, { name, type }: Column, keyring: Keyring) {
-    this.#open = (value) => (keyring.isEmpty ? value : decryptValue(keyring, { table, column: name }, value))
+    this.#decrypt = (value) =>
+      keyring.isEmpty ? value : decryptValue(keyring, { table, column: name }, value)
     this.#name = name
     this.#isJson = type !== 'text'
   }
 
-  /** Replaces the text in the row by its value. */
+  /** Replaces the text in the row with its parsed value. */
   parse(row: Record<string, Json>): void {
     const text = row[this.#name]
     if (typeof text !== 'string') return
     let value = this.#values.get(text)
     if (value === undefined) {
-      value = this.#open(this.#isJson ? (JSON.parse(text) as Json) : text)
+      value = this.#decrypt(this.#isJson ? (JSON.parse(text) as Json) : text)
       if (this.#values.size < sharedMax) this.#values.set(text, value)
     }
     row[this.#name] = value

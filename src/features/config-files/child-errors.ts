@@ -3,7 +3,7 @@
 import { describeError, TroopError } from '../../base/errors.ts'
 import type { CallFailure } from '../../base/threads/thread-rpc.ts'
 import { DatastoreError, isBusy, NoFreeConnection, ServerFull } from '../../datastore/postgres/errors.ts'
-import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
+import { asWriteOutage } from '../../datastore/postgres/gate.ts'
 
 /** These codes exist only between the two processes. */
 const full = 'server-full'
@@ -17,7 +17,7 @@ export function encodeError(error: unknown): unknown {
 }
 
 function crossingCodeOf(error: unknown): string | undefined {
-  const condition = asRefusalOfWrites(error)?.condition
+  const condition = asWriteOutage(error)?.condition
   if (condition === 'full') return diskFull
   if (error instanceof ServerFull) return full
   return isBusy(error) || condition === 'locked' ? busy : undefined

@@ -40,7 +40,7 @@ async function open(setup: ConfigurationSetup): Promise<ConfigurationService> {
   const model = new GatewayModel({ plugins: pluginTypes(plugins), clock, random, streamListeners, zones })
   const needed = () => neededMigrations(ownModules)
   const connection = new Database({ ...database, poolSize: 1 }, { logger: silentLogger, needed })
-  connection.waitForRoom()
+  connection.waitForCapacity()
   const store = new PostgresStore(connection)
   const changeLog = new ChangeLog(connection, setup.retention)
   const rewind = rewindBy({ changeLog, model })

@@ -1,6 +1,6 @@
 // The record of the last import, by which a start tells whether either side has changed since.
 import { type RawBuilder, sql } from 'kysely'
-import { type AnyDatabase, one } from '../../datastore/postgres/migration-session.ts'
+import { type AnyDatabase, queryOneRow } from '../../datastore/postgres/migration-session.ts'
 import { importedTables } from '../../node/host/plugins.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
 
@@ -37,7 +37,7 @@ export function ownTables(plugins: readonly Plugin[]): string[] {
 }
 
 export async function ownDigest(db: AnyDatabase, plugins: readonly Plugin[]): Promise<string> {
-  return (await one(db, digestQuery(ownTables(plugins)))).digest
+  return (await queryOneRow(db, digestQuery(ownTables(plugins)))).digest
 }
 
 /** @param schema  of the gateway. Default: that of the session. */

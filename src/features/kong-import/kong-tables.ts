@@ -4,7 +4,7 @@ import { sql } from 'kysely'
 import { codeOf, describeError } from '../../base/errors.ts'
 import { isAgreed } from '../../datastore/postgres/agreement.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
-import { one } from '../../datastore/postgres/migration-session.ts'
+import { queryOneRow } from '../../datastore/postgres/migration-session.ts'
 import { hasNote, hasRoutes, readExpectations, waitForOtherCluster } from '../../datastore/postgres/notes.ts'
 import { appliedNames, type Config } from '../../settings/config.ts'
 import { addRecord, type ImportRecord, readRecord } from './import-record.ts'
@@ -71,7 +71,7 @@ export async function isImportDue(database: Database, config: Config): Promise<b
   const query = sql<{ isDue: boolean }>`
     select not (${isAgreed} or ${hasRoutes} or ${hasNote('other-cluster')})
       and (${hasNote('import-refused')} or (${isUnused} and not ${hasNote('imported')})) as "isDue"`
-  return (await one(database.primary, query)).isDue
+  return (await queryOneRow(database.primary, query)).isDue
 }
 
 /** Reads all of Kong's entities, unless the import was refused or came from another database. */

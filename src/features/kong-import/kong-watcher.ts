@@ -2,7 +2,7 @@
 import { sql } from 'kysely'
 import { every, type Loop } from '../../base/loop.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
-import { one } from '../../datastore/postgres/migration-session.ts'
+import { queryOneRow } from '../../datastore/postgres/migration-session.ts'
 import { hasRoutes } from '../../datastore/postgres/notes.ts'
 import type { SystemServices } from '../../node/host/datastore.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
@@ -100,6 +100,6 @@ export class KongWatcher {
       select concat_ws(' ', sum(n_tup_ins + n_tup_upd + n_tup_del), (select max(at) from datastore_notes),
         ${hasRoutes}) as activity
       from pg_stat_user_tables where schemaname = ${avoided}`
-    return (await one(database.primary, query)).activity
+    return (await queryOneRow(database.primary, query)).activity
   }
 }

@@ -6,11 +6,11 @@ import type { Row } from '../../base/json.ts'
 import { readVaultFolder } from '../../base/os/vault-folder.ts'
 import type { Committed, Database } from '../../datastore/postgres/database.ts'
 import { WaitInterrupted } from '../../datastore/postgres/errors.ts'
-import { one } from '../../datastore/postgres/migration-session.ts'
+import { queryOneRow } from '../../datastore/postgres/migration-session.ts'
 import type { Sealing } from '../../datastore/postgres/sealing.ts'
 import { setConfig } from '../../datastore/postgres/session-settings.ts'
 import type { Tables } from '../../datastore/postgres/tables.ts'
-import { toRefusal, toViolation } from '../../datastore/rows/constraints.ts'
+import { toCommitRejection, toViolation } from '../../datastore/rows/constraints.ts'
 import { AlreadyExists, DoesNotExist } from '../../datastore/rows/errors.ts'
 import { insertRows } from '../../datastore/rows/row-changes.ts'
 import { GatewayModel } from '../../model/model.ts'
@@ -88,7 +88,7 @@ export async function transferKong(database: Database, transfer: Transfer): Prom
   await database.sealing.read()
   for (let isFirst = true; !signal?.aborted; isFirst = false) {
     const { value, ...committed } = await database.transaction(attempt, options).catch((error) => {
-      throw toRefusal(error)
+      throw toCommitRejection(error)
     })
     if (value) return { value, ...committed }
     if (isFirst) report("Waiting for another process that is importing Kong's tables")
@@ -108,7 +108,7 @@ export function requireWhole({ errors }: Inventory): void {
 
 async function tryLock(trx: Kysely<Tables>): Promise<boolean> {
   const key = sql`hashtextextended('troop import:' || current_schema(), 0)`
-  return (await one(trx, sql<{ got: boolean }>`select pg_try_advisory_xact_lock(${key}) as got`)).got
+  return (await queryOneRow(trx, sql<{ got: boolean }>`select pg_try_advisory_xact_lock(${key}) as got`)).got
 }
 
 async function withKong<T>(
@@ -143,7 +143,7 @@ async function fill(trx: Kysely<Tables>, sealing: Sealing, transfer: Transfer): 
         await sql`analyze ${sql.table(tableOf(entity).name)}`.execute(trx)
     const [source] = await snapshot.query(placeQuery)
     await replaceRecord(trx, {
-      schema: source?.place === (await one(trx, placeQuery)).place ? snapshot.schema : null,
+      schema: source?.place === (await queryOneRow(trx, placeQuery)).place ? snapshot.schema : null,
       kong: await kongDigest(snapshot, planTables(options.model.entities.values(), await snapshot.tables())),
       own: await ownDigest(trx, plugins),
     })
@@ -173,7 +173,10 @@ async function isAsImported(
 
 async function requireEmpty(trx: Kysely<Tables>, tables: readonly string[]): Promise<void> {
   const probes = tables.map((name) => sql`(select ${sql.lit(name)} from ${sql.table(name)} limit 1)`)
-  const { used } = await one(trx, sql<{ used: string | null }>`select coalesce(${sql.join(probes)}) as used`)
+  const { used } = await queryOneRow(
+    trx,
+    sql<{ used: string | null }>`select coalesce(${sql.join(probes)}) as used`,
+  )
   if (used !== null) throw new GatewayNotEmpty(used.replace(/^gateway_/, ''))
 }
 

@@ -14,7 +14,7 @@ import type { LoginOptions } from '../../datastore/postgres/database-options.ts'
 import { addressesOf, primaryOf } from '../../datastore/postgres/destination.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../datastore/postgres/embedded/embedded.ts'
 import { isBusy, isDeadlock, MigrationBlocked } from '../../datastore/postgres/errors.ts'
-import { asRefusalOfWrites } from '../../datastore/postgres/gate.ts'
+import { asWriteOutage } from '../../datastore/postgres/gate.ts'
 import { hasRoutes, inspect } from '../../datastore/postgres/inspection.ts'
 import {
   hasPendingMigrations,
@@ -231,7 +231,7 @@ export const migratePatiently: typeof migrateDatastore = async (database, plugin
  */
 function mayHavePending(database: Database, modules: readonly MigrationModule[]): Promise<boolean> {
   return hasPendingMigrations(database.ungated, modules).catch((error) => {
-    const locked = asRefusalOfWrites(error)
+    const locked = asWriteOutage(error)
     if (locked) throw locked
     // A read of the records can be in a deadlock with another node's migration.
     if (isBusy(error) && !isDeadlock(error)) throw error

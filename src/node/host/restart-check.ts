@@ -8,7 +8,7 @@ import { systemRandom } from '../../base/random.ts'
 import { clusterOf, findObstacle, noReceipt, type Receipt } from '../../catalog/local-copy/receipt.ts'
 import { readReceipt } from '../../catalog/local-copy/receipt-file.ts'
 import { Database } from '../../datastore/postgres/database.ts'
-import { asRefusalOfWrites, type GateUser } from '../../datastore/postgres/gate.ts'
+import { asWriteOutage, type GateUser } from '../../datastore/postgres/gate.ts'
 import { inspect } from '../../datastore/postgres/inspection.ts'
 import { neededMigrations, ownModules, requirePostgres15 } from '../../datastore/postgres/migrate.ts'
 import { requireKey } from '../../datastore/postgres/sealing.ts'
@@ -60,7 +60,7 @@ export async function requireRestartable(
   )
   const user = {
     heldCluster: async () => ((await bringsConfiguration(config)) ? undefined : clusterOf(receipt)),
-    onMended: () => undefined,
+    onRestored: () => undefined,
     onKeyMissing: async () => undefined,
   }
   const resources = new CleanupStack()
@@ -68,7 +68,7 @@ export async function requireRestartable(
   try {
     await trial.run()
   } catch (thrown) {
-    const error = asRefusalOfWrites(thrown) ?? thrown
+    const error = asWriteOutage(thrown) ?? thrown
     if (codeOf(error) !== 'datastore-away' || !keepsCopy(config)) throw error
     const obstacle = receipt
       ? await findRestartObstacle(loaded, trial.description, receipt, await wouldPause())

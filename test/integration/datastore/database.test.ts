@@ -324,7 +324,7 @@ describe('Postgres database', () => {
       idleMs: 10_000,
       onIdleLost: () => {},
     })
-    pool.giveBack(await pool.take(), false)
+    pool.release(await pool.take(), false)
     proxy.blackHole()
     await pool.end()
     await until(() => session.connection.stream.destroyed)

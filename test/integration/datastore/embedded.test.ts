@@ -26,7 +26,7 @@ import { isRunning } from '../../../src/base/os/process.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { defaultEmbeddedDir, EmbeddedPostgres } from '../../../src/datastore/postgres/embedded/embedded.ts'
 import { serverAccount } from '../../../src/datastore/postgres/embedded/embedded-account.ts'
-import { makeLinks, shippedBinaries } from '../../../src/datastore/postgres/embedded/embedded-binaries.ts'
+import { createLinks, shippedBinaries } from '../../../src/datastore/postgres/embedded/embedded-binaries.ts'
 import {
   EmbeddedServer,
   type ServerAddress,
@@ -509,7 +509,7 @@ describe('embedded Postgres', () => {
     const paths: string[] = links.map(({ target }: { target: string }) => join(root, target))
     expect(paths).to.not.be.empty
     await Promise.all(paths.map((path) => unlink(path)))
-    expect(await makeLinks(native)).to.equal(true)
+    expect(await createLinks(native)).to.equal(true)
     for (const path of paths) expect((await stat(path)).isFile(), path).to.equal(true)
   })
 

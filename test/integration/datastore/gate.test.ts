@@ -31,7 +31,7 @@ describe('the gate of the datastore', () => {
     missedKeys = 0
     database.gate.attach({
       heldCluster: async () => held,
-      onMended: () => void mended++,
+      onRestored: () => void mended++,
       onKeyMissing: async () => void missedKeys++,
     })
   })

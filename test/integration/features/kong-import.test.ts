@@ -393,7 +393,7 @@ describe("the import of Kong's tables @slow", () => {
     const withCopy = connect(kong)
     withCopy.gate.attach({
       heldCluster: async () => 'former',
-      onMended: () => {},
+      onRestored: () => {},
       onKeyMissing: async () => {},
     })
     expect(await start({}, withCopy).catch(({ condition }) => condition)).to.equal('other-cluster')

@@ -277,7 +277,7 @@ describe('a carrier', () => {
         fingerprint: gate.lastFingerprint,
       }),
     })
-    calls.gate.attach({ heldCluster: async () => 'first', onMended() {}, async onKeyMissing() {} })
+    calls.gate.attach({ heldCluster: async () => 'first', onRestored() {}, async onKeyMissing() {} })
     const writing = [1, 2, 3].map(() => rejection(calls.call('rows.insert', ['tickets', {}])))
     while (begun < 2) await yieldToEventLoop()
     await yieldToEventLoop()
@@ -291,7 +291,7 @@ describe('a carrier', () => {
     let fault: unknown
     let loads = 0
     const { calls } = await link({ isUnreachable: () => fault !== undefined, fault: () => fault })
-    calls.gate.attach({ heldCluster: async () => 'shop', onMended: () => loads++, async onKeyMissing() {} })
+    calls.gate.attach({ heldCluster: async () => 'shop', onRestored: () => loads++, async onKeyMissing() {} })
     await calls.call('log.head', [])
     fault = new DatastoreUnusable('incomplete', 'it lacks a trigger')
     expect(await rejection(calls.call('log.head', []))).to.include({ condition: 'incomplete' })
@@ -311,7 +311,7 @@ describe('a carrier', () => {
     })
     const clusters: unknown[] = []
     const onKeyMissing = async (cluster: unknown) => void clusters.push(cluster)
-    calls.gate.attach({ heldCluster: async () => 'shop', onMended() {}, onKeyMissing })
+    calls.gate.attach({ heldCluster: async () => 'shop', onRestored() {}, onKeyMissing })
     await calls.call('log.head', [])
     fault = new DatastoreUnusable('key-missing', 'the control plane lacks the key')
     await rejection(calls.call('log.head', []))

@@ -23,7 +23,7 @@ export interface Permissions {
 /** In order of preference: a dedicated account, then one that owns no files. */
 const names = ['postgres', '_postgres', 'nobody']
 
-/** Debian's places for amd64 and arm64, and Red Hat's. */
+/** Debian's paths for amd64 and arm64, and Red Hat's. */
 const nssWrappers = ['/usr/lib/x86_64-linux-gnu', '/usr/lib/aarch64-linux-gnu', '/usr/lib64'].map((dir) =>
   join(dir, 'libnss_wrapper.so'),
 )

@@ -22,7 +22,7 @@ interface Link {
   readonly target: string
 }
 
-export function program(binaries: Binaries, name: 'initdb' | 'pg_ctl' | 'postgres'): string {
+export function programPath(binaries: Binaries, name: 'initdb' | 'pg_ctl' | 'postgres'): string {
   return join(binaries.native, 'bin', process.platform === 'win32' ? `${name}.exe` : name)
 }
 
@@ -41,7 +41,7 @@ export async function binariesFor(
 ): Promise<Binaries> {
   const shipped = await shippedBinaries(process.platform, process.arch)
   if (!account || (await mayRun(account, shipped))) {
-    if (await makeLinks(shipped.native)) return shipped
+    if (await createLinks(shipped.native)) return shipped
   }
   return copyOf(shipped, join(dir, `server-${shipped.version}`), random)
 }
@@ -67,7 +67,7 @@ export async function shippedBinaries(platform: string, arch: string): Promise<B
 
 async function mayRun(account: Account, binaries: Binaries): Promise<boolean> {
   if (await findBlockedDir(join(binaries.native, 'bin'), account)) return false
-  return mayEnter(await stat(program(binaries, 'postgres')), account)
+  return mayEnter(await stat(programPath(binaries, 'postgres')), account)
 }
 
 /**
@@ -77,7 +77,7 @@ async function mayRun(account: Account, binaries: Binaries): Promise<boolean> {
  * @param native  the package's `native` directory
  * @returns false if a link is missing and cannot be created
  */
-export async function makeLinks(native: string): Promise<boolean> {
+export async function createLinks(native: string): Promise<boolean> {
   for (const { source, target } of await missingLinks(native)) {
     try {
       await symlink(basename(source), join(native, '..', target))
@@ -111,7 +111,7 @@ async function copyOf(shipped: Binaries, target: string, random: Random): Promis
   await mkdir(incomplete, { recursive: true, mode: 0o755 })
   try {
     await cp(shipped.native, join(incomplete, 'native'), { recursive: true, verbatimSymlinks: true })
-    await makeLinks(join(incomplete, 'native'))
+    await createLinks(join(incomplete, 'native'))
     await makeReadable(incomplete)
     await rename(incomplete, target)
   } catch (error) {

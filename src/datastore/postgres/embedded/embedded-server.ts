@@ -25,13 +25,13 @@ import { sendSignal } from '../../../base/os/process.ts'
 import type { Random } from '../../../base/random.ts'
 import { EmbeddedPostgresFailed, NoEmbeddedPostgres, WaitInterrupted } from '../errors.ts'
 import { type Account, findBlockedDir, serverAccount, userNameVariables } from './embedded-account.ts'
-import { type Binaries, binariesFor, program } from './embedded-binaries.ts'
+import { type Binaries, binariesFor, programPath } from './embedded-binaries.ts'
 import { pidFileIn, readPostmaster, removeStalePid } from './postmaster.ts'
 import {
-  foreignHolder,
-  lockMark,
-  refuseForeignHolder,
-  refuseUnlockedServer,
+  lockMarkerSetting,
+  otherContainerHolder,
+  rejectOtherContainer,
+  rejectUnlockedServer,
   serverLockIn,
 } from './server-lock.ts'
 
@@ -75,10 +75,10 @@ const defaultSettings = {
   max_connections: '200',
   // Nodes serve from memory, and the system caches the files anyway.
   shared_buffers: '16MB',
-  // These two spare four processes, which only asynchronous reads and subscriptions need.
+  // These two settings save four processes, which only asynchronous reads and subscriptions need.
   io_method: 'sync',
   max_logical_replication_workers: '0',
-  [lockMark]: 'on',
+  [lockMarkerSetting]: 'on',
 }
 
 /** initdb takes 1 to 5 s, and longer only on a blocked disk. */
@@ -111,7 +111,7 @@ export class EmbeddedServer {
    */
   static async open(options: ServerOptions): Promise<EmbeddedServer> {
     const account = await serverAccount()
-    const dir = await makeDirectory(resolve(options.dir), account)
+    const dir = await createDirectory(resolve(options.dir), account)
     const blocked = account && (await findBlockedDir(dir, account))
     if (account && blocked) {
       throw new NoEmbeddedPostgres(
@@ -162,24 +162,24 @@ export class EmbeddedServer {
   }
 
   async #create(signal: AbortSignal | undefined): Promise<void> {
-    await this.#removeHalfMade()
+    await this.#removeIncomplete()
     const incomplete = join(this.dir, `initialising-${this.#options.random.hex(4)}`)
     await mkdir(incomplete, { mode: 0o700 })
     try {
-      await this.#makeData(incomplete, signal)
+      await this.#createDataDir(incomplete, signal)
     } finally {
       // Killed processes may still write a file.
       await rm(incomplete, { recursive: true, force: true, maxRetries: 5 })
     }
   }
 
-  async #makeData(incomplete: string, signal: AbortSignal | undefined): Promise<void> {
+  async #createDataDir(incomplete: string, signal: AbortSignal | undefined): Promise<void> {
     const variables = this.#account ? {} : await userNameVariables(incomplete)
-    await this.#giveAway(incomplete)
+    await this.#chownToServer(incomplete)
     // initdb reads the password as the server's account, which cannot read this node's files.
     const passwordFile = join(incomplete, 'password')
-    await writeFile(passwordFile, await this.#makePassword(), { mode: 0o600 })
-    await this.#giveAway(passwordFile)
+    await writeFile(passwordFile, await this.#ensurePassword(), { mode: 0o600 })
+    await this.#chownToServer(passwordFile)
     const args = [
       '--pgdata',
       join(incomplete, 'data'),
@@ -202,7 +202,9 @@ export class EmbeddedServer {
   /** Undefined unless the server runs in this container and accepts connections. */
   async port(): Promise<number | undefined> {
     const postmaster = await readPostmaster(this.data)
-    return postmaster?.state === 'ready' && !(await foreignHolder(this.dir)) ? postmaster.port : undefined
+    return postmaster?.state === 'ready' && !(await otherContainerHolder(this.dir))
+      ? postmaster.port
+      : undefined
   }
 
   /** Returns how to connect. The first client must create the database. */
@@ -225,7 +227,7 @@ export class EmbeddedServer {
    * @throws {WaitInterrupted} if the signal aborts; a server started by this call is stopped
    */
   async start(port?: number, signal?: AbortSignal): Promise<number> {
-    await refuseUnlockedServer(this.dir, this.#options.clock, signal)
+    await rejectUnlockedServer(this.dir, this.#options.clock, signal)
     const deadline = this.#options.clock.monotonic() + startLimitMs
     for (let failures = 0; ; ) {
       const running = await this.#waitUntilSettled(deadline, signal)
@@ -253,7 +255,7 @@ export class EmbeddedServer {
     const lock = await ContainerLock.acquire(path)
     if (logger) lock?.warnIfUnsupported(logger)
     if (lock) return lock
-    await refuseForeignHolder(this.dir)
+    await rejectOtherContainer(this.dir)
     if (clock.monotonic() > deadline) {
       throw new EmbeddedPostgresFailed(
         `processes from an earlier Postgres server are still using ${this.dir}`,
@@ -271,7 +273,7 @@ export class EmbeddedServer {
     for (;;) {
       const postmaster = await readPostmaster(this.data)
       // The pid of another container's server can be that of a process here.
-      if (postmaster) await refuseForeignHolder(this.dir)
+      if (postmaster) await rejectOtherContainer(this.dir)
       if (postmaster?.state === 'ready') return postmaster.port
       if (signal?.aborted) throw this.#interrupted()
       if (!postmaster) return undefined
@@ -289,7 +291,7 @@ export class EmbeddedServer {
     return new WaitInterrupted(`the embedded Postgres in ${this.dir}`)
   }
 
-  /** Returns a hint for a server that runs but does not answer. */
+  /** Returns a hint for a server that runs but does not respond. */
   async remedy(): Promise<string> {
     const postmaster = await readPostmaster(this.data)
     if (!postmaster) return `see ${this.#log}`
@@ -330,7 +332,7 @@ export class EmbeddedServer {
       if (signal?.aborted) throw this.#interrupted()
       const tail = ((await readText(this.#log)) ?? '').slice(-outputCharsMax).trim()
       throw new EmbeddedPostgresFailed(
-        `the Postgres server in ${this.dir} did not start: ${lastFault(tail)}`,
+        `the Postgres server in ${this.dir} did not start: ${lastErrorLine(tail)}`,
         { cause, hint: `see ${this.#log}` },
       )
     }
@@ -421,7 +423,7 @@ export class EmbeddedServer {
     )
   }
 
-  async #removeHalfMade(): Promise<void> {
+  async #removeIncomplete(): Promise<void> {
     for (const name of await readdir(this.dir)) {
       if (name.startsWith('initialising-')) await rm(join(this.dir, name), { recursive: true })
       // Not a complete data directory, but it contains a user's files, so it is kept.
@@ -430,7 +432,7 @@ export class EmbeddedServer {
     }
   }
 
-  async #makePassword(): Promise<string> {
+  async #ensurePassword(): Promise<string> {
     const found = await readText(this.#passwordFile)
     if (found) return found
     const password = this.#options.random.hex(24)
@@ -442,10 +444,10 @@ export class EmbeddedServer {
     const bytes = (await ifExists(stat(this.#log)))?.size ?? 0
     if (bytes > logBytesMax) await rename(this.#log, `${this.#log}.old`)
     await writeFile(this.#log, '', { flag: 'a', mode: 0o600 })
-    await this.#giveAway(this.#log)
+    await this.#chownToServer(this.#log)
   }
 
-  async #giveAway(path: string): Promise<void> {
+  async #chownToServer(path: string): Promise<void> {
     if (this.#account) await chown(path, this.#account.uid, this.#account.gid)
   }
 
@@ -457,7 +459,7 @@ export class EmbeddedServer {
     { signal, variables, lock }: RunOptions = {},
   ): Promise<void> {
     if (signal?.aborted) throw this.#interrupted()
-    const path = program(this.#binaries, name)
+    const path = programPath(this.#binaries, name)
     const child = spawn(path, args, {
       cwd: this.dir,
       env: { ...cleanEnvironment(process.env), ...variables },
@@ -485,7 +487,7 @@ export class EmbeddedServer {
       if (code === 0) return
       if (signal?.aborted) throw this.#interrupted()
       const how = ending ? `was terminated by ${ending} within ${limitMs / 1000} s` : `exited with ${code}`
-      throw new EmbeddedPostgresFailed(`${name} ${how}: ${lastFault(output)}`)
+      throw new EmbeddedPostgresFailed(`${name} ${how}: ${lastErrorLine(output)}`)
     } finally {
       signal?.removeEventListener('abort', kill)
       child.stdout?.destroy()
@@ -499,11 +501,11 @@ export class EmbeddedServer {
  * umask is.
  * @returns the real path
  */
-async function makeDirectory(dir: string, account: Account | undefined): Promise<string> {
+async function createDirectory(dir: string, account: Account | undefined): Promise<string> {
   try {
-    const made = await mkdir(dir, { recursive: true, mode: account ? 0o755 : 0o700 })
-    if (account && made)
-      for (let part = dir; part.startsWith(made); part = dirname(part)) await chmod(part, 0o755)
+    const created = await mkdir(dir, { recursive: true, mode: account ? 0o755 : 0o700 })
+    if (account && created)
+      for (let part = dir; part.startsWith(created); part = dirname(part)) await chmod(part, 0o755)
     await access(dir, constants.W_OK)
     return await realpath(dir)
   } catch (cause) {
@@ -522,7 +524,7 @@ function cleanEnvironment(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 }
 
 /** Returns the last line that reports an error, or else the last line. */
-function lastFault(output: string): string {
+function lastErrorLine(output: string): string {
   const lines = output.split('\n').filter((line) => line.trim() !== '')
   return lines.findLast((line) => /FATAL|PANIC|ERROR|error:/.test(line)) ?? lines.at(-1) ?? 'no output'
 }

@@ -1,5 +1,5 @@
 // The embedded Postgres server. All nodes on a machine that use the same directory share it: the first one
-// starts it, the last one stops it. Nodes in another container are refused (server-lock.ts).
+// starts it, the last one stops it. Nodes in another container are rejected (server-lock.ts).
 import { join } from 'node:path'
 import { backoffMs } from '../../../base/backoff.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -98,7 +98,7 @@ export class EmbeddedPostgres {
 
   /**
    * Starts the server if necessary, and takes a lease on it.
-   * @param port  required port, after other programs have learned it
+   * @param port  required port, once other programs depend on it
    */
   async #acquire(server: EmbeddedServer, signal: AbortSignal, port?: number): Promise<ServerAddress> {
     const { clock, random } = this.#options

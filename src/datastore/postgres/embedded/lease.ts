@@ -8,8 +8,8 @@ import type { ServerAddress } from './embedded-server.ts'
 /** In the database `postgres`, which has no other advisory locks. */
 const key = 0x74726f6f
 
-/** The server is on the same machine, so longer means that it does not answer. */
-const answerMs = 10_000
+/** The server is on the same machine, so longer means that it is not responding. */
+const responseTimeoutMs = 10_000
 
 export class Lease {
   readonly #client: PostgresSession
@@ -32,8 +32,8 @@ export class Lease {
       ssl: false,
       database: 'postgres',
       application_name: 'troop lease',
-      connectionTimeoutMillis: answerMs,
-      query_timeout: answerMs,
+      connectionTimeoutMillis: responseTimeoutMs,
+      query_timeout: responseTimeoutMs,
       keepAlive: true,
     })
     const disconnect = () => client.connection.stream.destroy()

@@ -18,8 +18,8 @@ export interface Postmaster {
  */
 export async function readPostmaster(data: string): Promise<Postmaster | undefined> {
   const postmaster = parsePostmaster(await read(pidFileIn(data)))
-  if (!postmaster || (await isForeign(postmaster.pid, data))) return undefined
-  // This check comes last, because a process that has just ended does not look foreign.
+  if (!postmaster || (await isOtherProcess(postmaster.pid, data))) return undefined
+  // This check comes last, because a process that has just exited does not look like another program.
   return (await isRunning(postmaster.pid)) ? postmaster : undefined
 }
 
@@ -37,7 +37,7 @@ export async function removeStalePid(data: string): Promise<void> {
   if (await hasStalePid(data)) await rm(pidFileIn(data), { force: true })
 }
 
-/** True if the file names a server that does not run in this container. */
+/** True if the file refers to a server that does not run in this container. */
 export async function hasStalePid(data: string): Promise<boolean> {
   // A starting server may not have written its id yet.
   const isWritten = parsePostmaster(await read(pidFileIn(data))) !== undefined
@@ -60,9 +60,10 @@ export function parsePostmaster(text: string): Postmaster | undefined {
 /**
  * Returns true if the process is certainly not the server in `data`: another program, or a Postgres with
  * another working directory. Directories are compared by inode, since several paths can lead to one. If the
- * working directory is hidden, the user decides: Postgres runs only as the owner of its data.
+ * working directory is hidden, the process's user is compared instead: Postgres runs only as the owner of its
+ * data.
  */
-async function isForeign(pid: number, data: string): Promise<boolean> {
+async function isOtherProcess(pid: number, data: string): Promise<boolean> {
   const program = await processName(pid)
   if (program !== undefined && !program.includes('postgres')) return true
   const directory = await ifExists(stat(data, { bigint: true }))

@@ -1,6 +1,6 @@
-// Keeps the files of the embedded server to one container. Every process of the server inherits the lock, so
-// it lasts as long as any of them can write. Postgres's own guards, its pid file and its shared memory, do
-// not reach other containers.
+// Ensures that only one container uses the files of the embedded server. Every process of the server inherits
+// the lock, so it lasts as long as any of them can write. Postgres's own safeguards, its pid file and its
+// shared memory, do not reach other containers.
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock } from '../../../base/clock.ts'
@@ -13,7 +13,7 @@ import { hasStalePid } from './postmaster.ts'
  * A setting without effect. Postgres records it in `postmaster.opts`, which thus shows that the server got
  * the lock.
  */
-export const lockMark = 'troop.has_lock'
+export const lockMarkerSetting = 'troop.has_lock'
 
 /** An idle node of 0.3.0 writes a heartbeat, and so to the WAL, every 10 to 11 s. */
 const watchMs = 15_000
@@ -27,27 +27,27 @@ export function serverLockIn(dir: string): string {
  * Returns the holder if its server cannot be stopped or reached from here. Its port may be another server's
  * here.
  */
-export async function foreignHolder(dir: string): Promise<LockHolder | undefined> {
+export async function otherContainerHolder(dir: string): Promise<LockHolder | undefined> {
   const holder = await lockHolder(serverLockIn(dir))
   return holder?.sharesPids && holder.sharesNetwork ? undefined : holder
 }
 
 /** @throws {EmbeddedPostgresFailed} if another container has the directory */
-export async function refuseForeignHolder(dir: string): Promise<void> {
-  const holder = await foreignHolder(dir)
+export async function rejectOtherContainer(dir: string): Promise<void> {
+  const holder = await otherContainerHolder(dir)
   if (holder) throw inUse(dir, `with the host name ${holder.hostName}`)
 }
 
 /**
  * Versions up to 0.3.0 start the server without the lock, and people delete lock files that are in their way.
  * If such a server has left a pid file and is not visible, it was killed or it runs in another container.
- * Only its writes can tell which.
+ * Only its writes can show which.
  * @throws {EmbeddedPostgresFailed} if it writes
  */
-export async function refuseUnlockedServer(dir: string, clock: Clock, signal?: AbortSignal): Promise<void> {
+export async function rejectUnlockedServer(dir: string, clock: Clock, signal?: AbortSignal): Promise<void> {
   const data = join(dir, 'data')
   const commandLine = await ifExists(readFile(join(data, 'postmaster.opts'), 'utf8'))
-  const hasLock = commandLine?.includes(lockMark) && (await ifExists(stat(serverLockIn(dir))))
+  const hasLock = commandLine?.includes(lockMarkerSetting) && (await ifExists(stat(serverLockIn(dir))))
   if (hasLock || !(await hasStalePid(data))) return
   const before = await lastWalWrite(data)
   const deadline = clock.monotonic() + watchMs

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { endsConnection, refusesStatement } from '../../../../src/datastore/postgres/failure.ts'
+import { endsConnection, isStatementError } from '../../../../src/datastore/postgres/failure.ts'
 
 const says = (severity: string, code: string) =>
   Object.assign(new Error('from the server'), { severity, code })
@@ -20,12 +20,12 @@ describe('an error of the server', () => {
   })
 
   it('ends the connection to a demoted primary, although only a statement was rejected', () => {
-    expect(refusesStatement(says('ERROR', '25006'))).to.equal(true)
+    expect(isStatementError(says('ERROR', '25006'))).to.equal(true)
     expect(endsConnection(says('ERROR', '25006'))).to.equal(true)
   })
 
   it('counts as a rejected statement if its severity says so, whatever its code', () => {
-    expect(refusesStatement(says('ERROR', '53100'))).to.equal(true)
-    expect(refusesStatement(says('FEHLER', '53100'))).to.equal(false)
+    expect(isStatementError(says('ERROR', '53100'))).to.equal(true)
+    expect(isStatementError(says('FEHLER', '53100'))).to.equal(false)
   })
 })

@@ -63,7 +63,7 @@ describe('the read replica', () => {
     /** Resolves with the server that answered, or with the code of the error. */
     const lookAlone = () =>
       replica
-        .readAlone(async (connections) => (connections === database.replica ? 'replica' : 'primary'))
+        .readReplicaOnly(async (connections) => (connections === database.replica ? 'replica' : 'primary'))
         .catch(codeOf)
     return { state, clock, lines, look, lookAlone }
   }
