@@ -20,7 +20,7 @@ export function eventDigest(previous: string, position: Position, body: string):
 }
 
 /**
- * Returns true if `events` directly follow `applied`, have correct digests, and start with a whole
+ * Returns true if `events` directly follow `applied`, have correct digests, and start with a complete
  * transaction.
  */
 export function extendsChain(applied: Stamp, events: readonly LogEvent[]): boolean {

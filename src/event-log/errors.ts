@@ -1,4 +1,4 @@
-// Errors of following the log.
+// Errors that occur while a node follows the event log.
 import { TroopError } from '../base/errors.ts'
 import type { Position } from '../base/stamp.ts'
 
@@ -11,7 +11,10 @@ export class NotReached extends TroopError {
   }
 }
 
-/** A subscriber refuses a transaction, since it knows that the log had another one at that position. */
+/**
+ * A subscriber rejects a transaction because the log previously had a different one at that position: the
+ * history has diverged, for example after a restore.
+ */
 export class OtherHistory extends TroopError {
   constructor() {
     super('other-history', 'the log has lost changes that this node has acknowledged')

@@ -1,4 +1,6 @@
-// The interface to the log. postgres-event-log.ts implements it; test/simulation has a simulated log.
+// The interface to the event log, the ordered record of all configuration changes. A stamp is a position in
+// the log together with the digest at that position. postgres-event-log.ts implements it; test/simulation has
+// a simulated log.
 //
 // Triggers in Postgres write the log. They call `append_event`, which also sends the NOTIFY. Its current
 // form is in migrations/datastore/0003_history.ts. Statements that change many rows append their events
@@ -15,7 +17,7 @@ export type DeliveryPath = (typeof deliveryPaths)[number]
 
 export type Page =
   /**
-   * Whole transactions in order, possibly none. `more` means that the log continues; `path` overrides the
+   * Complete transactions in order, possibly none. `more` means that the log continues; `path` overrides the
    * path of the request.
    */
   | {
@@ -36,13 +38,13 @@ export interface EventLog {
    */
   head(): Promise<Stamp>
   /**
-   * Returns a page of whole transactions after `applied`.
+   * Returns a page of complete transactions after `applied`.
    * @param eventsMax  an integer: the limit of a transaction's events, if it is below that of the log
    * @throws {DatastoreAway}
    */
   read(applied: Stamp, eventsMax?: number): Promise<Page>
   /**
-   * Returns true if the log of the primary contains both, in one snapshot.
+   * Returns true if the primary's log contains both stamps, in one snapshot.
    * @throws {DatastoreAway}
    */
   hasBoth(one: Stamp, other: Stamp): Promise<boolean>
@@ -56,7 +58,7 @@ export interface CheckableLog {
 /** Receives every transaction once and in order. */
 export interface Subscriber {
   /**
-   * Applies one or several whole transactions synchronously. Afterwards, no older data is served.
+   * Applies one or several complete transactions synchronously. Afterwards, no older data is served.
    * @throws {OtherHistory}
    */
   apply(events: readonly LogEvent[], path: DeliveryPath): void
@@ -72,14 +74,15 @@ export interface Subscriber {
   /** Reads the same rows as `load`, and changes nothing. Throws if that fails. */
   requireLoadable?(): Promise<unknown>
   /**
-   * Performs a full reload: clears the caches at once, then reads the projections.
+   * Performs a full reload: clears the caches at once, then reads the projections (the data that a node keeps
+   * in memory).
    * @returns the stamp of the projections; nothing older is served from then on
-   * @throws {DatastoreAway} then the reload is repeated
+   * @throws {DatastoreAway} in which case the reload is retried
    */
   load(reason: string): Promise<Stamp>
   /**
-   * Fetches the rows of a node that is ahead, while the datastore is away. Returns undefined if there is no
-   * such node. Must not reject.
+   * Fetches the rows of a node that is ahead, while the datastore is unreachable. Returns undefined if there
+   * is no such node. Must not reject.
    * @param canApply  false if a full reload is due, so that events are of no use
    */
   fetchSnapshot?: ((canApply: boolean) => Promise<Snapshot | undefined>) | undefined

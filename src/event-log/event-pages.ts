@@ -1,4 +1,4 @@
-// Pages of the log for the Admin API, with parsed events. Nodes follow the log by EventLog instead.
+// Pages of the log for the Admin API, with parsed events. Nodes follow the log through EventLog instead.
 
 import { type RawBuilder, sql } from 'kysely'
 import type { Keyring } from '../base/keyring.ts'
@@ -36,9 +36,9 @@ export interface LogPage {
 }
 
 export interface PageLimits {
-  /** Limit of positions searched per page. */
+  /** Maximum number of positions searched per page. */
   readonly searchedMax: number
-  /** Limit of body bytes per page. A larger first event is returned alone. */
+  /** Maximum number of body bytes per page. A larger first event is returned alone. */
   readonly pageBytes: number
 }
 
@@ -79,9 +79,9 @@ export class EventPages {
    */
   async read(request: LogRequest): Promise<LogPage> {
     const rows = await this.#select(request)
-    const [ends] = rows
-    if (!ends) throw new DatastoreError('the log is empty: its genesis event is missing')
-    const { head, headDigest, firstKept, digestAfter } = ends
+    const [bounds] = rows
+    if (!bounds) throw new DatastoreError('the log is empty: its genesis event is missing')
+    const { head, headDigest, firstKept, digestAfter } = bounds
     const found = rows.filter(({ position }) => position !== null)
     const events = found.filter(hasBody).map((event) => toLoggedChange(event, this.#database.keyring))
     const start = Math.max(request.after, firstKept - 1)

@@ -40,14 +40,14 @@ export interface RowChange {
 }
 
 /**
- * Parses the body, and opens its row images as far as the keys allow. Only triggers write bodies, so an
+ * Parses the body, and decrypts its row images as far as the keys allow. Only triggers write bodies, so an
  * invalid one is a bug and throws.
  */
 export function parseChange({ body }: LogEvent, keyring: Keyring): RowChange {
   const change = JSON.parse(body) as RowChange
   if (keyring.isEmpty) return change
-  const open = (image: Row | null) => image && decryptRow(keyring, change.entity, image)
-  return { ...change, old: open(change.old), new: open(change.new) }
+  const decrypt = (image: Row | null) => image && decryptRow(keyring, change.entity, image)
+  return { ...change, old: decrypt(change.old), new: decrypt(change.new) }
 }
 
 /** Reads `at`, which Postgres prints first, without parsing a long body. */
@@ -62,8 +62,9 @@ export function isReset({ body }: LogEvent): boolean {
 }
 
 /**
- * Returns true for the reset of an activation of the keyring, which changes no opened row. Its images have
- * the ids of the former and the new `key`. Activations by 0.5.0 have no images, and pass for other resets.
+ * Returns true for the `reset` event of a keyring activation, which changes no decrypted row. Its images have
+ * the ids of the previous and the new `key`. Activations by 0.5.0 have no images, so they are treated as
+ * ordinary resets.
  */
 export function isActivation({ operation, new: image }: RowChange): boolean {
   return operation === 'reset' && image?.key !== undefined

@@ -1,5 +1,6 @@
-// Follows the log: applies every transaction once and in order, or performs a full reload if that is
-// impossible.
+// Follows the event log: applies every transaction once and in order, or performs a full reload if that is
+// impossible. A stamp is a log position with its digest, the head is the newest event, and a pull is a read
+// of the log.
 
 import { type BackoffOptions, backoffMs } from '../base/backoff.ts'
 import { type Clock, withTimeout } from '../base/clock.ts'
@@ -13,7 +14,7 @@ import { extendsChain } from './digest.ts'
 import { NotReached, OtherHistory } from './errors.ts'
 import { isReset, type LogEvent, transactionsOf } from './event.ts'
 import type { DeliveryPath, EventLog, Page, Snapshot, Subscriber } from './event-log.ts'
-import { RefusedReads } from './refused-reads.ts'
+import { RejectedReads } from './rejected-reads.ts'
 
 export interface FollowerDeps {
   readonly log: EventLog
@@ -39,7 +40,7 @@ const beforeFirstLoad: Stamp = Object.freeze({ position: -1, digest: '' })
 const logEnd: Position = Number.POSITIVE_INFINITY
 
 /**
- * Backoff while the datastore is unreachable. Any sign of its return, such as a successful heartbeat, ends
+ * Backoff while the datastore is unreachable. Any sign that it is back, such as a successful heartbeat, ends
  * the wait.
  */
 const retry: BackoffOptions = { initialMs: 50, maxMs: 5000 }
@@ -67,7 +68,10 @@ export class Follower {
    * Highest position requested since the last read began. The log is read again unless it is applied by then.
    */
   #wanted: Position = beforeFirstLoad.position
-  /** The events of the next read count under this delivery path. The first request for that read sets it. */
+  /**
+   * The events of the next read are counted under this delivery path. The first request for that read sets
+   * it.
+   */
   #pullPath: DeliveryPath = 'pull'
   /** True while `#run` loads or reads. */
   #active = false
@@ -77,15 +81,18 @@ export class Follower {
   #isWoken = false
   readonly #stopping = new AbortController()
   #failure: unknown
-  readonly #refusals = new RefusedReads()
+  readonly #rejectedReads = new RejectedReads()
   /** Digests of heads beyond `applied`, compared before their position is applied. */
   readonly #expectedDigests = new Map<Position, string>()
   /** Digests at the ends of recent transactions. */
   readonly #pastDigests = new Map<Position, string>()
   readonly #waiters = new Set<{ readonly position: Position; readonly resolve: () => void }>()
   readonly #caughtUp = Promise.withResolvers<void>()
-  /** See `resume`. It is 0 after a reload or a read to the log's end, since the log may have lost it. */
-  #due: Position = 0
+  /**
+   * The position that this node must reach to count as caught up; see `resume`. It is 0 after a reload or a
+   * read to the log's end, since the log may have lost that position.
+   */
+  #catchUpPosition: Position = 0
   readonly #counts = { events: 0, transactions: 0, pulls: 0, loads: {} as Record<string, number> }
 
   constructor(deps: FollowerDeps) {
@@ -101,13 +108,14 @@ export class Follower {
   }
 
   /**
-   * Takes the place of `start` if the subscriber has loaded all data up to `stamp` in another way.
-   * @param due  a position that the log has had, so that a push of an earlier one does not count as its head
+   * Use it instead of `start` if the subscriber has loaded all data up to `stamp` in another way.
+   * @param catchUpPosition  a position that the log is known to have reached, so that a push of an earlier
+   *   one does not count as its head
    */
-  resume(stamp: Stamp, due: Position = 0): Promise<void> {
+  resume(stamp: Stamp, catchUpPosition: Position = 0): Promise<void> {
     if (this.#state === 'stopped') return Promise.resolve()
     this.#state = 'following'
-    this.#due = due
+    this.#catchUpPosition = catchUpPosition
     this.#advance(stamp)
     this.requestPull()
     return this.#caughtUp.promise
@@ -129,9 +137,9 @@ export class Follower {
   }
 
   /**
-   * Returns true if this node has applied the transaction that ends at `stamp`. After a full reload, only the
-   * log can tell, since a restore may have removed the transaction and kept later positions. False if it
-   * cannot tell either.
+   * Returns true if this node has applied the transaction that ends at `stamp`. After a full reload, the log
+   * must be checked, since a restore may have removed the transaction and kept later positions. Returns false
+   * if that check is inconclusive.
    */
   contains(stamp: Stamp): boolean | Promise<boolean> {
     const { position, digest } = stamp
@@ -148,7 +156,7 @@ export class Follower {
   /**
    * Reads the log, unless `position` is applied. Requests during a read are combined into one more read,
    * which is skipped if that read or a push brings their positions.
-   * @param path  source of the information
+   * @param path  how this node was notified of the position
    */
   requestPull(position: Position = logEnd, path: DeliveryPath = 'pull'): void {
     this.#wakeUp()
@@ -193,27 +201,28 @@ export class Follower {
    * Compares a head read from the primary (never a replica) with the applied position. Reads the log if it is
    * behind, and performs a full reload if the histories differ.
    *
-   * @param sentAt    `applied()` when the read was sent. A late answer is not below it, and is ignored.
-   * @param answered  the head in the answer
+   * @param sentAt    `applied()` when the read was sent. A reply that is merely late is not below this
+   *   position, and is ignored.
+   * @param head  the head in the reply
    * @param path      reason for the read
    */
-  checkHead(sentAt: Stamp, answered: Stamp, path: DeliveryPath = 'pull'): void {
+  checkHead(sentAt: Stamp, head: Stamp, path: DeliveryPath = 'pull'): void {
     this.#wakeUp()
     // A reload is running, or the read was sent before the last one and may be of another history.
     if (this.#mustLoad() || this.#pastDigests.get(sentAt.position) !== sentAt.digest) return
-    const known = [sentAt, this.#applied].find(({ position }) => position === answered.position)
-    if (answered.position < sentAt.position || (known && known.digest !== answered.digest)) {
+    const known = [sentAt, this.#applied].find(({ position }) => position === head.position)
+    if (head.position < sentAt.position || (known && known.digest !== head.digest)) {
       this.reset('other-history')
-    } else if (answered.position > this.#applied.position) {
-      this.#expectHead(answered)
-      this.requestPull(answered.position, path)
+    } else if (head.position > this.#applied.position) {
+      this.#expectHead(head)
+      this.requestPull(head.position, path)
     }
   }
 
   /**
    * Applies events that another node has pushed, or a commit has returned. Wrong digests cause a full reload.
    *
-   * @param events  whole transactions, in order
+   * @param events  complete transactions, in order
    * @returns `known` if all of them were applied before; `gap` if earlier events are missing or a reload is
    *   running. Then the log must be read.
    */
@@ -224,13 +233,13 @@ export class Follower {
     const last = events.at(-1)
     if (!last || this.#state !== 'following' || this.#mustLoad()) return 'gap'
     if (last.position <= this.#applied.position) return this.#checkApplied(last)
-    const news = events.filter(({ position }) => position > this.#applied.position)
-    if (news[0]?.position !== this.#applied.position + 1) return 'gap'
-    if (!extendsChain(this.#applied, news)) {
+    const newEvents = events.filter(({ position }) => position > this.#applied.position)
+    if (newEvents[0]?.position !== this.#applied.position + 1) return 'gap'
+    if (!extendsChain(this.#applied, newEvents)) {
       this.reset('other-history')
       return 'other-history'
     }
-    this.#apply(news, false, path)
+    this.#apply(newEvents, false, path)
     if (!this.#mustLoad()) return 'applied'
     this.#activate()
     return 'gap'
@@ -251,7 +260,7 @@ export class Follower {
     this.#caughtUp.resolve()
   }
 
-  /** Asks for both positions in one snapshot, since the log may be restored between two reads. */
+  /** Checks both positions in one snapshot, since the log may be restored between two reads. */
   async #isInLog(stamp: Stamp): Promise<boolean> {
     const { log, logger } = this.#deps
     const applied = this.#applied
@@ -294,7 +303,7 @@ export class Follower {
       try {
         if (this.#loadReason !== undefined) await this.#load(this.#loadReason)
         else if (await this.#pull()) retries = 0
-        // The read calls for a full reload. The first one starts at once; further ones in a row back off.
+        // The read requires a full reload. The first reload starts at once; consecutive ones back off.
         else if (retries++ > 0) await this.#backOff(retries)
         this.#failure = undefined
       } catch (error) {
@@ -312,16 +321,18 @@ export class Follower {
     this.#active = false
   }
 
-  /** Returns true if this node lacks events of the log, and its reads have been refused for too long. */
+  /** Returns true if this node lacks events of the log, and its reads have been rejected for too long. */
   #isStuck(error: unknown): boolean {
-    const isBehind = !this.#mustLoad() && (this.#expectedDigests.size > 0 || this.#due > 0)
+    const isBehind = !this.#mustLoad() && (this.#expectedDigests.size > 0 || this.#catchUpPosition > 0)
     if (isBehind && asOutage(error) === undefined)
-      return this.#refusals.record(this.#applied.position, this.#deps.clock.monotonic())
-    this.#refusals.clear()
+      return this.#rejectedReads.record(this.#applied.position, this.#deps.clock.monotonic())
+    this.#rejectedReads.clear()
     return false
   }
 
-  /** A full reload begins by deleting the caches, so a trial must show that it can succeed. Never rejects. */
+  /**
+   * A full reload begins by deleting the caches, so a dry run must show that it can succeed. Never rejects.
+   */
   async #reloadIfPossible(): Promise<void> {
     const { log, subscriber, logger } = this.#deps
     const applied = this.#applied
@@ -335,7 +346,7 @@ export class Follower {
     }
   }
 
-  /** Returns true if this node has moved to the position of another one. Never rejects. */
+  /** Returns true if this node has moved to the position of another node. Never rejects. */
   async #loadSnapshot(): Promise<boolean> {
     const { subscriber, logger } = this.#deps
     const applied = this.#applied
@@ -364,12 +375,12 @@ export class Follower {
       if (this.#state !== 'following') return
       this.#loading = false
       this.#wanted = logEnd
-      if (!snapshot) this.#due = 0
+      if (!snapshot) this.#catchUpPosition = 0
       this.#expectedDigests.clear()
       this.#pastDigests.clear()
       this.#counts.loads[reason] = (this.#counts.loads[reason] ?? 0) + 1
       this.#advance(stamp)
-      // The next read may be refused too, so a start does not wait for it.
+      // The next read may be rejected too, so startup does not wait for it.
       if (reason === 'refused' && !snapshot && !this.#mustLoad()) this.#caughtUp.resolve()
       this.#deps.logger.info('full reload finished', { reason, from: before, to: stamp.position })
     } catch (error) {
@@ -397,7 +408,7 @@ export class Follower {
     if (this.#state !== 'following') return true
     // A reload requested during the read makes the page useless.
     if (this.#loadReason !== undefined) return false
-    if (page.kind === 'events' && !page.more) this.#due = 0
+    if (page.kind === 'events' && !page.more) this.#catchUpPosition = 0
     if (page.kind === 'jump') this.#loadReason = page.reason
     else if (
       page.kind === 'other-history' ||
@@ -407,9 +418,10 @@ export class Follower {
       this.#loadReason = 'other-history'
     else {
       // Events pushed during the read are applied already, and the log may have lost them since.
-      const news = page.events.filter(({ position }) => position > this.#applied.position)
-      if (this.#applied !== from && !extendsChain(this.#applied, news)) this.#loadReason = 'other-history'
-      else this.#apply(news, page.more, page.path ?? path)
+      const newEvents = page.events.filter(({ position }) => position > this.#applied.position)
+      if (this.#applied !== from && !extendsChain(this.#applied, newEvents))
+        this.#loadReason = 'other-history'
+      else this.#apply(newEvents, page.more, page.path ?? path)
     }
     return this.#loadReason === undefined
   }
@@ -427,7 +439,7 @@ export class Follower {
       this.#pullPath = path
       this.#wanted = logEnd
     }
-    if (!this.#mustPull() && this.#applied.position >= this.#due) this.#caughtUp.resolve()
+    if (!this.#mustPull() && this.#applied.position >= this.#catchUpPosition) this.#caughtUp.resolve()
   }
 
   #reloadReasonOf(transaction: readonly LogEvent[]): string | undefined {
@@ -435,7 +447,10 @@ export class Follower {
     return transaction.some((event) => this.#contradictsHead(event)) ? 'other-history' : undefined
   }
 
-  /** One call for all changes of a shared commit costs one message to each worker. */
+  /**
+   * Applies the transactions in one call, so that all changes of a group commit cost only one message to each
+   * worker.
+   */
   #applyTogether(transactions: readonly (readonly LogEvent[])[], path: DeliveryPath): void {
     if (transactions.length === 0) return
     const events = transactions.flat()
@@ -486,12 +501,12 @@ export class Follower {
 
   #logFailure(error: unknown, retries: number): void {
     const { logger } = this.#deps
-    const sentence = this.#loadReason === undefined ? 'log not read' : 'full reload failed'
+    const message = this.#loadReason === undefined ? 'log not read' : 'full reload failed'
     const code = codeOf(error)
-    if (code === 'load-overtaken') logger.debug(sentence, { error })
-    else if (code !== 'datastore-away') logger.error(sentence, { error })
-    else if (retries === 0) logger.warn(sentence, { error })
-    else logger.debug(sentence, { error })
+    if (code === 'load-overtaken') logger.debug(message, { error })
+    else if (code !== 'datastore-away') logger.error(message, { error })
+    else if (retries === 0) logger.warn(message, { error })
+    else logger.debug(message, { error })
   }
 
   async #backOff(retries: number): Promise<void> {

@@ -11,7 +11,10 @@ export interface HeadPollerDeps {
   /** Reads the head from the primary, e.g. with a heartbeat. */
   readonly log: Pick<EventLog, 'head'>
   readonly follower: Follower
-  /** Time from one answer to the next read. Lower finds missed changes sooner, for one small read each. */
+  /**
+   * Time from one reply to the next read. A lower value finds missed changes sooner, at the cost of more
+   * small reads.
+   */
   readonly intervalMs: number
   readonly clock: Clock
   readonly logger: Logger
@@ -23,7 +26,7 @@ export interface Reachability {
   readonly sinceMs: number
 }
 
-/** Interval while the datastore is unreachable. Bounds how late its return is noticed. */
+/** Interval while the datastore is unreachable. Bounds how late its recovery is noticed. */
 const unreachableIntervalMs = 250
 
 export class HeadPoller {
@@ -55,7 +58,7 @@ export class HeadPoller {
   }
 
   /** Records that other code has found the datastore unreachable. */
-  markAway(error: unknown): void {
+  markUnreachable(error: unknown): void {
     this.#setReachable(false, error)
   }
 
@@ -110,8 +113,9 @@ export class HeadPoller {
     const { clock, logger } = this.#deps
     const before = this.#failure
     const hasChanged = reachable !== this.#reachability.reachable
-    // An outage often begins with a reset, and a rejected login then needs another remedy.
-    const isNewRefusal = error instanceof LoginRefused && !(before instanceof LoginRefused)
+    // An outage often begins with a connection reset, and a rejected login then needs a different fix, so it
+    // is logged too.
+    const isNewLoginRejection = error instanceof LoginRefused && !(before instanceof LoginRefused)
     this.#failure = error
     if (hasChanged) this.#reachability = { reachable, sinceMs: clock.monotonic() }
     if (reachable) {
@@ -121,7 +125,7 @@ export class HeadPoller {
       !(before instanceof Error && before.message === error.message)
     ) {
       logger.warn('the datastore cannot be used', { error, hint: error.hint })
-    } else if (hasChanged || isNewRefusal) logger.warn('the datastore does not answer', { error })
+    } else if (hasChanged || isNewLoginRejection) logger.warn('the datastore does not answer', { error })
     else logger.debug('the datastore still does not answer', { error })
   }
 }

@@ -1,6 +1,6 @@
 // Deletes old events from the log, in small steps. A node whose position was deleted performs a full reload.
-// Only the oldest events can go: each digest depends on the event before it, and nodes rely on positions
-// without gaps to know that they have missed nothing.
+// Only the oldest events can be deleted: each digest depends on the event before it, and nodes rely on
+// positions without gaps to verify that they have missed nothing.
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Logger } from '../base/logs/logger.ts'
@@ -17,11 +17,11 @@ export interface Retention {
 
 export interface PrunableLog {
   /**
-   * Deletes the oldest unneeded events, in whole transactions unless one is too large to be read at once.
+   * Deletes the oldest unneeded events, in complete transactions unless one is too large to be read at once.
    *
    * @param eventsMax  limit, which a single transaction may exceed
    * @returns the number of deleted events; 0 if there are none, or if another node is pruning
-   * @throws {DatastoreAway} {DatastoreError} the events may have been deleted all the same
+   * @throws {DatastoreAway} {DatastoreError} the events may have been deleted anyway
    */
   prune(retention: Retention, eventsMax: number): Promise<number>
 }
@@ -44,16 +44,16 @@ const stepEvents = 5000
  * most. A step that meets another node's step deletes nothing and ends the round, so parallel rounds soon
  * become one.
  */
-const restFactor = 9
+const cooldownFactor = 9
 
 /** The pruner waits at least this long between steps, so it deletes at most 50,000 events per second. */
-const restMinMs = 100
+const cooldownMinMs = 100
 
 export class LogPruner {
   readonly loop: Loop
   readonly #deps: LogPrunerDeps
   #retention: Retention
-  #events = 0
+  #eventsPruned = 0
 
   constructor(deps: LogPrunerDeps, retention: Retention) {
     this.#deps = deps
@@ -70,25 +70,25 @@ export class LogPruner {
   }
 
   get eventsPruned(): number {
-    return this.#events
+    return this.#eventsPruned
   }
 
   async #pruneDue(signal: AbortSignal): Promise<void> {
     const { log, clock, logger } = this.#deps
-    const before = this.#events
+    const before = this.#eventsPruned
     try {
       while (!signal.aborted) {
         const startMs = clock.monotonic()
         const removed = await log.prune(this.#retention, stepEvents)
         if (removed === 0) break
-        this.#events += removed
-        await clock.sleep(Math.max(restMinMs, (clock.monotonic() - startMs) * restFactor), signal)
+        this.#eventsPruned += removed
+        await clock.sleep(Math.max(cooldownMinMs, (clock.monotonic() - startMs) * cooldownFactor), signal)
       }
     } catch (error) {
       // HeadPoller reports an unreachable datastore.
       if (codeOf(error) === 'datastore-away') logger.debug('log not pruned', { error })
       else if (!signal.aborted) logger.warn('log not pruned', { error })
     }
-    if (this.#events > before) logger.debug('log pruned', { events: this.#events - before })
+    if (this.#eventsPruned > before) logger.debug('log pruned', { events: this.#eventsPruned - before })
   }
 }

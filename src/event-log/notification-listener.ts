@@ -32,8 +32,8 @@ export interface NotificationListenerDeps {
   /** Time from a notification to its call of `onNotify`. Default 0. */
   readonly delayMs?: number
   /**
-   * Called with the first position of a commit. Without one, a connection was opened, and notifications
-   * may be lost.
+   * Called with the first position of a commit. It is called without a position when a connection has opened,
+   * since notifications may have been missed.
    */
   readonly onNotify: (position?: Position) => void
   /** Called regularly while a slow statement holds notifications back. They arrive when it ends. */

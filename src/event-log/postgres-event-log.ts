@@ -8,7 +8,7 @@ import type { CheckableLog, EventLog, Page } from './event-log.ts'
 import type { PrunableLog, Retention } from './log-pruner.ts'
 
 export interface PageLimits {
-  /** Limit of events per page. A larger transaction is returned alone. */
+  /** Maximum number of events per page. A larger transaction is returned alone. */
   readonly pageEvents: number
   /** Bounds the bytes of the event bodies in a page. A larger transaction is returned alone. */
   readonly pageBytes: number
@@ -30,7 +30,7 @@ export const pageLimits: PageLimits = Object.freeze({
   transactionBytesMax: 64 * 2 ** 20,
 })
 
-/** Caps `keepDays` at 2,700 years, so that the cutoff is a valid date: those of Postgres begin at 4714 BC. */
+/** Caps `keepDays` at 2,700 years, so that the cutoff is a valid date: Postgres dates begin at 4714 BC. */
 const keepDaysMax = 1_000_000
 
 /** `ends` marks the last event of a transaction, `within` those inside the page's bytes. */
@@ -55,11 +55,11 @@ export class PostgresEventLog implements EventLog, PrunableLog, CheckableLog {
 
   async read(applied: Stamp, eventsMax = Number.POSITIVE_INFINITY): Promise<Page> {
     const rows = await this.#slice(applied.position)
-    const [here, ...next] = rows
+    const [firstRow, ...next] = rows
     // The newest event is never pruned, so a log without this position and later ones has another history.
-    if (!here) return { kind: 'other-history' }
-    if (here.position > applied.position) return { kind: 'jump', reason: 'pruned' }
-    if (here.digest !== applied.digest) return { kind: 'other-history' }
+    if (!firstRow) return { kind: 'other-history' }
+    if (firstRow.position > applied.position) return { kind: 'jump', reason: 'pruned' }
+    if (firstRow.digest !== applied.digest) return { kind: 'other-history' }
 
     const last = next.findLastIndex(({ ends, within }) => ends && within)
     if (last >= 0) return page(next.slice(0, last + 1), last + 1 < next.length)
@@ -85,7 +85,7 @@ export class PostgresEventLog implements EventLog, PrunableLog, CheckableLog {
    * other pruning nodes, is not the log's own, and writers never lock the deleted rows. The snapshot is older
    * than the lock, so rows deleted in between are skipped.
    *
-   * The statement first finds the oldest event to keep, and extends that to the whole transaction. Kept are
+   * The statement first finds the oldest event to keep, and extends that to the entire transaction. It keeps
    * events within the limits, the newest event (the next one is chained to it), and those from the lowest
    * applied position of a node on. A node compares the digest at that position. A node without a known
    * position needs all events.
@@ -165,16 +165,16 @@ export class PostgresEventLog implements EventLog, PrunableLog, CheckableLog {
     const transactionEventsMax = Math.min(this.#limits.transactionEventsMax, eventsMax)
     // Reads one event beyond the limit to detect larger transactions. The position range uses the index;
     // `first` has none.
-    const whole = sql`first = ${first} and position between ${first} and ${first + transactionEventsMax}`
+    const isInTransaction = sql`first = ${first} and position between ${first} and ${first + transactionEventsMax}`
     const size = await sql<{ events: number; bytes: number }>`
       select count(*) as events, coalesce(sum(octet_length(body)), 0)::bigint as bytes
-      from events where ${whole}`.execute(this.#database.primary)
+      from events where ${isInTransaction}`.execute(this.#database.primary)
     const { events, bytes } = size.rows[0] as { events: number; bytes: number }
     if (events > transactionEventsMax || bytes > transactionBytesMax)
       return { kind: 'jump', reason: 'too-big' }
     const { rows } = await sql<LogEvent>`
       select position, first, encode(digest, 'hex') as digest, body
-      from events where ${whole} order by position`.execute(this.#database.primary)
+      from events where ${isInTransaction} order by position`.execute(this.#database.primary)
     return page(rows, true)
   }
 }

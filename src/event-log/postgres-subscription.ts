@@ -8,7 +8,7 @@ import type { Database, ListeningClient } from '../datastore/postgres/database.t
 import { DatastoreUnusable } from '../datastore/postgres/errors.ts'
 import type { Subscription } from './notification-listener.ts'
 
-/** Interval of connection checks. A check is left out if another statement has run since the last one. */
+/** Interval of connection checks. A check is skipped if another statement has run since the last one. */
 const checkIntervalMs = 2000
 
 /**
@@ -62,17 +62,17 @@ export function postgresSubscription(
 }
 
 /**
- * pg-listen takes no client, but calls `new pg.Client` at once. So that class is replaced during this one
- * call.
+ * pg-listen does not accept a client, but calls `new pg.Client` at once. So that class is replaced during
+ * this one call.
  */
 function subscriberOn(client: ListeningClient): Subscriber {
   const { Client } = pg
   let isTaken = false
-  function standIn(): ListeningClient {
+  function substituteClient(): ListeningClient {
     isTaken = true
     return client
   }
-  Object.assign(pg, { Client: standIn })
+  Object.assign(pg, { Client: substituteClient })
   try {
     const options = { retryLimit: 1, paranoidChecking: checkIntervalMs, parse: (payload: string) => payload }
     const subscriber = pgListen.default({}, options)

@@ -1,5 +1,6 @@
-// Makes a repair spread. A node that has found rows which differ from Postgres without an event appends a
-// `check` event. Every node that applies it compares that table, also one that is stopped at the time.
+// Propagates a repair to all nodes. A node that has found rows which differ from Postgres without a matching
+// event appends a `check` event to the log. Every node that applies it compares that table with Postgres,
+// including a node that is stopped at the time.
 import { backoffMs } from '../base/backoff.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
@@ -14,7 +15,9 @@ export interface RepairAnnouncerDeps {
   readonly logger: Logger
 }
 
-/** As for joins, all nodes together cause at most one check of a table in this time. */
+/**
+ * As with the checks after a node joins, all nodes together cause at most one check of a table in this time.
+ */
 const checkGapMs = { small: 1000, large: 3_600_000 }
 
 /** Many nodes can find the same difference at once. The first event makes the others unnecessary. */
@@ -25,7 +28,7 @@ const retry = { initialMs: 5000, maxMs: 60_000 }
 
 export class RepairAnnouncer {
   readonly #deps: RepairAnnouncerDeps
-  /** By table. */
+  /** The timers of pending announcements, by table. */
   readonly #pending = new Map<string, Timer>()
   /** The time of the last event, by table. */
   readonly #checkedAtMs = new Map<string, number>()
@@ -35,7 +38,10 @@ export class RepairAnnouncer {
     this.#deps = deps
   }
 
-  /** The tables whose event is still to come. The local copy stores them, since its repair hides them. */
+  /**
+   * The tables whose event has not been appended yet. The node's local copy on disk stores them, since the
+   * difference can no longer be detected after the repair.
+   */
   get pending(): readonly string[] {
     return [...this.#pending.keys()]
   }

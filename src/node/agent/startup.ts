@@ -180,7 +180,7 @@ export class Startup {
       const obstacle = resumption?.obstacle
       if (!error && isCurrent) break
       if (error && !obstacle) {
-        pull.markAway(error)
+        pull.markUnreachable(error)
         this.#beginFromCopy(error)
         void this.#runSkipped(resources, steps, () => catchingUp)
         break
@@ -219,7 +219,7 @@ export class Startup {
     steps: StartSteps,
   ): Promise<Address> {
     const { cluster, follower, pull, events } = this.#deps
-    pull.markAway(error)
+    pull.markUnreachable(error)
     events.onReload(stamp)
     const caughtUp = this.#followControlPlane(follower.resume(stamp))
     // `resume` may throw before this is awaited.

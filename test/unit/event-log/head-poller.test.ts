@@ -13,7 +13,7 @@ describe('HeadPoller', () => {
     const reset = new DatastoreAway(new Error('read ECONNRESET'))
     const refusal = new LoginRefused(new Error('password authentication failed'))
     poller.markReachable()
-    for (const error of [reset, reset, refusal, refusal]) poller.markAway(error)
+    for (const error of [reset, reset, refusal, refusal]) poller.markUnreachable(error)
     expect(warned).to.deep.equal([reset, refusal])
   })
 })
