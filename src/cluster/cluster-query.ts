@@ -1,4 +1,5 @@
-// Questions to all nodes that count (membership/roster.ts): purges, marks, reports and checks.
+// Sends queries to all registered nodes that could be serving (membership/roster.ts): cache purges, target
+// health overrides, reports and checks.
 
 import QuickLRU from 'quick-lru'
 import { z } from 'zod'
@@ -20,12 +21,12 @@ import {
   type VerifyRequest,
   verifyRequest,
 } from '../reports/node-reports.ts'
-import type { AnswerLimits } from './answer-limits.ts'
-import { answeringFirst } from './delivery/acknowledgements.ts'
+import { responsiveFirst } from './delivery/acknowledgements.ts'
 import type { PushTarget } from './delivery/change-pusher.ts'
 import { isDataPlane, isInMesh, type Member, type PeerAddress } from './membership/member.ts'
-import { sponsoredLife } from './membership/registry.ts'
+import { sponsoredGeneration } from './membership/registry.ts'
 import type { Roster } from './membership/roster.ts'
+import type { ReplyLimits } from './reply-limits.ts'
 
 /** Wire format: fields may only be added. */
 const nodeReport = z.object({
@@ -39,7 +40,7 @@ const nodeReport = z.object({
   role: z.string().exactOptional(),
   /** Only from a sponsored data plane, which has no row with its address. */
   address: z.string().exactOptional(),
-  /** The data planes for which the node stands in, until they are registered. */
+  /** The data planes that this node sponsors (vouches for), until they are registered. */
   sponsored: z.array(z.string()).exactOptional(),
   zone: z.string().regex(zoneName).exactOptional(),
   uptimeMs: z.number().exactOptional(),
@@ -56,7 +57,7 @@ export interface ClusterQueryDeps {
   readonly self: () => string
   readonly peer: (name: string) => PushTarget | undefined
   readonly roster: Roster
-  readonly limits: () => AnswerLimits
+  readonly limits: () => ReplyLimits
   readonly head: () => Promise<Stamp>
   readonly isUnreachable: () => boolean
   /** Returns the position in the last ack of a member. */
@@ -64,32 +65,32 @@ export interface ClusterQueryDeps {
   readonly report: () => NodeReport
   /** Compares this node's cache with the datastore. The result is forwarded as it is. */
   readonly verify: (request: VerifyRequest) => Promise<unknown>
-  /** Adds handlers for further query methods, by method name. */
-  readonly answers?: Answers | undefined
+  /** Handlers for additional query methods, by method name. */
+  readonly extraHandlers?: QueryHandlers | undefined
   /** True to report a lag of 0 that the datastore has not confirmed. */
   readonly assumesNoLag?: boolean | undefined
   readonly zones?: Zones | undefined
   readonly clock: Clock
 }
 
-export type Answers = Readonly<Record<string, (params: unknown) => unknown>>
+export type QueryHandlers = Readonly<Record<string, (params: unknown) => unknown>>
 
-export interface AskOptions {
-  /** Time for all answers. Default: `AnswerLimits.askMs`, or `reportMs` for a report. */
+export interface QueryOptions {
+  /** Time for all replies. Default: `ReplyLimits.queryMs`, or `reportMs` for a report. */
   readonly limitMs?: number
   /** A report shows the present state. So it waits neither for missing connections nor for the registry. */
   readonly isReport?: boolean
-  /** Selects the nodes to ask. Default: all. */
+  /** Selects the nodes to query. Default: all. */
   readonly only?: (node: PeerAddress) => boolean
 }
 
 /** Interval of checks whether a missing connection has opened. */
 const pollIntervalMs = 25
-/** No cluster has that many nodes at once, but an autoscaler makes new names without end. */
+/** No cluster has that many nodes at once, but an autoscaler keeps generating new names. */
 const zonesKept = 10_000
 
 export class ClusterQuery {
-  /** Answer the requests of other nodes, by method. */
+  /** The handlers for requests from other nodes, by method. */
   readonly handlers: Map<string, (params: unknown) => unknown>
   readonly #deps: ClusterQueryDeps
   /** The zone and the role in the last report of each node. */
@@ -104,38 +105,38 @@ export class ClusterQuery {
       ['reach', () => this.#measureLinks(isInMesh)],
       ['verify', (params) => deps.verify(verifyRequest.parse(params))],
       ['ping', () => ({})],
-      ...Object.entries(deps.answers ?? {}),
+      ...Object.entries(deps.extraHandlers ?? {}),
     ])
   }
 
   /**
    * Calls one of `handlers` on all nodes, this one included. No node gets the call twice.
-   * @returns a reply for each node that counts, with the failed nodes last; an error if it has not answered
+   * @returns a reply for each node on the roster, with the failed nodes last; an error if it has not replied
    */
-  async ask(
+  async queryAll(
     method: string,
     params: unknown,
-    options: AskOptions = {},
+    options: QueryOptions = {},
   ): Promise<ReadonlyMap<string, NodeReply>> {
     const { roster, limits, clock } = this.#deps
-    const { isReport = false, limitMs = isReport ? limits().reportMs : limits().askMs } = options
+    const { isReport = false, limitMs = isReport ? limits().reportMs : limits().queryMs } = options
     const endMs = clock.monotonic() + limitMs
-    const askOne = (name: string) => toReply(this.#call(name, method, params, endMs, isReport))
+    const queryOne = (name: string) => toReply(this.#call(name, method, params, endMs, isReport))
     const nodes = () => (options.only ? roster.list().filter(options.only) : roster.list())
-    // The known nodes are asked first, so that a slow datastore delays no purge.
-    const asked = new Map(nodes().map(({ name }) => [name, askOne(name)]))
+    // The known nodes are queried first, so that a slow datastore delays no purge.
+    const pending = new Map(nodes().map(({ name }) => [name, queryOne(name)]))
     if (!isReport) await roster.refresh(limitMs)
-    const names = answeringFirst(
+    const names = responsiveFirst(
       nodes().map(({ name }) => name),
-      (name) => roster.answers(name),
+      (name) => roster.isResponsive(name),
     )
-    const replies = names.map(async (name) => [name, await (asked.get(name) ?? askOne(name))] as const)
+    const replies = names.map(async (name) => [name, await (pending.get(name) ?? queryOne(name))] as const)
     return new Map(await Promise.all(replies))
   }
 
   /**
    * Calls one of `handlers` on one node, with the limits of a report.
-   * @throws if the node has no connection, does not answer, or answers with an error
+   * @throws if the node has no connection, does not reply, or replies with an error
    */
   call(name: string, method: string, params: unknown): Promise<unknown> {
     const { limits, clock } = this.#deps
@@ -143,9 +144,9 @@ export class ClusterQuery {
   }
 
   /** Returns the valid reports by the names of their nodes, and keeps their zones for `zoneOf`. */
-  async reports(options: Pick<AskOptions, 'only'> = {}): Promise<ReadonlyMap<string, NodeReport>> {
+  async reports(options: Pick<QueryOptions, 'only'> = {}): Promise<ReadonlyMap<string, NodeReport>> {
     const reports = new Map<string, NodeReport>()
-    for (const [name, reply] of await this.ask('report', undefined, { ...options, isReport: true })) {
+    for (const [name, reply] of await this.queryAll('report', undefined, { ...options, isReport: true })) {
       const report = 'value' in reply && parseReport(name, reply.value)
       if (!report) continue
       reports.set(name, report)
@@ -170,7 +171,7 @@ export class ClusterQuery {
    * Reports the position and lag of each member. With `isReport`, it skips a datastore that is known to be
    * unreachable.
    */
-  async positions(options: Pick<AskOptions, 'isReport'> = {}): Promise<ClusterPositions> {
+  async positions(options: Pick<QueryOptions, 'isReport'> = {}): Promise<ClusterPositions> {
     const noHead = { position: 0, digest: '' }
     const skipsDatastore = options.isReport && this.#deps.isUnreachable()
     const [head, rows, reportByName] = await Promise.all([
@@ -189,11 +190,11 @@ export class ClusterQuery {
       Math.max(rowByName.get(name)?.applied ?? -1, lastPositions.get(name) ?? -1)
     const present = listed.filter(({ status }) => status !== 'left')
     const isAnyAhead = head !== noHead && present.some(({ name }) => positionOf(name) > head.position)
-    // A member may be ahead because of a write since the read. One that is ahead of a later read too is on
-    // another history, as after a restore. All positions must be from before that read.
+    // A member may be ahead because of a write since the read. One that is ahead of a later read too is on a
+    // different log history, as after a restore. All positions must be from before that read.
     const later = isAnyAhead ? await this.#deps.head().catch(() => undefined) : undefined
     const isBeyondLog = (name: string) => later !== undefined && positionOf(name) > later.position
-    // A data plane that claims a later position must not make all other nodes seem to lag.
+    // A data plane that reports a later position must not make all other nodes seem to lag.
     const newest = [...reportByName]
       .filter(([name]) => (!isDataPlane(name) || name === this.#deps.self()) && !isBeyondLog(name))
       .reduce<Stamp>((most, [, report]) => (report.position > most.position ? report : most), head)
@@ -223,7 +224,7 @@ export class ClusterQuery {
         uptimeMs: report?.uptimeMs ?? null,
         ...(role && { role }),
         ...(zone && { zone }),
-        ...(life === sponsoredLife && { sponsor: sponsors.get(name) ?? null }),
+        ...(life === sponsoredGeneration && { sponsor: sponsors.get(name) ?? null }),
         ...(report?.load && { load: report.load }),
         ...(report?.copy && { copy: report.copy }),
       }
@@ -236,7 +237,9 @@ export class ClusterQuery {
     return (await Promise.all([this.#reachMesh(), this.#reachDataPlanes()])).flat()
   }
 
-  /** A data plane dials no member. So its one link is the round trip to this node, through its carrier. */
+  /**
+   * A data plane dials no member. So its one link is the round trip to this node, through its control plane.
+   */
   async #reachDataPlanes(): Promise<NodeReachability[]> {
     const { roster, self } = this.#deps
     const trips = await this.#measureLinks((node) => !isInMesh(node))
@@ -253,18 +256,21 @@ export class ClusterQuery {
   async #reachMesh(): Promise<NodeReachability[]> {
     const { roster, limits } = this.#deps
     // Twice the time, since each node pings all others first.
-    const answers = await this.ask('reach', undefined, { limitMs: 2 * limits().reportMs, only: isInMesh })
+    const replies = await this.queryAll('reach', undefined, {
+      limitMs: 2 * limits().reportMs,
+      only: isInMesh,
+    })
     const expected = roster.list().filter(isInMesh)
     return expected.map(({ name, address }) => {
-      const answer = answers.get(name) ?? { error: unknownNode }
-      const own = 'error' in answer ? [] : links.parse(answer.value)
-      const missing = 'error' in answer ? `it could not be asked: ${answer.error}` : 'it does not know it'
+      const reply = replies.get(name) ?? { error: unknownNode }
+      const measured = 'error' in reply ? [] : links.parse(reply.value)
+      const missing = 'error' in reply ? `it could not be asked: ${reply.error}` : 'it does not know it'
       const others = expected.map((node) => node.name).filter((other) => other !== name)
       return {
         name,
         address,
         links: others.map(
-          (to) => own.find((one) => one.to === to) ?? { to, roundTripMs: null, error: missing },
+          (to) => measured.find((one) => one.to === to) ?? { to, roundTripMs: null, error: missing },
         ),
       }
     })
@@ -272,7 +278,7 @@ export class ClusterQuery {
 
   /** Returns one reply per node that should be running. */
   verify({ only, ...request }: VerifyRequest): Promise<ReadonlyMap<string, NodeReply>> {
-    return this.ask('verify', request, {
+    return this.queryAll('verify', request, {
       limitMs: request.limitMs + this.#deps.limits().reportMs,
       only: ({ name }) => only?.includes(name) ?? true,
     })
@@ -288,17 +294,17 @@ export class ClusterQuery {
     const { self, clock } = this.#deps
     const remainingMs = () => Math.max(1, Math.round(endMs - clock.monotonic()))
     if (name === self()) {
-      const answer = Promise.resolve(this.handlers.get(method)?.(params))
-      return withTimeout(clock, remainingMs(), answer, () => new Error(silentNode))
+      const reply = Promise.resolve(this.handlers.get(method)?.(params))
+      return withTimeout(clock, remainingMs(), reply, () => new Error(silentNode))
     }
     const peer = await this.#waitForPeer(name, isReport ? clock.monotonic() : endMs)
     return peer.call(method, params, remainingMs())
   }
 
-  /** Like a write, a question waits for a missing connection as long as the node may answer. */
+  /** Like a write, a query waits for a missing connection as long as the node may still reply. */
   async #waitForPeer(name: string, endMs: number): Promise<PushTarget> {
     const { peer, roster, members, clock } = this.#deps
-    while (!peer(name) && roster.mayAnswer(name) && clock.monotonic() < endMs)
+    while (!peer(name) && roster.mayRespond(name) && clock.monotonic() < endMs)
       await clock.sleep(pollIntervalMs)
     const connected = peer(name)
     if (connected) return connected
@@ -308,7 +314,7 @@ export class ClusterQuery {
 
   /**
    * Pings the selected nodes at the same time. Shortly after its own start, this node waits for registered
-   * nodes to become members (`Roster.mayAnswer`). Later it does not, so a starting node counts as unknown.
+   * nodes to become members (`Roster.mayRespond`). Later it does not, so a starting node counts as unknown.
    */
   async #measureLinks(only: (node: PeerAddress) => boolean): Promise<PeerRoundTrip[]> {
     const { roster, members, self, limits, clock } = this.#deps
@@ -343,9 +349,9 @@ function parseReport(name: string, value: unknown): NodeReport | undefined {
   return { ...data, sponsored: [], ...(data.load && { load: { ...data.load, adminUrl: null } }) }
 }
 
-async function toReply(answer: Promise<unknown>): Promise<NodeReply> {
+async function toReply(reply: Promise<unknown>): Promise<NodeReply> {
   try {
-    return { value: await answer }
+    return { value: await reply }
   } catch (error) {
     return { error: describeFailure(error) }
   }

@@ -66,9 +66,9 @@ export class PeerUntrusted extends TroopError {
   }
 }
 
-/** One node rejected the other after the key exchange. Both know the reason. */
+/** One node rejected the other after the key exchange. Both nodes have the reason. */
 export class HelloRefused extends TroopError {
-  /** A `RefusalReason`, or one that only newer nodes know. */
+  /** A `RefusalReason`, or one that only newer versions use. */
   readonly reason: string
   readonly by: 'us' | 'them'
 
@@ -108,14 +108,17 @@ export class LoopbackAdvertised extends TroopError {
   }
 }
 
-/** The node has a change, but could forget it in a restart without the datastore. */
+/**
+ * The node has a change, but has not recorded that on disk, so it could lose the change in a restart without
+ * the datastore.
+ */
 export class ReceiptLate extends TroopError {
   constructor(position: number) {
     super('receipt-late', `this node did not write change ${position} to disk in time`)
   }
 }
 
-/** The node has a change, but a data plane for which it stands in does not. */
+/** The node has a change, but a data plane that it sponsors does not. */
 export class SponsoredLate extends TroopError {
   constructor(position: number) {
     super('sponsored-late', `a data plane that this node sponsors has not acknowledged change ${position}`)

@@ -1,29 +1,29 @@
 // Replaces the cluster key that is kept in the datastore. No message between nodes carries a key: each node
 // reads it from the datastore. All nodes take each step before the next begins, so they stay connected:
 //
-//   read        The node dials with the new key, and still accepts the former one.
-//   reconnect   It replaces the connections that were made with the former key.
-//   drop        It refuses the former key, and closes what is left of these connections.
+//   read        The node dials with the new key, and still accepts the previous one.
+//   reconnect   It replaces the connections that were made with the previous key.
+//   drop        It rejects the previous key, and closes what is left of these connections.
 //
-// A node that misses the steps finds the key with its next heartbeat, and drops the former one after
+// A node that misses the steps finds the key with its next heartbeat, and drops the previous one after
 // `graceMs`.
 import { z } from 'zod'
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { KeyHolders, NodeReply } from '../reports/node-reports.ts'
-import type { Answers, ClusterQuery } from './cluster-query.ts'
+import type { ClusterQuery, QueryHandlers } from './cluster-query.ts'
 import { KeyReplaced } from './errors.ts'
 import type { Credentials, HeartbeatResult, Registry } from './membership/registry.ts'
-import { makeKey, parseKeys } from './transport/keys.ts'
+import { generateKey, parseKeys } from './transport/keys.ts'
 import type { Transport } from './transport/transport.ts'
 
 export interface KeyRotationDeps {
   readonly registry: Pick<Registry, 'credentials' | 'replaceSecret'>
   readonly transport: Pick<Transport, 'rekey' | 'renewConnections'>
-  readonly ask: ClusterQuery['ask']
-  /** See `Roster.mayAnswer`. */
-  readonly mayAnswer: (name: string) => boolean
+  readonly queryAll: ClusterQuery['queryAll']
+  /** See `Roster.mayRespond`. */
+  readonly mayRespond: (name: string) => boolean
   /** The credentials have changed, and must be saved. */
   readonly onChanged: () => void
   readonly clock: Clock
@@ -36,7 +36,7 @@ const methods = { read: 'key.read', reconnect: 'key.reconnect', drop: 'key.drop'
 /** The id of a key is public, see `ClusterKey`. */
 const stepParams = z.object({ keyId: z.string() })
 
-/** Time for which the former key is accepted at most. Each node writes a heartbeat within 10 s. */
+/** Time for which the previous key is accepted at most. Each node writes a heartbeat within 10 s. */
 const graceMs = 12_000
 /** Time for each step after the first. It fits a hundred handshakes between continents. */
 const stepLimitMs = 10_000
@@ -44,19 +44,19 @@ const repeatIntervalMs = 250
 
 export class KeyRotation {
   /** Handles the steps of a rotation that any node has started, by method name. */
-  readonly answers: Answers = {
+  readonly answers: QueryHandlers = {
     [methods.read]: (params) => this.#read(params),
     [methods.reconnect]: () => this.#deps.transport.renewConnections(),
     [methods.drop]: (params) => {
       this.#requireKey(params)
-      this.#dropFormer()
+      this.#dropPreviousKey()
     },
   }
   readonly #deps: KeyRotationDeps
   /** Secrets that were replaced. They are never used again, even if a restore brings one back. */
   readonly #retired = new Set<string>()
   #credentials: Credentials | undefined
-  /** Runs while the former key is accepted. */
+  /** Runs while the previous key is accepted. */
   #grace: Timer | undefined
 
   constructor(deps: KeyRotationDeps) {
@@ -70,7 +70,7 @@ export class KeyRotation {
 
   start(credentials: Credentials): void {
     this.#credentials = credentials
-    this.#dropFormer()
+    this.#dropPreviousKey()
   }
 
   stop(): void {
@@ -79,28 +79,28 @@ export class KeyRotation {
 
   /**
    * Gives the cluster a new key.
-   * @throws the errors of `Registry`, and {KeyReplaced} beside another rotation
+   * @throws the errors of `Registry`, and {KeyReplaced} if another rotation runs at the same time
    */
   async rotate(): Promise<KeyHolders> {
     const { registry, random } = this.#deps
-    const secret = makeKey(random)
-    const former = await registry.credentials(secret)
-    const stored = await registry.replaceSecret(former.secret, secret)
+    const secret = generateKey(random)
+    const previous = await registry.credentials(secret)
+    const stored = await registry.replaceSecret(previous.secret, secret)
     if (stored.secret !== secret) throw new KeyReplaced()
     this.#adopt(stored)
     const params = { keyId: idOf(secret) }
-    // Nodes before 0.5.0 do not know these methods. The first step then lasts all of `graceMs`, during which
-    // they find the new key with a heartbeat.
+    // Nodes before 0.5.0 do not support these methods. The first step then lasts all of `graceMs`, during
+    // which they find the new key with a heartbeat.
     const read = await this.#repeat(methods.read, params, graceMs)
-    const hasRead = (name: string) => isAnswered(read.get(name))
+    const hasRead = (name: string) => isSuccess(read.get(name))
     await this.#repeat(methods.reconnect, params, stepLimitMs, hasRead)
-    // From here on, only a node with the new key can answer. So no node can merely claim to have it.
-    this.#dropFormer()
+    // From here on, only a node with the new key can reply. So a reply proves that the node has it.
+    this.#dropPreviousKey()
     const reached = await this.#repeat('ping', undefined, stepLimitMs)
     const dropped = await this.#repeat(methods.drop, params, stepLimitMs, hasRead)
     this.#requireKey(params)
     const names = [...reached.keys()].sort()
-    const confirmed = names.filter((name) => isAnswered((hasRead(name) ? dropped : reached).get(name)))
+    const confirmed = names.filter((name) => isSuccess((hasRead(name) ? dropped : reached).get(name)))
     return { confirmed, lagging: names.filter((name) => !confirmed.includes(name)) }
   }
 
@@ -109,8 +109,8 @@ export class KeyRotation {
     if (credentials === null) return
     const { id, secret } = credentials
     const isOtherKey = id === this.#credentials?.id && secret !== this.#credentials.secret
-    // A restore may bring back a retired key, which a node that started after the rotation never knew. That
-    // node recognizes the restore by the loss of its registration, and retires the key that it finds.
+    // A restore may bring back a retired key, which a node that started after the rotation has never seen.
+    // That node recognizes the restore by the loss of its registration, and retires the key that it finds.
     if (isOtherKey && (state === 'gone' || state === 'taken')) this.#retired.add(secret)
     this.#follow(credentials).catch((error) => {
       this.#deps.logger.warn('cluster key of the datastore not used, the former key stays', { error })
@@ -118,7 +118,8 @@ export class KeyRotation {
   }
 
   /**
-   * Asks again while a node is missing that may answer. A call can be lost when its connection is replaced.
+   * Repeats the query while a reply is missing from a node that may still respond. A call can be lost when
+   * its connection is replaced.
    */
   async #repeat(
     method: string,
@@ -126,22 +127,22 @@ export class KeyRotation {
     limitMs: number,
     isAwaited = (_name: string) => true,
   ): Promise<ReadonlyMap<string, NodeReply>> {
-    const { ask, mayAnswer, clock } = this.#deps
+    const { queryAll, mayRespond, clock } = this.#deps
     const endMs = clock.monotonic() + limitMs
-    const answered = new Map<string, NodeReply>()
+    const succeeded = new Map<string, NodeReply>()
     for (;;) {
-      const latest = await ask(method, params, { limitMs: endMs - clock.monotonic() })
-      for (const [name, reply] of latest) if (isAnswered(reply)) answered.set(name, reply)
-      const isMissing = (name: string) => !answered.has(name) && isAwaited(name) && mayAnswer(name)
+      const latest = await queryAll(method, params, { limitMs: endMs - clock.monotonic() })
+      for (const [name, reply] of latest) if (isSuccess(reply)) succeeded.set(name, reply)
+      const isMissing = (name: string) => !succeeded.has(name) && isAwaited(name) && mayRespond(name)
       const isOver = clock.monotonic() + repeatIntervalMs >= endMs
-      if (isOver || ![...latest.keys()].some(isMissing)) return new Map([...latest, ...answered])
+      if (isOver || ![...latest.keys()].some(isMissing)) return new Map([...latest, ...succeeded])
       await clock.sleep(repeatIntervalMs)
     }
   }
 
   async #read(params: unknown): Promise<void> {
     const { registry, random } = this.#deps
-    if (!this.#hasKey(params)) this.#adopt(await registry.credentials(makeKey(random)))
+    if (!this.#hasKey(params)) this.#adopt(await registry.credentials(generateKey(random)))
     this.#requireKey(params)
   }
 
@@ -157,23 +158,23 @@ export class KeyRotation {
 
   #adopt(credentials: Credentials): void {
     const { transport, onChanged, clock, logger } = this.#deps
-    const former = this.#credentials
+    const previous = this.#credentials
     if (this.#retired.has(credentials.secret)) return
-    if (credentials.id !== former?.id) {
+    if (credentials.id !== previous?.id) {
       this.start(credentials)
       logger.warn('cluster id or secret changed in the datastore: reconnecting')
-    } else if (credentials.secret !== former.secret) {
-      transport.rekey(credentials, former.secret)
+    } else if (credentials.secret !== previous.secret) {
+      transport.rekey(credentials, previous.secret)
       this.#credentials = credentials
-      this.#retired.add(former.secret)
+      this.#retired.add(previous.secret)
       this.#grace?.cancel()
-      this.#grace = clock.after(graceMs, () => this.#dropFormer())
+      this.#grace = clock.after(graceMs, () => this.#dropPreviousKey())
       logger.info('cluster key replaced')
     } else return
     onChanged()
   }
 
-  #dropFormer(): void {
+  #dropPreviousKey(): void {
     this.#grace?.cancel()
     if (this.#credentials) this.#deps.transport.rekey(this.#credentials)
   }
@@ -185,7 +186,7 @@ export class KeyRotation {
   async #follow(found: Credentials): Promise<void> {
     if (!this.#retired.has(found.secret)) return this.#adopt(found)
     const { registry, random, logger } = this.#deps
-    const secret = makeKey(random)
+    const secret = generateKey(random)
     const stored = await registry.replaceSecret(found.secret, secret)
     if (stored.secret === secret)
       logger.warn('cluster key may have come back with a restore: stored a new one')
@@ -197,6 +198,6 @@ function idOf(secret: string): string {
   return parseKeys([secret])[0].id
 }
 
-function isAnswered(reply: NodeReply | undefined): boolean {
+function isSuccess(reply: NodeReply | undefined): boolean {
   return reply !== undefined && !('error' in reply)
 }

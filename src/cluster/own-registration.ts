@@ -1,6 +1,10 @@
-// This node's own row in `nodes`, from startup to shutdown: registers the node or resumes its last
-// registration, replaces a registration that was lost, keeps the lease, and leaves. DESIGN.md explains the
-// rules, and delivery/heartbeat.ts what the node does after SIGSTOP and SIGCONT.
+// Manages this node's own row in `nodes`, from startup to shutdown: registers the node or resumes its last
+// registration, replaces a registration that was lost, maintains the lease, and leaves. DESIGN.md explains
+// the rules, and delivery/heartbeat.ts what the node does after SIGSTOP and SIGCONT.
+//
+// `life` is a registration's generation: the log position at which the node registered. The lease is the
+// period in which writers are certain to count this node. The receipt stores both on disk, so that the node
+// can restart from its local copy.
 
 import type { CleanupStack } from '../base/cleanup-stack.ts'
 import { addMs, type Clock, type ClockReading, readClocks } from '../base/clock.ts'
@@ -15,7 +19,7 @@ import type { EventLog } from '../event-log/event-log.ts'
 import type { Applier } from './delivery/change-pusher.ts'
 import type { Freshness } from './delivery/freshness.ts'
 import { Heartbeat, type HeartbeatDeps } from './delivery/heartbeat.ts'
-import type { Receipts, SavedLife } from './delivery/receipts.ts'
+import type { Receipts, SavedRegistration } from './delivery/receipts.ts'
 import { TransportStopped } from './errors.ts'
 import { type Departure, prepareDeparture, wouldPause } from './membership/departure.ts'
 import { type Excluded, Exclusion } from './membership/exclusion.ts'
@@ -28,11 +32,11 @@ import {
   type OwnRegistry,
   type RenewalReason,
   renewalReasons,
-  sponsoredLife,
+  sponsoredGeneration,
 } from './membership/registry.ts'
 import type { Roster } from './membership/roster.ts'
 import type { Sponsorships } from './membership/sponsorships.ts'
-import type { Attachment } from './peers.ts'
+import type { PeerNetwork } from './peers.ts'
 
 export interface RegistrationOptions {
   readonly registry: OwnRegistry
@@ -47,7 +51,7 @@ export interface RegistrationOptions {
   readonly rename: () => Promise<string>
   /**
    * Time without proof of freshness after which the node logs a warning. With `deadline`, its workers also
-   * refuse requests. Undefined means no limit.
+   * reject requests. Undefined means no limit.
    */
   readonly staleness: { readonly maxMs: number; readonly deadline: SharedArrayBuffer | undefined } | undefined
   /** Undefined without a local copy. */
@@ -58,7 +62,7 @@ export interface RegistrationOptions {
 
 /** The parts of `Cluster` that depend on the registration. */
 export interface RegistrationDeps {
-  readonly peers: Attachment
+  readonly peers: PeerNetwork
   readonly roster: Roster
   readonly sponsorships: Sponsorships
   readonly freshness: Freshness
@@ -83,17 +87,17 @@ type IgnoredJoins =
   | { readonly kind: 'all' }
 
 /**
- * This many peers fit into one disk block of the receipt. One that answers is enough, since it introduces the
- * others.
+ * This many peers fit into one disk block of the receipt. One reachable peer is enough, since it introduces
+ * the others.
  */
 const savedPeersMax = 16
 /** After these errors, a write has certainly not happened. */
-const refusalCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'datastore-error'])
+const notWrittenCodes: ReadonlySet<string | undefined> = new Set(['datastore-away', 'datastore-error'])
 
 export class OwnRegistration {
   readonly #options: RegistrationOptions
   readonly #deps: RegistrationDeps
-  readonly #peers: Attachment
+  readonly #peers: PeerNetwork
   readonly #registrar: NodeRegistrar
   readonly #exclusion: Exclusion
   readonly #tracker = new RegistrationTracker()
@@ -131,13 +135,13 @@ export class OwnRegistration {
     return this.current?.identity.name ?? ''
   }
 
-  /** 0 before the registration. */
+  /** The generation of the current registration; 0 before the registration. */
   get life(): Position {
     return this.current?.life ?? 0
   }
 
   /** The generation that the node's acknowledgments carry; see `Heartbeat.life`. */
-  get acknowledgingLife(): Position {
+  get acknowledgingGeneration(): Position {
     return this.#heartbeat?.life ?? 0
   }
 
@@ -165,9 +169,12 @@ export class OwnRegistration {
     return this.#exclusion.state
   }
 
-  /** True from a start with a sponsor until this node has registered. */
+  /**
+   * True from a start with a sponsor (a control plane that vouches for this data plane) until this node has
+   * registered.
+   */
   get isSponsored(): boolean {
-    return this.life === sponsoredLife
+    return this.life === sponsoredGeneration
   }
 
   get isStopping(): boolean {
@@ -177,7 +184,7 @@ export class OwnRegistration {
   /**
    * Returns what the receipt stores for a restart without the datastore; undefined before the registration.
    */
-  get savedLife(): SavedLife | undefined {
+  get savedRegistration(): SavedRegistration | undefined {
     const { credentials } = this.#peers
     if (!this.#heartbeat || !credentials) return undefined
     const peers = this.#peers.mesh?.saved().slice(0, savedPeersMax) ?? []
@@ -191,14 +198,14 @@ export class OwnRegistration {
 
   /**
    * Listens, registers, and starts to join the others. Must run before this node loads its data. Then the
-   * load contains everything before the registration, and writers know this node from then on. It can be
+   * load contains everything before the registration, and writers count this node from then on. It can be
    * called again after {DatastoreAway}.
-   * @param kept  the last run's life, if the node has loaded that run's copy instead, and catches up from
-   *   there
+   * @param kept  the last run's registration, if the node has loaded that run's copy instead, and catches up
+   *   from there
    * @returns the bound address
    * @throws {NameTaken} {LoopbackAdvertised} {DatastoreAway}
    */
-  async start(resources: CleanupStack, kept?: SavedLife): Promise<Address> {
+  async start(resources: CleanupStack, kept?: SavedRegistration): Promise<Address> {
     const { identify } = this.#options
     await this.#deps.sponsorships.load()
     await this.#peers.prepare()
@@ -215,7 +222,7 @@ export class OwnRegistration {
    */
   async resume(
     resources: CleanupStack,
-    { life, credentials, peers, unmet = [] }: SavedLife,
+    { life, credentials, peers, unmet = [] }: SavedRegistration,
   ): Promise<Address> {
     const { identify, applier, receipts } = this.#options
     const { position } = applier.applied()
@@ -232,7 +239,7 @@ export class OwnRegistration {
     if (this.excluded) this.#setLease(undefined)
     // A data plane may have another name or another copy than in its last run.
     if (!this.#peers.mesh) receipts?.update()
-    if (life === sponsoredLife) this.#firstRegistration = this.#nextRenewal()
+    if (life === sponsoredGeneration) this.#firstRegistration = this.#nextRenewal()
     return this.#bound
   }
 
@@ -252,10 +259,12 @@ export class OwnRegistration {
     })
   }
 
-  /** Records that this node cannot register, although its cluster's datastore is whole and takes writes. */
+  /**
+   * Records that this node cannot register, although its cluster's datastore is intact and accepts writes.
+   */
   exclude(error: unknown): void {
     this.#exclusion.begin(error)
-    // Before the registration, a change of the lease would void the receipt.
+    // Before the registration, a change of the lease would invalidate the receipt.
     if (!this.#heartbeat) return
     this.#setLease(undefined)
     this.#heartbeat.writeSoon()
@@ -327,7 +336,7 @@ export class OwnRegistration {
   /** Begins the stop, and decides once whether the node leaves or pauses. */
   depart(): Promise<Departure> {
     this.#stopping.abort()
-    // A node that has never registered, such as a refused clone, has no leave to explain.
+    // A node that has never registered, such as a rejected clone, need not log why it announces no leave.
     const logger = this.#heartbeat || this.#mayHaveRegistered ? this.#options.logger : silentLogger
     this.#departure ??= prepareDeparture({ ...this.#options, sponsorships: this.#deps.sponsorships, logger })
     return this.#departure
@@ -345,50 +354,50 @@ export class OwnRegistration {
   }
 
   /**
-   * With `kept`, the receipt goes on under the new life. So does its lease if the new life replaces one that
-   * was counted, since then each write has counted this name.
+   * With `kept`, the receipt continues under the new generation. So does its lease if the new generation
+   * replaces one that was counted, since then each write has counted this name.
    */
-  async #register(identity: NodeIdentity, kept: SavedLife | undefined): Promise<void> {
+  async #register(identity: NodeIdentity, kept: SavedRegistration | undefined): Promise<void> {
     const { receipts, clock, logger } = this.#options
     const { mesh } = this.#peers
-    // Members would reject a life that this registration has ended. A data plane may resume it.
-    const voided = mesh || !kept ? receipts : undefined
-    await voided?.begin()
+    // Members would reject a generation that this registration has ended. A data plane may resume it.
+    const receiptsToInvalidate = mesh || !kept ? receipts : undefined
+    await receiptsToInvalidate?.begin()
     const rowEnd = addMs(readClocks(clock), identity.ttlSeconds * 1000)
-    const { registration, countedLife } = await this.#deps.sponsorships
-      .beforeOwn(() => this.#registrar.register(identity))
+    const { registration, countedGeneration } = await this.#deps.sponsorships
+      .runOwnRegistration(() => this.#registrar.register(identity))
       .catch(async (error) => {
-        this.#mayHaveRegistered ||= !refusalCodes.has(codeOf(error))
-        // A refused registration has not replaced that of the last run. So the old receipt is valid, and the
+        this.#mayHaveRegistered ||= !notWrittenCodes.has(codeOf(error))
+        // A rejected registration has not replaced that of the last run. So the old receipt is valid, and the
         // node may still start from its local copy.
-        if (!this.#mayHaveRegistered) await voided?.revert()
+        if (!this.#mayHaveRegistered) await receiptsToInvalidate?.revert()
         throw error
       })
     this.#mayHaveRegistered = true
     await this.#requireRunning(registration)
-    const { life, identity: own } = registration
+    const { life, identity: registered } = registration
     if (kept) this.#ignoredJoins = { kind: mesh ? 'before-own' : 'through-own', life }
     this.#activateRegistration(registration)
-    logger.info('registered', { name: own.name, address: own.address, life })
-    if (kept) receipts?.carryOver(countedLife === kept.life ? rowEnd : undefined)
+    logger.info('registered', { name: registered.name, address: registered.address, life })
+    if (kept) receipts?.carryOver(countedGeneration === kept.life ? rowEnd : undefined)
     // The node loads all rows before it serves. A node that keeps its copy has to catch up first.
     else this.#exclusion.end()
   }
 
-  #activateRegistration(registration: ActiveRegistration, saved: SavedLife['peers'] = []): void {
+  #activateRegistration(registration: ActiveRegistration, saved: SavedRegistration['peers'] = []): void {
     const { registry, log, applier, clock, logger } = this.#options
     this.#startedAtMs = clock.monotonic()
     this.#heartbeat = new Heartbeat(
       {
         registry,
         log,
-        // A command outside the cluster takes this position for an acknowledgement.
+        // A command that runs outside the cluster treats this position as an acknowledgement.
         applied: () => (this.#deps.sponsorships.unregistered.length > 0 ? 0 : applier.applied().position),
         outcome: (lost, since) => this.#tracker.outcome(lost, since),
         clock,
         logger,
         renew: (lost, why) => this.#renew(lost, why),
-        onUncounted: (error) => this.#excludeIfRefused(error),
+        onUncounted: (error) => this.#excludeIfRejected(error),
         setLease: (until) => this.#setLease(until),
         onResult: this.#deps.onHeartbeat,
       },
@@ -402,14 +411,14 @@ export class OwnRegistration {
     const { receipts, staleness } = this.#options
     this.#deps.freshness.setLease(until)
     this.#exclusion.onLease(until !== undefined)
-    // With `on_stale: refuse`, the receipt gets no lease. Writes stop naming such a node as lagging once they
-    // assume that it refuses requests, so a later run cannot rely on being counted.
+    // With `on_stale: refuse`, the receipt gets no lease. Writes stop listing such a node as lagging once
+    // they assume that it rejects requests, so a later run cannot rely on being counted.
     if (!staleness?.deadline) receipts?.setLease(until)
   }
 
   async #renew(lost: ActiveRegistration, reported: RenewalReason): Promise<ActiveRegistration> {
     if (this.#stopping.signal.aborted) throw new TransportStopped()
-    const { registration, why } = await this.#deps.sponsorships.beforeOwn(() =>
+    const { registration, why } = await this.#deps.sponsorships.runOwnRegistration(() =>
       this.#registrar.renew(lost, reported),
     )
     await this.#requireRunning(registration)
@@ -424,16 +433,16 @@ export class OwnRegistration {
     return registration
   }
 
-  /** While the datastore takes no writes, this node cannot miss a write. */
-  async #excludeIfRefused(error: unknown): Promise<void> {
+  /** While the datastore accepts no writes, this node cannot miss a write. */
+  async #excludeIfRejected(error: unknown): Promise<void> {
     if (this.#stopping.signal.aborted) return
-    const takesWrites = () =>
+    const acceptsWrites = () =>
       this.#options.registry.requireWritable().then(
         () => true,
         () => false,
       )
-    const isRefused = asOutage(error) === undefined && (await takesWrites())
-    if (this.#exclusion.recordFailure(isRefused)) this.exclude(error)
+    const isRejected = asOutage(error) === undefined && (await acceptsWrites())
+    if (this.#exclusion.recordFailure(isRejected)) this.exclude(error)
   }
 
   /** A stop during the registration must not leave a row behind, since writers would wait for this node. */

@@ -180,7 +180,7 @@ function answersOf(deps: CarrierCallsDeps) {
     },
     marks: () => shared.read('marks', deps.marks),
     invalidate: deps.invalidate,
-    'log.fetch': (applied) => cluster.log.answerDataPlane(applied),
+    'log.fetch': (applied) => cluster.log.handleDataPlaneFetch(applied),
     // The read of the head bypasses the lanes, so that freshness does not wait for lookups.
     'log.head': () => shared.read('head', () => log.head(), headGapMs),
     'log.read': (applied, eventsMax) =>

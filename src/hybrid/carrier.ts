@@ -10,7 +10,7 @@ import type { Address } from '../base/net/address.ts'
 import { RpcBusy, RpcClosed, RpcProtocol } from '../base/rpc/errors.ts'
 import type { RpcConnection } from '../base/rpc/rpc.ts'
 import type { Position } from '../base/stamp.ts'
-import type { CarriedLinks } from '../cluster/relay/carried-links.ts'
+import type { DataPlaneLinks } from '../cluster/relay/data-plane-links.ts'
 import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
 import type { NodePermits } from '../limits/concurrency/node-permits.ts'
 import { writes } from './calls.ts'
@@ -39,7 +39,7 @@ export interface CarrierDeps {
   readonly streams: LinkListener
   readonly permits: Pick<NodePermits, 'connect'>
   readonly calls: Pick<CarrierCalls, 'answer'>
-  readonly links: CarriedLinks
+  readonly links: DataPlaneLinks
   /** Returns the name of this node. */
   readonly self: () => string
   /** See `welcome`. */

@@ -4,7 +4,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Address } from '../base/net/address.ts'
 import type { Member, MemberStatus, PeerAddress } from '../cluster/membership/member.ts'
 import type { Credentials, HeartbeatResult, NodeIdentity } from '../cluster/membership/registry.ts'
-import type { Attachment, PeerHost } from '../cluster/peers.ts'
+import type { PeerHost, PeerNetwork } from '../cluster/peers.ts'
 import { DatastoreAway } from '../datastore/postgres/errors.ts'
 import type { RemoteCalls } from './remote-calls.ts'
 import type { Uplink } from './uplink.ts'
@@ -21,7 +21,7 @@ export interface LinkPeersOptions {
  */
 const loadGraceMs = 1000
 
-export class LinkPeers implements Attachment {
+export class LinkPeers implements PeerNetwork {
   readonly mesh = undefined
   readonly answers = {}
   readonly #options: LinkPeersOptions

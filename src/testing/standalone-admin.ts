@@ -98,7 +98,7 @@ export function standalonePluginRoutes(
     }
   }
   const hosts: PluginHosts = new PluginHosts({
-    cluster: { name, ask: async (method, params) => new Map([[name, await replyTo(method, params)]]) },
+    cluster: { name, queryAll: async (method, params) => new Map([[name, await replyTo(method, params)]]) },
     plugins: () => plugins,
     writer: noWriter,
     responseCache: new SharedCache(sharedCacheBuffer(1024)),

@@ -26,7 +26,7 @@ for (const scheme of ['http', 'https'])
       await upstream.stop()
     })
 
-    const answerWith = (body: string) => {
+    const handleWith = (body: string) => {
       upstream.answer = (_request, response) => void response.end(body)
     }
 
@@ -39,7 +39,7 @@ for (const scheme of ['http', 'https'])
 
       // github.com/haproxy/haproxy/issues/1498
       it('decodes responses with a header table of any size', async () => {
-        answerWith('a')
+        handleWith('a')
         for (const sizes of [[0], [100], [4096], [65_536], [0, 4096]]) {
           const options = sizes.map((size) => `--header-table-size=${size}`)
           expect(await runProgram(program, ...options, '--multiply=3', url), `${sizes}`).equal('aaa')
@@ -53,14 +53,14 @@ for (const scheme of ['http', 'https'])
       })
 
       it('downloads 3 MB through a window of 1 kB', async () => {
-        answerWith('a'.repeat(3_000_000))
+        handleWith('a'.repeat(3_000_000))
         expect((await runProgram(program, '--window-bits=10', url)).length).equal(3_000_000)
       })
     })
 
     describe('h2load', () => {
       it('completes 3,000 requests on a connection that stays at the limit of streams', async function () {
-        answerWith('a')
+        handleWith('a')
         const options = ['--requests=3000', '--max-concurrent-streams=100']
         expect(await runProgram(requireProgram(this, 'h2load'), ...options, url))
           .include('Application protocol: h2')

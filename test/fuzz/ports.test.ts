@@ -7,7 +7,7 @@ import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logs/logger.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { encodeFrame } from '../../src/base/rpc/wire.ts'
-import { makeKey, parseKeys } from '../../src/cluster/transport/keys.ts'
+import { generateKey, parseKeys } from '../../src/cluster/transport/keys.ts'
 import { TlsTransport } from '../../src/cluster/transport/tls-transport.ts'
 import type { ControlMethods } from '../../src/node/control/control.ts'
 import { createControlServer } from '../../src/node/control/server.ts'
@@ -42,7 +42,7 @@ describe('cluster and control ports with random input', () => {
   })
 
   it('disconnects clients without the cluster key, and keeps no data of them @slow', async () => {
-    const keys = parseKeys([makeKey(systemRandom)])
+    const keys = parseKeys([generateKey(systemRandom)])
     const make = () => {
       const transport = new TlsTransport({
         listen: { host: '127.0.0.1', port: 0 },

@@ -9,7 +9,7 @@ import { RpcProtocol } from '../../src/base/rpc/errors.ts'
 import type { Stamp } from '../../src/base/stamp.ts'
 import { cacheKey } from '../../src/catalog/keys.ts'
 import type { PeerHost } from '../../src/cluster/peers.ts'
-import type { CarriedLinks } from '../../src/cluster/relay/carried-links.ts'
+import type { DataPlaneLinks } from '../../src/cluster/relay/data-plane-links.ts'
 import type { RowWriter } from '../../src/datastore/rows/row-writer.ts'
 import { Carrier } from '../../src/hybrid/carrier.ts'
 import { CarrierCalls } from '../../src/hybrid/carrier-calls.ts'
@@ -70,7 +70,7 @@ export function carrierOf(
   machine: Machine,
   session: Session,
   agent: Agent,
-  options: { links: CarriedLinks; entities: readonly Table[]; ackTimeoutMs: number },
+  options: { links: DataPlaneLinks; entities: readonly Table[]; ackTimeoutMs: number },
 ): Carrier {
   const { clock, logger } = machine
   const entities = () => options.entities

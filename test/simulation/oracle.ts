@@ -5,9 +5,9 @@ import type { LogWatcher } from '../../src/admin/server/log-view.ts'
 import type { Row } from '../../src/base/json.ts'
 import type { Position, Stamp } from '../../src/base/stamp.ts'
 import type { DeliveryReport } from '../../src/cluster/delivery/acknowledgements.ts'
-import type { SavedLife } from '../../src/cluster/delivery/receipts.ts'
+import type { SavedRegistration } from '../../src/cluster/delivery/receipts.ts'
 import { isDataPlane } from '../../src/cluster/membership/member.ts'
-import { sponsoredLife } from '../../src/cluster/membership/registry.ts'
+import { sponsoredGeneration } from '../../src/cluster/membership/registry.ts'
 import type { RegistrationRef } from '../../src/datastore/postgres/database.ts'
 import type { WriteResult } from '../../src/datastore/rows/store.ts'
 import { watchCopy } from './copy-oracle.ts'
@@ -232,9 +232,9 @@ export class Oracle {
   }
 
   /** It goes on with the life of an earlier process, which must have run on the same machine. */
-  #resumes(node: SimulatedNode, { name, life }: SavedLife): undefined {
+  #resumes(node: SimulatedNode, { name, life }: SavedRegistration): undefined {
     // Its name is new, so no registration of its own has ended this life.
-    if (life === sponsoredLife) return void this.registered(node, name, life)
+    if (life === sponsoredGeneration) return void this.registered(node, name, life)
     const wasHere = [...this.#records].some(
       ([{ host }, { lives }]) =>
         host === node.host && lives.some((one) => one.name === name && one.life === life),
@@ -318,7 +318,7 @@ export class Oracle {
     const isResumed = !hasRead && node.agent.copyState.resumedMs !== undefined
     if (!hasRead && !isResumed && !node.dataPlane && lives.length === 1)
       this.fail('C6', `${node.label} serves APIs that it has not compared with the datastore`)
-    if (life === sponsoredLife) this.sponsors.checkStart(node, name, state)
+    if (life === sponsoredGeneration) this.sponsors.checkStart(node, name, state)
     else if (isResumed) this.restarts.checkResumed(node, name, life, state)
     // Such a node needs no lease, and so may lack any write that it has not acknowledged. A node that has
     // lost the datastore after its registration has the lease of its last run, which is checked above.

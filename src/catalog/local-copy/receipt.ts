@@ -6,7 +6,7 @@ import { CopyKeyMissing } from './errors.ts'
 
 const savedNodes = z.array(z.object({ name: z.string(), address: z.string(), life: z.int() })).readonly()
 
-const savedLife = z.object({
+const savedRegistration = z.object({
   name: z.string(),
   /** As advertised. */
   address: z.string(),
@@ -30,7 +30,7 @@ export const receiptSchema = z.object({
   seenAt: z.number().exactOptional(),
   /** True if the copy has no rows, so that the node loses nothing by joining another cluster. */
   isEmpty: z.boolean().exactOptional(),
-  registration: savedLife,
+  registration: savedRegistration,
   /** In ms since 1970. */
   writtenAt: z.number(),
   /** Writers count the node at least until then, in ms since 1970. Null without a lease. */

@@ -7,17 +7,17 @@ export interface Recipient {
   /** Acknowledgements of other generations do not count. */
   readonly life: Position
   /**
-   * Time until a node that was removed by force stops serving, even if it never learns of that; null for
+   * Time until a node that was removed by force stops serving, even if it never detects its removal; null for
    * others.
    */
   readonly lapsesMs: number | null
 }
 
 export interface DeliveryReport {
-  /** Number of nodes that have the change, with this one. */
+  /** Number of nodes that have the change, including this one. */
   readonly applied: number
   readonly of: number
-  /** Lists the nodes that have not acknowledged the change. Nodes that still answer come first. */
+  /** Lists the nodes that have not acknowledged the change. Nodes that still respond come first. */
   readonly lagging: readonly string[]
 }
 
@@ -68,16 +68,16 @@ export class Acknowledgements {
     return [...this.#missing.keys()].sort()
   }
 
-  report(answers: (name: string) => boolean): DeliveryReport {
-    const lagging = answeringFirst(this.missing, answers)
+  report(isResponsive: (name: string) => boolean): DeliveryReport {
+    const lagging = responsiveFirst(this.missing, isResponsive)
     return { applied: this.#count - lagging.length, of: this.#count, lagging }
   }
 }
 
 /** Keeps the order within each of the two groups. */
-export function answeringFirst(names: readonly string[], answers: (name: string) => boolean): string[] {
+export function responsiveFirst(names: readonly string[], isResponsive: (name: string) => boolean): string[] {
   const { answering = [], failed = [] } = Object.groupBy(names, (name) =>
-    answers(name) ? 'answering' : 'failed',
+    isResponsive(name) ? 'answering' : 'failed',
   )
   return [...answering, ...failed]
 }

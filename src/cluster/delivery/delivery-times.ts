@@ -32,8 +32,8 @@ export class DeliveryTimes {
   }
 
   /**
-   * Records that the database's clock showed `now` between `sentAt` and this call. A slow answer leaves the
-   * bounds of earlier ones, unless it contradicts them: then a clock has drifted or was set.
+   * Records that the database's clock showed `now` between `sentAt` and this call. A slow response keeps the
+   * bounds from earlier responses, unless it contradicts them: then a clock has drifted or was set.
    */
   setDatabaseTime(now: number, sentAt: ClockReading): void {
     const measured = { least: now - this.#clock.now(), most: now - sentAt.wall }

@@ -14,7 +14,7 @@ export interface FreshnessDeps {
 export interface FreshnessBound {
   /** Time after which a proof no longer counts. */
   readonly maxStalenessMs: number
-  /** Shared with the workers, which refuse requests after it. */
+  /** Shared with the workers, which reject requests after it. */
   readonly deadline: Deadline
 }
 

@@ -1,15 +1,16 @@
 // Writes this node's heartbeats, and reads the head of the log, which shows changes that no push or
-// notification reported.
+// notification reported. `life` is the generation of a registration: the log position at which the node
+// registered.
 //
 // After a pause (SIGSTOP and SIGCONT), the node reads the changes that it missed. Its next heartbeat finds
-// its row:
+// its row in one of these states:
 //
-//   held                It continues. If others called it failed, it refutes that, and all nodes
-//                       revalidate their caches.
+//   held                It continues. If other nodes declared it failed, it refutes that, and all
+//                       nodes revalidate their caches.
 //   gone                The row expired, and is inserted again.
 //   taken, forced-out   The node registers again, with a new name if another process took the old one.
 //
-// A node that cannot do so serves nothing, see membership/exclusion.ts.
+// A node that cannot register serves nothing; see membership/exclusion.ts.
 import { addMs, type Clock, type ClockReading, readClocks } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -21,7 +22,7 @@ import {
   type OwnRegistry,
   type RegistrationState,
   type RenewalReason,
-  sponsoredLife,
+  sponsoredGeneration,
 } from '../membership/registry.ts'
 
 export interface HeartbeatDeps {
@@ -36,7 +37,10 @@ export interface HeartbeatDeps {
   readonly logger: Logger
   /** Registers again after the generation has ended. */
   readonly renew: (registration: ActiveRegistration, why: RenewalReason) => Promise<ActiveRegistration>
-  /** Called if no row counts this node, and its registration has failed. Must not reject. */
+  /**
+   * Called if writes do not count this node because it has no valid row, and registering has failed. Must not
+   * reject.
+   */
   readonly onUncounted: (error: unknown) => Promise<void>
   /** See `Freshness`. Undefined if the registration has ended or is uncertain. */
   readonly setLease: (until: ClockReading | undefined) => void
@@ -50,7 +54,10 @@ export interface HeartbeatDeps {
  */
 const writeIntervalMs = 10_000
 
-/** No write counts a node that catches up to restore its row. After this time it registers anew. */
+/**
+ * While a node catches up in order to restore its row, writes do not wait for it. After this time it creates
+ * a new registration instead.
+ */
 const catchUpLimitMs = 2000
 
 export class Heartbeat {
@@ -61,7 +68,7 @@ export class Heartbeat {
   #nextWriteMs = Number.NEGATIVE_INFINITY
   /** Set while a new registration is due. */
   #dueRenewal: RenewalReason | undefined
-  /** Set while the row is gone and the node catches up. */
+  /** Set while the row is missing and the node catches up. */
   #catchingUpSinceMs: number | undefined
   #stopped = false
   #failure: unknown
@@ -71,7 +78,7 @@ export class Heartbeat {
     this.#deps = deps
     this.#registration = registration
     this.#heldAt = registration.life
-    if (registration.life === sponsoredLife) this.#dueRenewal = 'resumed'
+    if (registration.life === sponsoredGeneration) this.#dueRenewal = 'resumed'
   }
 
   get registration(): ActiveRegistration {
@@ -135,7 +142,7 @@ export class Heartbeat {
     this.#nextWriteMs = Number.NEGATIVE_INFINITY
   }
 
-  /** Registers again with the next read of the head, whatever the row says. */
+  /** Registers again with the next read of the head, regardless of the row's state. */
   forceRenewal(why: RenewalReason = 'forced-out'): void {
     this.#dueRenewal = why
     this.#deps.setLease(undefined)
@@ -178,8 +185,8 @@ export class Heartbeat {
   }
 
   /**
-   * Inserts the row again after it expired or was deleted. This node has missed no events, so no cache must
-   * be revalidated.
+   * Inserts the row again after it expired or was deleted. This node has missed no events, so no cache needs
+   * revalidation.
    */
   async #restore(head: Stamp): Promise<void> {
     const { registry, logger, clock, applied, outcome } = this.#deps

@@ -1,4 +1,4 @@
-// Reads the log from other nodes if the datastore does not answer. Received events are checked against the
+// Reads the log from other nodes if the datastore is unreachable. Received events are checked against the
 // hash chain.
 import { z } from 'zod'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -11,7 +11,7 @@ import type { RecentTransactions } from './recent-transactions.ts'
 export interface PeerLogDeps {
   /** The log in the datastore. */
   readonly log: EventLog
-  /** Returns true if the datastore is unreachable. Then other nodes are asked first. */
+  /** Returns true if the datastore is unreachable. Then other nodes are tried first. */
   readonly isUnreachable: () => boolean
   /** Returns connections to members that have applied more. */
   readonly peersAhead: (applied: Stamp) => readonly PushTarget[]
@@ -56,25 +56,29 @@ export class PeerLog implements EventLog {
     }
   }
 
-  /** Asks only the datastore, since other nodes may be on a history that it has lost. */
+  /** Queries only the datastore, since other nodes may be on a history that it has lost. */
   hasBoth(one: Stamp, other: Stamp): Promise<boolean> {
     return this.#deps.log.hasBoth(one, other)
   }
 
   /** Returns the events after a position. Empty if it belongs to another history or is too old. */
-  answer(params: unknown): z.infer<typeof fetchResult> {
+  handleFetch(params: unknown): z.infer<typeof fetchResult> {
     const { position, digest } = fetchRequest.parse(params)
     const { digestAt, recent, applied } = this.#deps
     const events = digestAt(position) === digest ? [...recent.after(position, pageBytes)] : []
     return { events, applied: applied().position }
   }
 
-  /** Like `answer`. A restart empties the memory, so without the datastore a control plane asks its peers. */
-  async answerDataPlane(applied: Stamp): Promise<z.infer<typeof fetchResult>> {
-    const own = this.answer(applied)
-    if (own.events.length > 0 || own.applied <= applied.position || !this.#deps.isUnreachable()) return own
+  /**
+   * Like `handleFetch`. A restart empties the in-memory events, so a control plane that cannot reach the
+   * datastore fetches them from its peers.
+   */
+  async handleDataPlaneFetch(applied: Stamp): Promise<z.infer<typeof fetchResult>> {
+    const local = this.handleFetch(applied)
+    if (local.events.length > 0 || local.applied <= applied.position || !this.#deps.isUnreachable())
+      return local
     const page = await this.#fetchFromPeers(applied)
-    return page?.kind === 'events' ? { ...own, events: [...page.events] } : own
+    return page?.kind === 'events' ? { ...local, events: [...page.events] } : local
   }
 
   async #fetchFromPeers(applied: Stamp): Promise<Page | undefined> {

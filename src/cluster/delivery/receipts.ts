@@ -10,7 +10,7 @@ import type { PeerAddress } from '../membership/member.ts'
 import type { Credentials } from '../membership/registry.ts'
 
 /** A node needs this to continue its registration after a restart without the datastore. */
-export interface SavedLife extends PeerAddress {
+export interface SavedRegistration extends PeerAddress {
   readonly credentials: Credentials
   readonly peers: readonly PeerAddress[]
   /**
@@ -28,7 +28,7 @@ export interface Receipts {
    * that has kept its copy.
    */
   begin(): Promise<void>
-  /** Restores the receipt of the last run, after the datastore has refused every attempt to register. */
+  /** Restores the receipt of the last run, after the datastore has rejected every attempt to register. */
   revert(): Promise<void>
   /**
    * Continues the receipt of the last run under the new registration, for a node that has kept its copy.
@@ -37,11 +37,11 @@ export interface Receipts {
   carryOver(until: ClockReading | undefined): void
   /** Returns true once no later run can serve anything older than `position`; false after `limitMs`. */
   cover(position: Position, limitMs: number): true | Promise<boolean>
-  /** @param until  undefined if the life has ended or is uncertain */
+  /** @param until  undefined if the registration has ended or is uncertain */
   setLease(until: ClockReading | undefined): void
   /** Returns true once no later run can have a lease; false if the disk takes too long. */
   endLease(): true | Promise<boolean>
-  /** Reports that the `SavedLife` has changed. */
+  /** Reports that the `SavedRegistration` has changed. */
   update(): void
   /** Stops writing the receipt. The next run finds the last one that was written. */
   stop(): Promise<void>

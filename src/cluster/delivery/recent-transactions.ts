@@ -49,14 +49,14 @@ export class RecentTransactions {
     return this.#byEnd.get(position)?.events ?? []
   }
 
-  /** Returns the kept transactions that end from `first` to `last`. */
+  /** Returns the kept transactions whose last position is between `first` and `last`. */
   between(first: Position, last: Position): readonly LogEvent[] {
     return Array.from({ length: last - first + 1 }, (_, i) => this.get(first + i)).flat()
   }
 
   /**
-   * Returns whole transactions after `position`, up to `pageBytes` in total or a single larger one. Empty if
-   * they are not kept.
+   * Returns complete transactions after `position`, up to `pageBytes` in total or a single larger one. Empty
+   * if they are not kept.
    */
   after(position: Position, pageBytes: number): readonly LogEvent[] {
     const found: LogEvent[] = []

@@ -1,4 +1,5 @@
-// Keeps this node's announcement in its row, so that writers know its plugins even while it is cut off.
+// Stores this node's announcement (its custom plugins, and whether it proxies) in its row of `nodes`, so that
+// writers have that information even while the node is unreachable.
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { ActiveRegistration, Announcement, HeartbeatResult, OwnRegistry } from './registry.ts'
@@ -26,7 +27,7 @@ export class Announcer {
   /** The server of the last heartbeat. A failover can lose the announcement without losing an event. */
   #instance: string | undefined
   #stored: Written | undefined
-  /** Writes take turns, so that an older announcement never replaces a newer one. */
+  /** Writes are serialized, so that an older announcement never replaces a newer one. */
   #writing = Promise.resolve()
 
   constructor(deps: AnnouncerDeps) {
@@ -36,13 +37,13 @@ export class Announcer {
   /** Never rejects. A write that fails is repeated after each heartbeat. */
   async announce(announcement: Announcement): Promise<void> {
     this.#wanted = announcement
-    if (!this.#deps.isUnreachable()) await waitAtMost(this.#deps.clock, waitMs, this.#writeInTurn())
+    if (!this.#deps.isUnreachable()) await waitAtMost(this.#deps.clock, waitMs, this.#enqueueWrite())
   }
 
   onHeartbeat({ state, instance }: Pick<HeartbeatResult, 'state' | 'instance'>): void {
     this.#instance = instance
     if (state !== 'held') this.#stored = undefined
-    else if (this.#wanted) void this.#writeInTurn()
+    else if (this.#wanted) void this.#enqueueWrite()
   }
 
   /**
@@ -53,7 +54,7 @@ export class Announcer {
     this.#stored = undefined
   }
 
-  #writeInTurn(): Promise<void> {
+  #enqueueWrite(): Promise<void> {
     this.#writing = this.#writing
       .then(() => this.#write())
       .catch((error) => this.#deps.logger.debug('plugins not announced', { error }))

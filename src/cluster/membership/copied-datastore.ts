@@ -1,26 +1,27 @@
-// Tells a copied datastore from a moved one, such as one that Postgres has upgraded. A copy contains the
-// cluster id, secret and node addresses of the original, and its nodes must not join the original's. After a
-// move, however, nodes must stay in their cluster, and writes must go on counting them.
+// Distinguishes a copied datastore from a moved one, such as after a Postgres upgrade. A copy contains the
+// cluster id, secret and node addresses of the original, and its nodes must not join the original's cluster.
+// After a move, however, nodes must stay in their cluster, and writes must keep counting them.
 //
-// A datastore on another server has moved if a node's claim holds there, or if nodes write heartbeats into
-// it. Otherwise it counts as a copy, and drops all registrations. A node whose claim comes late puts them
-// back.
+// A datastore on another server counts as moved if it matches the cluster marker in a node's working
+// directory, or if nodes write heartbeats into it. Otherwise it counts as a copy, and drops all
+// registrations. A node with a matching marker that starts later restores them. A datastore is settled once
+// its current server has been recorded as the cluster's own.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
-import { makeKey } from '../transport/keys.ts'
+import { generateKey } from '../transport/keys.ts'
 import type { HeartbeatResult, RegisteredNode, Registry } from './registry.ts'
 
-/** States that this machine has run the node in the cluster, with the datastore at its present address. */
-export interface Claim {
+/** Records that this machine has run the node in the cluster, with the datastore at its present address. */
+export interface ClusterMarker {
   readonly cluster: string
   readonly node: string
 }
 
-/** Keeps the claim in the working directory. */
-export interface ClaimStorage {
-  read(): Promise<Claim | undefined>
+/** Keeps the cluster marker in the working directory. */
+export interface ClusterMarkerStorage {
+  read(): Promise<ClusterMarker | undefined>
   write(cluster: string): Promise<void>
 }
 
@@ -28,8 +29,8 @@ export interface ClaimStorage {
 export interface DatastoreIdentity {
   /** Returns true if `settle` or `separate` last recorded this server and database. */
   isSettled(): Promise<boolean>
-  /** Returns true if the datastore has the claim's cluster id, and a row of its node in any status. */
-  confirms(claim: Claim): Promise<boolean>
+  /** Returns true if the datastore has the marker's cluster id, and a row of its node in any status. */
+  confirms(marker: ClusterMarker): Promise<boolean>
   /** Records this server and database as the cluster's own. */
   settle(): Promise<void>
   /**
@@ -38,16 +39,16 @@ export interface DatastoreIdentity {
    */
   separate(secret: string): Promise<boolean>
   /**
-   * Undoes the removal of nodes by `separate`, if the datastore would have confirmed the claim before it.
+   * Undoes the removal of nodes by `separate`, if the datastore would have confirmed the marker before it.
    * Skips those that had left, have expired, or have a row again.
    * @returns the names of the restored nodes
    */
-  readmit(claim: Claim): Promise<readonly string[]>
+  readmit(marker: ClusterMarker): Promise<readonly string[]>
 }
 
 export interface CopyDetectorDeps {
   readonly identity: DatastoreIdentity
-  readonly claims: ClaimStorage
+  readonly markers: ClusterMarkerStorage
   readonly registry: Pick<Registry, 'rows'>
   readonly clock: Clock
   readonly random: Random
@@ -73,10 +74,10 @@ export class CopyDetector {
    */
   async separateCopy(): Promise<void> {
     const { identity, registry, random, logger } = this.#deps
-    if (await this.#settleByClaim()) return
+    if (await this.#settleByMarker()) return
     const running = (await registry.rows()).filter(mayRun)
     if (await this.#seesHeartbeat(running)) return identity.settle()
-    const isReplaced = await identity.separate(makeKey(random))
+    const isReplaced = await identity.separate(generateKey(random))
     if (!isReplaced) return
     const dropped = running.map(({ name }) => name)
     // Expected after an update from version 0.1.0, which recorded no server. Then no nodes are dropped.
@@ -85,20 +86,22 @@ export class CopyDetector {
   }
 
   /**
-   * Makes the cluster of a settled datastore the one that this node claims.
+   * Writes the cluster id of a settled datastore into this node's cluster marker.
    * @param instance  see `Registry.instance`
    */
   async adopt(cluster: string, instance: string): Promise<void> {
-    const { claims, logger } = this.#deps
-    const claim = await claims.read()
-    if (claim && claim.cluster !== cluster) await this.#readmit(claim)
-    await claims.write(cluster).catch((error) => {
+    const { markers, logger } = this.#deps
+    const marker = await markers.read()
+    if (marker && marker.cluster !== cluster) await this.#readmit(marker)
+    await markers.write(cluster).catch((error) => {
       logger.warn('cluster id not stored in the working directory', { error })
     })
     this.#checked = `${cluster} ${instance}`
   }
 
-  /** Lets a running node settle a moved datastore, so that later nodes need no claim of their own. */
+  /**
+   * Lets a running node settle a moved datastore, so that later nodes need no cluster marker of their own.
+   */
   onHeartbeat({ credentials, instance }: Pick<HeartbeatResult, 'credentials' | 'instance'>): void {
     if (!credentials || this.#isChecking || this.#checked === `${credentials.id} ${instance}`) return
     this.#isChecking = true
@@ -109,17 +112,20 @@ export class CopyDetector {
       })
   }
 
-  /** A copy that was restored under running nodes must not become their claim, or no start separates it. */
+  /**
+   * A copy that was restored under running nodes must not be written into their markers, or no later start
+   * would separate it.
+   */
   async #check(cluster: string, instance: string): Promise<void> {
-    if (await this.#settleByClaim()) await this.adopt(cluster, instance)
+    if (await this.#settleByMarker()) await this.adopt(cluster, instance)
   }
 
   /** Returns true if the datastore is settled afterwards. */
-  async #settleByClaim(): Promise<boolean> {
-    const { identity, claims, logger } = this.#deps
+  async #settleByMarker(): Promise<boolean> {
+    const { identity, markers, logger } = this.#deps
     if (await identity.isSettled()) return true
-    const claim = await claims.read()
-    if (!claim || !(await identity.confirms(claim))) return false
+    const marker = await markers.read()
+    if (!marker || !(await identity.confirms(marker))) return false
     await identity.settle()
     logger.info('datastore has moved to another server: it keeps its cluster id and its nodes')
     return true
@@ -139,11 +145,11 @@ export class CopyDetector {
     return false
   }
 
-  /** The datastore refuses the row of a node that has become too old for it, which must not end the start. */
-  async #readmit(claim: Claim): Promise<void> {
+  /** The datastore rejects the row of a node that has become too old for it, which must not fail startup. */
+  async #readmit(marker: ClusterMarker): Promise<void> {
     const { identity, logger } = this.#deps
     try {
-      const nodes = await identity.readmit(claim)
+      const nodes = await identity.readmit(marker)
       if (nodes.length > 0) logger.warn('datastore was no copy: dropped registrations restored', { nodes })
     } catch (error) {
       if (codeOf(error) !== 'datastore-error') throw error

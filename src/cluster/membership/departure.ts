@@ -1,6 +1,6 @@
-// Decides whether a node that stops leaves the cluster, or only pauses. Writers do not count a node that has
-// left, so it must not start from its copy. During an outage it therefore keeps its lease, tells no one, and
-// is seen as failed.
+// Decides whether a stopping node leaves the cluster, or only pauses. Writers do not wait for a node that has
+// left, so such a node must not restart from its local copy. During an outage, a node therefore keeps its
+// lease (the period in which writers still count it), announces nothing, and is seen as failed.
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Stamp } from '../../base/stamp.ts'
@@ -21,7 +21,7 @@ export interface DepartureDeps {
   readonly logger: Logger
 }
 
-/** A datastore that takes longer for one small read would hardly record the leave. */
+/** A datastore that takes longer for one small read is unlikely to record the leave. */
 const probeLimitMs = 2000
 
 /**
@@ -43,7 +43,7 @@ export async function prepareDeparture(deps: DepartureDeps): Promise<Departure> 
 
 /**
  * Returns true if the node has a lease and the datastore is unreachable or read-only, and so could record
- * neither the leave nor the next registration. It asks the datastore, since an outage may have begun after
+ * neither the leave nor the next registration. It probes the datastore, since an outage may have begun after
  * the last heartbeat.
  */
 export async function wouldPause({

@@ -1,8 +1,8 @@
 // Keeps a node from serving while it cannot register in its own cluster's datastore.
 //
-// Invariant: a node that has found that datastore whole and writable, and could not register, serves nothing
-// until writes count it and it has every change from before that moment. An outage in between ends nothing,
-// since the node knows that writes may have missed it.
+// Invariant: a node that has found that datastore intact and writable, and could not register, serves nothing
+// until writes count it and it has every change from before that moment. An outage in between does not lift
+// the exclusion, since writes may still have missed this node.
 import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -17,21 +17,24 @@ export interface ExclusionDeps {
 }
 
 export interface Excluded {
-  /** Names no address or user, so responses may contain it. */
+  /** Contains no address or user, so responses may contain it. */
   readonly reason: string
   readonly error: unknown
 }
 
-/** A single failure may be chance, or a lost race for the name. Each read of the head makes an attempt. */
-const refusalsMax = 3
+/**
+ * The number of consecutive rejections after which the node stops serving. A single failure may be a fluke,
+ * or a lost race for the name. Each read of the log's head makes one attempt.
+ */
+const rejectionsMax = 3
 
 export class Exclusion {
   readonly #deps: ExclusionDeps
   #state: Excluded | undefined
   /** The registration has been certain since this time, on the monotonic clock. */
   #countedSinceMs: number | undefined
-  /** In a row. */
-  #refusals = 0
+  /** The number of consecutive rejected registrations. */
+  #rejections = 0
 
   constructor(deps: ExclusionDeps) {
     this.#deps = deps
@@ -43,12 +46,12 @@ export class Exclusion {
   }
 
   /**
-   * Records a failed registration. Returns true if the node must take it that it cannot register.
-   * @param isRefused  true if the datastore takes other writes
+   * Records a failed registration. Returns true if the node must conclude that it cannot register.
+   * @param isRejected  true if the datastore accepts other writes
    */
-  recordFailure(isRefused: boolean): boolean {
-    this.#refusals = isRefused ? this.#refusals + 1 : 0
-    return this.#refusals >= refusalsMax
+  recordFailure(isRejected: boolean): boolean {
+    this.#rejections = isRejected ? this.#rejections + 1 : 0
+    return this.#rejections >= rejectionsMax
   }
 
   /** @param error  why the node cannot register */
@@ -63,7 +66,7 @@ export class Exclusion {
   }
 
   onLease(hasLease: boolean): void {
-    if (hasLease) this.#refusals = 0
+    if (hasLease) this.#rejections = 0
     this.#countedSinceMs = hasLease ? (this.#countedSinceMs ?? this.#deps.clock.monotonic()) : undefined
   }
 

@@ -6,12 +6,12 @@
 //   3. If there is still no ack, the member is suspected. It has failed unless it refutes that in time
 //      (suspicions.ts).
 //
-// A member that has had to refute lately gets more time in each step (slow-members.ts).
+// A member that has recently had to refute a suspicion gets more time in each step (slow-members.ts).
 //
 // A member that refuses connections is suspected at once. It has failed when it refuses a second node too,
 // the witness (witnesses.ts).
 //
-// The detector only decides. Its caller tells it the time, in ms on a monotonic clock, and carries out the
+// The detector only decides. Its caller passes in the time, in ms on a monotonic clock, and carries out the
 // actions that it returns. `life` is the generation of a member's registration.
 import type { Random } from '../../base/random.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -49,7 +49,7 @@ export interface FailureDetectorOptions {
 interface Probe {
   readonly target: string
   readonly sentAt: number
-  /** Helpers are asked at this time; until then, `helpers` is undefined. */
+  /** Requests are sent to the helpers at this time; until then, `helpers` is undefined. */
   indirectAt: number
   helpers: ReadonlySet<string> | undefined
   hasNack: boolean
@@ -66,12 +66,12 @@ interface IndirectProbe {
   readonly deadlineAt: number
 }
 
-/** A helper sends its nack after this part of the probe timeout, so that it arrives in time. */
-const nackTimeoutPart = 0.8
+/** A helper sends its nack after this fraction of the probe timeout, so that it arrives in time. */
+const nackTimeoutFraction = 0.8
 
 /**
- * Bounds the memory that others can use here. Further requests are ignored, since a requester asks several
- * helpers.
+ * Bounds the memory that other nodes' requests can use here. Further requests are ignored, since a requester
+ * contacts several helpers.
  */
 const indirectProbesMax = 256
 
@@ -150,7 +150,7 @@ export class FailureDetector {
   /** Probes `target` now, unless a probe of it is running. */
   probe(target: string, now: number): DetectorAction[] {
     if (this.#sequenceOf(target) !== undefined) return []
-    const multiplier = Math.max(this.timeoutMultiplier, this.#slowMembers.patienceWith(target, now))
+    const multiplier = Math.max(this.timeoutMultiplier, this.#slowMembers.timeoutFactorOf(target, now))
     const timeoutMs = this.#profile.probeTimeoutMs * multiplier
     const sequence = this.#nextSequence++
     this.#probes.set(sequence, {
@@ -208,7 +208,7 @@ export class FailureDetector {
       target,
       requester,
       requestSequence,
-      nackAt: now + probeTimeoutMs * nackTimeoutPart,
+      nackAt: now + probeTimeoutMs * nackTimeoutFraction,
       // The requester may wait as long as this, since its own timeouts can be multiplied.
       deadlineAt: now + probeTimeoutMs * (1 + healthScoreMax),
     })
@@ -217,21 +217,21 @@ export class FailureDetector {
 
   /** @param isSuspectable  false for a member that has left or failed, or that is still connected */
   onDialRefused(target: string, life: Position, isSuspectable: boolean, now: number): DetectorAction[] {
-    const testimonies = this.#witnesses.onDialRefused(target, now)
-    if (!isSuspectable) return testimonies
-    // A member that is only short of CPU still accepts connections, so this one gets no extra time.
+    const witnessReplies = this.#witnesses.onDialRefused(target, now)
+    if (!isSuspectable) return witnessReplies
+    // A member that is only low on CPU still accepts connections, so this one gets no extra time.
     this.#slowMembers.delete(target)
-    this.#suspicions.endPatience(target)
+    this.#suspicions.resetTimeoutFactor(target)
     const helpers = shuffle(this.#members.helpers(), this.#random)
-    const questions = this.#witnesses.ask(target, life, helpers, now)
-    return [{ kind: 'suspect', name: target, urgent: false }, ...testimonies, ...questions]
+    const witnessRequests = this.#witnesses.requestWitnesses(target, life, helpers, now)
+    return [{ kind: 'suspect', name: target, urgent: false }, ...witnessReplies, ...witnessRequests]
   }
 
   onDialNotRefused(target: string): DetectorAction[] {
     return this.#witnesses.onDialNotRefused(target)
   }
 
-  /** Handles the question whether `target` refuses this node too. */
+  /** Handles a witness request: whether `target` refuses this node's connections too. */
   handleAskWitness(
     target: string,
     life: Position,
@@ -239,15 +239,17 @@ export class FailureDetector {
     connected: boolean,
     now: number,
   ): DetectorAction[] {
-    const testimony = this.#witnesses.handleAskWitness(target, life, by, now)
-    if (testimony) return [testimony]
+    const reply = this.#witnesses.handleAskWitness(target, life, by, now)
+    if (reply) return [reply]
     // This node dials the target to find out. If it is still connected, it waits: the loss of that connection
     // causes a dial anyway.
     return connected ? [] : [{ kind: 'dial', name: target }]
   }
 
+  /** Handles a witness's reply. */
   handleTestify(target: string, life: Position, by: string, refused: boolean): DetectorAction[] {
-    const hasFailed = refused && this.#suspicions.has(target) && this.#witnesses.hasAsked(target, life, by)
+    const hasFailed =
+      refused && this.#suspicions.has(target) && this.#witnesses.hasRequested(target, life, by)
     return hasFailed ? [{ kind: 'declare-failed', name: target }] : []
   }
 
@@ -257,19 +259,19 @@ export class FailureDetector {
   }
 
   /**
-   * Records that the member table now says that `by` suspects `name`. This starts the timeout in which `name`
-   * can refute the suspicion. Each further member that confirms it shortens the timeout.
+   * Records that the member table now shows that `by` suspects `name`. This starts the timeout in which
+   * `name` can refute the suspicion. Each further member that confirms it shortens the timeout.
    * @param mayProbe  allows this node to probe `name`, in order to confirm the suspicion or to end it
    */
   suspect(name: string, by: string, mayProbe: boolean, now: number): DetectorAction[] {
     const isNew = !this.#suspicions.has(name)
-    this.#suspicions.add(name, by, now, this.#slowMembers.patienceWith(name, now))
+    this.#suspicions.add(name, by, now, this.#slowMembers.timeoutFactorOf(name, now))
     if (!isNew || !mayProbe) return []
     const members = this.#members.size()
     // Twice as many members probe as have to confirm, since some are late. More would flood `name` in a large
     // cluster.
-    const chance = (2 * expectedConfirmations(this.#profile, members)) / Math.max(1, members - 2)
-    return this.#random.fraction() < chance ? this.probe(name, now) : []
+    const probability = (2 * expectedConfirmations(this.#profile, members)) / Math.max(1, members - 2)
+    return this.#random.fraction() < probability ? this.probe(name, now) : []
   }
 
   /** Ends the suspicion and the probe of a member that has refuted, failed or left. */
@@ -280,12 +282,12 @@ export class FailureDetector {
     if (sequence !== undefined) this.#probes.delete(sequence)
   }
 
-  /** Records that a member has refuted a suspicion or a verdict. */
+  /** Records that a member has refuted a suspicion or a declaration of failure. */
   onRefuted(name: string, now: number): void {
     this.#slowMembers.recordRefutation(name, now)
   }
 
-  /** Forgets how slow a member was, since its process is gone. */
+  /** Clears the record of how slow a member was, since its process has exited. */
   forget(name: string): void {
     this.#slowMembers.delete(name)
   }

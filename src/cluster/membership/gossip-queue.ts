@@ -1,5 +1,5 @@
 // Names of members with pending rumours. The rumour itself is read from the member table when it is sent, so
-// it is never outdated and the queue holds one entry per member.
+// it is never stale and the queue holds one entry per member.
 import type { Profile } from './profile.ts'
 
 type GossipProfile = Pick<Profile, 'rumourRepeats' | 'rumoursPerMessageMax'>
@@ -29,13 +29,13 @@ export class GossipQueue {
    */
   dequeue(members: number): string[] {
     if (this.#sendCounts.size === 0) return []
-    const most = Math.ceil(this.#profile.rumourRepeats * Math.log2(members + 1))
+    const sendsMax = Math.ceil(this.#profile.rumourRepeats * Math.log2(members + 1))
     const chosen = [...this.#sendCounts]
       .reverse()
       .sort(([, count], [, other]) => count - other)
       .slice(0, this.#profile.rumoursPerMessageMax)
     for (const [name, count] of chosen) {
-      if (count + 1 >= most) this.#sendCounts.delete(name)
+      if (count + 1 >= sendsMax) this.#sendCounts.delete(name)
       else this.#sendCounts.set(name, count + 1)
     }
     return chosen.map(([name]) => name)

@@ -1,13 +1,13 @@
-// Decides when this node revalidates its cache after joins. A revalidation reads all whole tables, so n nodes
-// that revalidate at each of n joins would read them n² times.
+// Decides when this node revalidates its cache after joins. A revalidation reads all preloaded tables, so n
+// nodes that revalidate at each of n joins would read them n² times.
 //
-// The invariant: each join is followed by a revalidation or a full reload that begins after it. No promise
+// The invariant: each join is followed by a revalidation or a full reload that begins after it. No guarantee
 // depends on how soon, since changes reach the cache through the log.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { MemberRank } from './member.ts'
 
 export interface JoinBatcherDeps {
-  readonly place: () => MemberRank
+  readonly memberRank: () => MemberRank
   readonly revalidate: () => void
   readonly clock: Clock
 }
@@ -18,11 +18,14 @@ const smallClusterMax = 8
 /** A batch ends after this time without a join. Nodes that start on busy machines register seconds apart. */
 const quietMs = 10_000
 
-/** Bounds the wait while joins do not end, as in a rolling update. */
+/** Bounds the wait while joins keep coming, as in a rolling update. */
 const batchMsMax = 60_000
 
-/** Nodes take turns, so that Postgres gets ten revalidations per second from a cluster of any size. */
-const turnMs = 100
+/**
+ * Nodes are staggered by this interval, so that Postgres gets ten revalidations per second from a cluster of
+ * any size.
+ */
+const staggerMs = 100
 
 export class JoinBatcher {
   readonly #deps: JoinBatcherDeps
@@ -36,7 +39,7 @@ export class JoinBatcher {
   /** Handles the join of another node. */
   onJoin(): void {
     if (this.#isStopped) return
-    const { members, rank } = this.#deps.place()
+    const { members, rank } = this.#deps.memberRank()
     if (members <= smallClusterMax) this.#revalidate()
     else this.#postpone(rank)
   }
@@ -61,7 +64,7 @@ export class JoinBatcher {
     const { clock } = this.#deps
     const nowMs = clock.monotonic()
     const sinceMs = this.#batch?.sinceMs ?? nowMs
-    const dueMs = Math.min(nowMs + quietMs, sinceMs + batchMsMax) + rank * turnMs
+    const dueMs = Math.min(nowMs + quietMs, sinceMs + batchMsMax) + rank * staggerMs
     this.cancel()
     this.#batch = { sinceMs, timer: clock.after(Math.max(0, dueMs - nowMs), () => this.#revalidate()) }
   }

@@ -18,7 +18,7 @@ export function nodeChanges(events: readonly LogEvent[]): NodeChange[] {
 
 /**
  * Returns true if every node must revalidate its cache: after a registration, or when a failed member
- * returned. A registration event contains no `life` yet, since that is the event's own position
+ * returned. A registration event contains no `life` (generation) yet, since that is the event's own position
  * (migrations/core/0003_nodes.ts). A return is the only update that changes neither `life` nor `status`.
  */
 export function isJoin({ old, new: row }: Pick<NodeChange, 'old' | 'new'>): boolean {

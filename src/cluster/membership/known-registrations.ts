@@ -1,9 +1,10 @@
-// Remembers the registrations of other nodes, and writes back those that a failover or a restore has lost. A
-// node that is cut off cannot register again by itself, and goes on serving.
+// Keeps the registrations of other nodes in memory, and writes back those that a failover or a restore has
+// lost. A node that is cut off cannot register again by itself, but keeps serving. `life` is a registration's
+// generation.
 //
-// Invariant: a registration is forgotten only if the node has left or was removed, if the datastore has a
-// newer one or is another cluster's, or after its time to live. A row that is merely missing proves nothing,
-// since a read can reach the new history before the follower has noticed it.
+// Invariant: a registration is only dropped if the node has left or was removed, if the datastore has a newer
+// registration or belongs to another cluster, or after its time to live. A row that is merely missing proves
+// nothing, since a read can reach the new log history before the follower has detected it.
 import type { Clock } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -20,19 +21,19 @@ export interface KnownRegistrationsDeps {
   /** Returns the name of this node, which registers again by itself. */
   readonly self: () => string
   readonly clusterId: () => string
-  /** Returns true if members have said that this generation has left or was forced out. */
+  /** Returns true if members have reported that this generation has left or was forced out. */
   readonly hasEnded: (name: string, life: Position) => boolean
   readonly clock: Clock
   readonly logger: Logger
 }
 
 export interface RegistryRead {
-  /** Lost registrations that are not written back yet stand in the place of their rows. */
+  /** Lost registrations that are not written back yet are listed in place of their rows. */
   readonly rows: readonly RegisteredNode[]
   /** The rows contain every change up to this position, and maybe later ones. */
   readonly asOf: Position
-  /** The rows were asked for at this time, on the monotonic clock. */
-  readonly askedAtMs: number
+  /** The rows were requested at this time, on the monotonic clock. */
+  readonly requestedAtMs: number
 }
 
 /** Where and when this node has seen a row. */
@@ -42,23 +43,24 @@ interface Source {
   readonly atMs: number
 }
 
-interface Known extends Source {
+interface KnownRegistration extends Source {
   readonly node: RegisteredNode
   /** True from a change of history until an event or a read has shown what became of the row. */
-  isDoubted?: boolean
-  /** True once the datastore has found that the registration is not lost, but over. */
+  needsRecheck?: boolean
+  /** True once the datastore has found that the registration has ended, rather than been lost. */
   isOver?: boolean
 }
 
 export class KnownRegistrations {
   readonly #deps: KnownRegistrationsDeps
-  readonly #known = new Map<string, Known>()
+  readonly #known = new Map<string, KnownRegistration>()
   /**
-   * The doubted registrations, and the position from which the datastore is right about each. An entry
-   * outlasts the doubt, since a write may commit before a row is back, and be delivered afterwards.
+   * The registrations that need a recheck, each with the position from which the datastore is correct about
+   * it. An entry outlasts the recheck, since a write may commit before a row is restored, and be delivered
+   * afterwards.
    */
-  #gaps = new Map<string, { readonly known: Known; until: Position }>()
-  /** For each running read, the names about which it may be outdated. */
+  #gaps = new Map<string, { readonly known: KnownRegistration; until: Position }>()
+  /** For each running read, the names for which its result may be stale. */
   readonly #changedDuringReads = new Set<Set<string>>()
   readonly #writtenBack = new Set<string>()
 
@@ -83,16 +85,16 @@ export class KnownRegistrations {
       const name = String((row ?? old)?.name)
       const known = this.#known.get(name)
       // A read has been ahead of the follower.
-      if (known && !known.isDoubted && known.stamp.position > stamp.position) continue
+      if (known && !known.needsRecheck && known.stamp.position > stamp.position) continue
       this.#replace(name, row ? { ...this.#source(stamp), node: nodeOf(row, position) } : undefined, position)
     }
   }
 
-  /** Records a full reload that may be of another history. The caller must `read` soon. */
-  doubt(): void {
+  /** Records a full reload that may belong to a different history. The caller must `read` soon. */
+  markForRecheck(): void {
     this.#gaps = new Map()
     for (const [name, known] of this.#known) {
-      known.isDoubted = true
+      known.needsRecheck = true
       this.#gaps.set(name, { known, until: Number.POSITIVE_INFINITY })
       this.#markChanged(name)
     }
@@ -108,8 +110,8 @@ export class KnownRegistrations {
   }
 
   /**
-   * Removes a node by force. A missing row is written back first, since only a row can tell nodes that write
-   * back later of the removal. Returns false if the node does not exist.
+   * Removes a node by force. A missing row is written back first, since only a row can record the removal for
+   * nodes that would write it back later. Returns false if the node does not exist.
    */
   async forceLeave(name: string): Promise<boolean> {
     const { registry } = this.#deps
@@ -131,18 +133,18 @@ export class KnownRegistrations {
     return names
   }
 
-  /** Takes over what the rows show, apart from the registrations that they may have lost. */
-  async #compare(): Promise<RegistryRead & { readonly lost: readonly Known[] }> {
+  /** Adopts the current rows, apart from the registrations that they may have lost. */
+  async #compare(): Promise<RegistryRead & { readonly lost: readonly KnownRegistration[] }> {
     const { log, roster } = this.#deps
     const changed = new Set<string>()
     this.#changedDuringReads.add(changed)
     try {
       const source = this.#source(await log.head())
       const rows = new Map((await roster.read()).map((row) => [row.name, row]))
-      // A doubted row may have come back after the first read of the head.
-      const hasDoubts = this.#known.values().some(({ isDoubted }) => isDoubted)
-      const until = hasDoubts ? (await log.head()).position : 0
-      const lost: Known[] = []
+      // A row that needs a recheck may have come back after the first read of the head.
+      const hasRechecks = this.#known.values().some(({ needsRecheck }) => needsRecheck)
+      const until = hasRechecks ? (await log.head()).position : 0
+      const lost: KnownRegistration[] = []
       for (const name of new Set([...this.#known.keys(), ...rows.keys()])) {
         const [known, node] = [this.#known.get(name), rows.get(name)]
         if (known && this.#mayServe(known) && !known.isOver && isBehind(node, known.node)) {
@@ -151,14 +153,14 @@ export class KnownRegistrations {
         } else if (!changed.has(name))
           this.#replace(name, node && roster.counts(node) ? { ...source, node } : undefined, until)
       }
-      return { rows: [...rows.values()], asOf: source.stamp.position, askedAtMs: source.atMs, lost }
+      return { rows: [...rows.values()], asOf: source.stamp.position, requestedAtMs: source.atMs, lost }
     } finally {
       this.#changedDuringReads.delete(changed)
     }
   }
 
-  /** Never rejects: the next read tries again, and a row that is refused must not keep the others out. */
-  async #writeBack(known: Known): Promise<void> {
+  /** Never rejects: the next read tries again, and one rejected row must not block the rest. */
+  async #writeBack(known: KnownRegistration): Promise<void> {
     const { registry, clock, logger } = this.#deps
     const { node, stamp, cluster, atMs } = known
     const { name, life } = node
@@ -175,19 +177,19 @@ export class KnownRegistrations {
   }
 
   /**
-   * The row of a removed node stays for its time to live. So a registration that was seen less long ago
+   * The row of a removed node stays for its time to live. So a registration that was seen within that time
    * cannot undo a removal in the new history.
    */
-  #mayServe({ node: { name, life, status, ttlSeconds }, cluster, atMs }: Known): boolean {
+  #mayServe({ node: { name, life, status, ttlSeconds }, cluster, atMs }: KnownRegistration): boolean {
     const { self, clusterId, hasEnded, clock } = this.#deps
     if (name === self() || cluster !== clusterId()) return false
     return status !== 'left' && !hasEnded(name, life) && clock.monotonic() - atMs < ttlSeconds * 1000
   }
 
-  /** @param until  ends the gap of a doubted registration */
-  #replace(name: string, known: Known | undefined, until: Position): void {
+  /** @param until  ends the gap of a registration that needed a recheck */
+  #replace(name: string, known: KnownRegistration | undefined, until: Position): void {
     const gap = this.#gaps.get(name)
-    if (gap && this.#known.get(name)?.isDoubted) gap.until = until
+    if (gap && this.#known.get(name)?.needsRecheck) gap.until = until
     if (known) this.#known.set(name, known)
     else this.#known.delete(name)
     this.#markChanged(name)

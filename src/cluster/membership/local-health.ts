@@ -1,5 +1,5 @@
 // Lifeguard's local health score. A slow node sees healthy members as failed, so it lengthens its timeouts
-// first. ../delivery/heartbeat.ts has what a node does after a pause.
+// first. ../delivery/heartbeat.ts describes what a node does after a pause.
 import type { Profile } from './profile.ts'
 
 export class LocalHealth {
@@ -24,8 +24,8 @@ export class LocalHealth {
 
   /**
    * Multiplies the time that a suspected member has to refute. Unanswered probes do not raise it, since they
-   * have delayed the suspicion already. Otherwise a node that is alone on its side of a partition would call
-   * the others alive for minutes.
+   * have delayed the suspicion already. Otherwise a node that is alone on its side of a partition would
+   * consider the other nodes alive for minutes.
    */
   get suspicionMultiplier(): number {
     return 1 + Math.max(0, this.#score - this.#silentProbes)
@@ -42,12 +42,12 @@ export class LocalHealth {
    */
   recordLag(lagMs: number, now: number): number {
     if (lagMs <= this.#profile.lagToleratedMs) return 0
-    const unknownMs = Math.max(0, Math.min(lagMs, now - this.#lagSeenUntil))
+    const newLagMs = Math.max(0, Math.min(lagMs, now - this.#lagSeenUntil))
     this.#lagSeenUntil = now
     this.#hasLaggedSinceProbe = true
-    this.#worsen(Math.ceil(unknownMs / this.#profile.probeTimeoutMs))
+    this.#worsen(Math.ceil(newLagMs / this.#profile.probeTimeoutMs))
     this.#pausedUntil = Math.max(this.#pausedUntil, now + this.#profile.probeTimeoutMs)
-    return unknownMs
+    return newLagMs
   }
 
   /**
@@ -84,7 +84,7 @@ export class LocalHealth {
     return true
   }
 
-  /** Other members suspect this node if it answers late. */
+  /** Other members suspect this node if it replies late. */
   recordSuspicion(): void {
     this.#worsen(1)
   }

@@ -1,4 +1,4 @@
-// The newest rumour about each member, this node included.
+// The newest rumour (gossiped state) about each member, this node included. `life` is a member's generation.
 
 import { mixBits } from '../../base/mix-bits.ts'
 import { isFinal, isPresent, type Member, type MemberStatus, type Rumour, supersedes } from './member.ts'
@@ -18,7 +18,7 @@ export interface MemberChange {
 export class MemberTable {
   readonly #entries = new Map<string, MemberEntry>()
   /** Sums the hashes of all entries. A sum is independent of their order, and is updated in constant time. */
-  #sum: Lanes = [0, 0]
+  #sum: HashHalves = [0, 0]
   /** The hash and both lists are kept until an entry changes, since messages and receipts need them. */
   #hash: string | undefined
   #present: ReadonlySet<string> | undefined
@@ -69,7 +69,7 @@ export class MemberTable {
    * times.
    */
   get hash(): string {
-    this.#hash ??= this.#sum.map((lane) => (lane >>> 0).toString(36)).join('.')
+    this.#hash ??= this.#sum.map((half) => (half >>> 0).toString(36)).join('.')
     return this.#hash
   }
 
@@ -122,18 +122,18 @@ export function rumourOf(entry: MemberEntry, now: number): Rumour {
   return isPresent(state) ? statement : { ...statement, ageMs: Math.max(0, now - sinceMs) }
 }
 
-function hashEntry(entry: MemberEntry | undefined): Lanes {
+function hashEntry(entry: MemberEntry | undefined): HashHalves {
   if (entry === undefined || !entry.confirmed || statusOf(entry) === 'left') return [0, 0]
   return hashText(`${entry.name} ${entry.life} ${entry.incarnation} ${statusOf(entry)}`)
 }
 
 /** Two 32-bit hashes, which makes collisions of different tables negligible. */
-type Lanes = readonly [number, number]
+type HashHalves = readonly [number, number]
 
 /**
- * FNV-1a with two primes and MurmurHash3's finalizer, without which sums of similar texts would cancel out.
+ * FNV-1a with two primes and MurmurHash3's finalizer, without which sums of similar strings would cancel out.
  */
-function hashText(text: string): Lanes {
+function hashText(text: string): HashHalves {
   let one = 0x811c9dc5
   let two = 0x9e3779b9
   for (let i = 0; i < text.length; i++) {

@@ -1,6 +1,6 @@
-// Members, the rumours about them, and the order in which rumours replace each other.
+// Members, the rumours (gossiped states) about them, and the order in which rumours replace each other.
 import type { Position } from '../../base/stamp.ts'
-import { sponsoredLife } from './registry.ts'
+import { sponsoredGeneration } from './registry.ts'
 
 /** The public states. `MemberState` has the internal ones. */
 export type MemberStatus = 'alive' | 'leaving' | 'left' | 'failed'
@@ -40,20 +40,22 @@ export interface Member {
 export interface PeerAddress {
   readonly name: string
   readonly address: string
-  /** 0 if unknown. */
+  /** The generation of the node's registration; 0 if unknown. */
   readonly life: Position
 }
 
 /**
- * The name of a data plane has this in the place of an address: `<host>_data-plane_<id>`. So a name alone
- * tells the role, in rows, events and receipts, and no data plane can take the row of another kind of node.
+ * The name of a data plane has this in place of an address: `<host>_data-plane_<id>`. So a name alone
+ * identifies the role, in rows, events and receipts, and no data plane can take the row of another kind of
+ * node.
  */
-export const dataPlaneMark = 'data-plane'
+export const dataPlaneMarker = 'data-plane'
 
 export function isDataPlane(name: string): boolean {
-  return name.includes(dataPlaneMark) && name.split('_').at(-2) === dataPlaneMark
+  return name.includes(dataPlaneMarker) && name.split('_').at(-2) === dataPlaneMarker
 }
 
+/** True for a node with its own Postgres connection. All such nodes connect to each other. */
 export function isInMesh({ name }: { readonly name: string }): boolean {
   return !isDataPlane(name)
 }
@@ -68,17 +70,17 @@ export function isPresent(state: MemberState): boolean {
 }
 
 /**
- * Returns true if `news` replaces `known`: compares generation, then final states, then incarnation, then
+ * Returns true if `incoming` replaces `known`: compares generation, then final states, then incarnation, then
  * state.
  */
 export function supersedes(
-  news: Pick<Rumour, 'life' | 'incarnation' | 'state'>,
+  incoming: Pick<Rumour, 'life' | 'incarnation' | 'state'>,
   known: Pick<Rumour, 'life' | 'incarnation' | 'state'>,
 ): boolean {
-  if (news.life !== known.life) return news.life > known.life
-  if (isFinal(news.state) || isFinal(known.state)) return rank(news.state) > rank(known.state)
-  if (news.incarnation !== known.incarnation) return news.incarnation > known.incarnation
-  return rank(news.state) > rank(known.state)
+  if (incoming.life !== known.life) return incoming.life > known.life
+  if (isFinal(incoming.state) || isFinal(known.state)) return rank(incoming.state) > rank(known.state)
+  if (incoming.incarnation !== known.incarnation) return incoming.incarnation > known.incarnation
+  return rank(incoming.state) > rank(known.state)
 }
 
 function rank(state: MemberState): number {
@@ -104,9 +106,11 @@ export function memberRankOf(self: string, members: readonly Pick<Member, 'name'
   return { members: names.length, rank: Math.max(0, names.indexOf(self)) }
 }
 
-/** Returns the alive members, the oldest registration first. Sponsored data planes follow as they came. */
+/**
+ * Returns the alive members, the oldest registration first. Sponsored data planes follow in order of arrival.
+ */
 export function aliveByAge(members: readonly Member[]): Member[] {
-  const order = ({ life }: Member) => (life === sponsoredLife ? Number.MAX_SAFE_INTEGER : life)
+  const order = ({ life }: Member) => (life === sponsoredGeneration ? Number.MAX_SAFE_INTEGER : life)
   return members
     .filter(({ status }) => status === 'alive')
     .sort((a, b) => order(a) - order(b) || a.sinceMs - b.sinceMs)

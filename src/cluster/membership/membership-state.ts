@@ -33,7 +33,7 @@ export type MemberEvent =
   /** A new member, or a new generation of one. */
   | { readonly kind: 'joined'; readonly member: Member }
   | { readonly kind: 'failed'; readonly member: Member }
-  /** A member that had failed or left answers, in the same generation. */
+  /** A member that had failed or left responds again, in the same generation. */
   | { readonly kind: 'back'; readonly member: Member }
   | { readonly kind: 'leaving'; readonly member: Member }
   /**
@@ -49,7 +49,7 @@ export type MemberEvent =
   /** This node refuted that it had failed. It was unreachable, so it may have missed changes. */
   | { readonly kind: 'returned'; readonly self: Member }
   /**
-   * A rumour names a later generation of this node, which its log does not contain (yet). The caller must
+   * A rumour mentions a later generation of this node, which its log does not contain (yet). The caller must
    * look it up.
    */
   | { readonly kind: 'doubted' }
@@ -90,7 +90,7 @@ export interface MembershipStateOptions {
   readonly now: number
   /**
    * Position up to which this node has applied the log. A later generation is either brand new or, after a
-   * restore, from a lost history. So it yields to an earlier one of the same member.
+   * restore, from a lost history. So an earlier generation of the same member takes precedence over it.
    */
   readonly applied: () => Position
   /** Pass the counters of the previous `MembershipState` to continue them. By default they start at 0. */
@@ -190,7 +190,7 @@ export class MembershipState {
     })
   }
 
-  /** Records a connection. A peer whose generation has ended is told so at each message. */
+  /** Records a connection. A peer whose generation has ended is notified of that in reply to each message. */
   connected(peer: PeerAddress, now: number): MembershipEffects {
     // Connections are tracked even after this node's generation has ended.
     this.#connected.add(peer.name)
@@ -248,14 +248,16 @@ export class MembershipState {
       }
       const registered = new Set(rows.map(({ name }) => name))
       for (const entry of [...this.#table.all()]) {
-        const isGone = !registered.has(entry.name) && entry.life <= asOf
-        if (isGone && entry.state === 'failed') this.#handleRumour(this.#makeRumour(entry, 'left'), now)
+        const isUnregistered = !registered.has(entry.name) && entry.life <= asOf
+        if (isUnregistered && entry.state === 'failed')
+          this.#handleRumour(this.#createRumour(entry, 'left'), now)
       }
     })
   }
 
   /**
-   * Removes a member by force. If it still runs, it learns that its generation has ended and registers again.
+   * Removes a member by force. If it still runs, it detects that its generation has ended and registers
+   * again.
    * @param prune  also hides it from the list
    */
   forceLeave(name: string, now: number, prune = false): MembershipEffects {
@@ -264,7 +266,7 @@ export class MembershipState {
       const state = prune ? 'pruned' : 'forced'
       if (!entry) return
       if (name === this.#name) this.#fence('forced')
-      else if (prune || statusOf(entry) !== 'left') this.#handleRumour(this.#makeRumour(entry, state), now)
+      else if (prune || statusOf(entry) !== 'left') this.#handleRumour(this.#createRumour(entry, state), now)
       else return
       this.#broadcast(name, now)
     })
@@ -286,7 +288,7 @@ export class MembershipState {
 
   /** Continues with a new generation of this node. */
   renew(life: Position, now: number): MembershipEffects {
-    this.#table.apply({ ...this.#makeRumour(this.#self, 'alive'), life, incarnation: 0 }, now)
+    this.#table.apply({ ...this.#createRumour(this.#self, 'alive'), life, incarnation: 0 }, now)
     return this.#act(now, () => {
       this.#broadcast(this.#name, now)
       for (const { name } of this.#table.all()) if (name !== this.#name) this.#scheduleDial(name, now)
@@ -349,13 +351,13 @@ export class MembershipState {
   #checkSender(from: string, message: MembershipMessage, now: number): boolean {
     const known = this.#findValid({ name: from, life: message.life })
     if (known === undefined) {
-      // The sender is unknown, so this node asks for its member table, which contains its address.
+      // The sender is unknown, so this node requests its member table, which contains its address.
       if (message.kind !== 'sync' && message.kind !== 'gossip') this.#sendTable(from, true, now)
       return true
     }
     const isOver = message.life < known.life || (message.life === known.life && isFinal(known.state))
     if (isOver) {
-      // Gossip is not answered. Otherwise two nodes that each consider the other's generation ended would
+      // Gossip gets no reply. Otherwise two nodes that each consider the other's generation ended would
       // never stop.
       if (message.kind !== 'gossip') this.#send(from, { kind: 'gossip' }, now)
       return false
@@ -400,7 +402,7 @@ export class MembershipState {
 
   #handleAskWitness(target: string, life: Position, by: string, now: number): void {
     const entry = this.#table.get(target)
-    // Only a member that knows this generation can testify. The requester will ask again.
+    // Only a member that has this generation in its table can be a witness. The requester will try again.
     if (entry?.life !== life) return
     if (entry.state === 'failed')
       this.#send(by, { kind: 'testify', target, targetLife: life, refused: true }, now)
@@ -439,8 +441,9 @@ export class MembershipState {
   }
 
   /**
-   * Returns true if another node's verdict `failed` counts only as a suspicion, since this node is connected
-   * to the member. Otherwise a node that returns from a partition would spread its verdicts about all others.
+   * Returns true if another node's `failed` rumour counts only as a suspicion, since this node is connected
+   * to the member. Otherwise a node that returns from a partition would spread its `failed` rumours about all
+   * other members.
    */
   #isOnlySuspicion({ state, by, life, incarnation, name }: Rumour, known: MemberEntry): boolean {
     if (state !== 'failed' || by === this.#name || !this.#connected.has(name)) return false
@@ -467,14 +470,14 @@ export class MembershipState {
   }
 
   #announceSelf(state: MemberState, incarnation: number, now: number): void {
-    this.#table.apply({ ...this.#makeRumour(this.#self, state), incarnation }, now)
+    this.#table.apply({ ...this.#createRumour(this.#self, state), incarnation }, now)
     this.#broadcast(this.#name, now)
   }
 
   /** Ends this generation. Members ignore its messages from now on. */
   #fence(reason: 'forced' | 'superseded'): void {
     const self = this.#self
-    this.#table.apply(this.#makeRumour(self, 'forced'), self.sinceMs)
+    this.#table.apply(this.#createRumour(self, 'forced'), self.sinceMs)
     this.#effects.events.push({ kind: 'fenced', reason })
   }
 
@@ -536,10 +539,10 @@ export class MembershipState {
     const incarnation = known?.life === life ? known.incarnation : 0
     const statement = { name, address, life, incarnation, by: this.#name }
     if (row.status === 'left') {
-      const isNews = known && (statusOf(known) !== 'left' || known.life < life)
+      const isChange = known && (statusOf(known) !== 'left' || known.life < life)
       // The member announced its leave, and its last message may still arrive.
       const state = known?.state === 'leaving' ? 'left' : 'forced'
-      if (isNews) this.#handleRumour({ ...statement, state }, now)
+      if (isChange) this.#handleRumour({ ...statement, state }, now)
     } else if (row.expired) {
       if (known?.state === 'failed') this.#handleRumour({ ...statement, state: 'left' }, now)
     } else if (!known || known.life < life) {
@@ -548,8 +551,8 @@ export class MembershipState {
   }
 
   /**
-   * A failed member has written a heartbeat since, so a partition may have ended. It can refute once it is
-   * told.
+   * A failed member has written a heartbeat since, so a partition may have ended. It can refute once it
+   * receives the rumour.
    */
   #contact(name: string, now: number): void {
     if (this.#connected.has(name)) this.#send(name, { kind: 'gossip' }, now)
@@ -563,7 +566,7 @@ export class MembershipState {
     else if (status === 'left' && self.state === 'alive') this.#fence('forced')
   }
 
-  #makeRumour({ name, address, life, incarnation }: MemberEntry, state: MemberState): Rumour {
+  #createRumour({ name, address, life, incarnation }: MemberEntry, state: MemberState): Rumour {
     return { name, address, life, incarnation, state, by: this.#name }
   }
 
@@ -584,7 +587,7 @@ export class MembershipState {
     if (entry.state === 'leaving') this.#declareFailed(name, now)
     else if (!this.#detector.isSuspicionRedundant(name, this.#name)) {
       this.counters.add('accusations')
-      this.#handleRumour(this.#makeRumour(entry, 'suspect'), now)
+      this.#handleRumour(this.#createRumour(entry, 'suspect'), now)
       if (urgent && entry.confirmed) this.#broadcast(name, now)
     }
   }
@@ -592,7 +595,7 @@ export class MembershipState {
   #declareFailed(name: string, now: number): void {
     const entry = this.#table.get(name)
     if (entry === undefined || !isPresent(entry.state)) return
-    this.#handleRumour(this.#makeRumour(entry, entry.state === 'leaving' ? 'left' : 'failed'), now)
+    this.#handleRumour(this.#createRumour(entry, entry.state === 'leaving' ? 'left' : 'failed'), now)
   }
 
   /** Deletes members that left or failed more than `rememberMs` ago. */
@@ -613,7 +616,7 @@ export class MembershipState {
     for (const to of chosen) this.#sendWith(to, { kind: 'gossip' }, [rumourOf(entry, now)])
   }
 
-  #sendTable(to: string, answer: boolean, now: number): void {
+  #sendTable(to: string, wantsReply: boolean, now: number): void {
     this.counters.add('syncs')
     const rumours = [...this.#table.all()]
       .filter(({ confirmed }) => confirmed)
@@ -621,13 +624,13 @@ export class MembershipState {
     for (let i = 0; i < rumours.length; i += this.#profile.syncMembersMax) {
       const part = rumours.slice(i, i + this.#profile.syncMembersMax)
       // One request is enough for all parts.
-      this.#sendWith(to, { kind: 'sync', answer: answer && i === 0 }, part)
+      this.#sendWith(to, { kind: 'sync', answer: wantsReply && i === 0 }, part)
     }
   }
 
   #send(to: string, body: MessageBody, now: number): void {
     const names = new Set(this.#gossip.dequeue(this.#size))
-    // A member that is not considered alive must learn that first, so that it can refute.
+    // A member that is not considered alive must receive that rumour first, so that it can refute.
     const accused = this.#table.get(to)
     if (accused && accused.state !== 'alive' && accused.confirmed) names.add(to)
     const entries = [...names].flatMap((name) => this.#table.get(name) ?? [])
@@ -640,7 +643,7 @@ export class MembershipState {
 
   #sendWith(to: string, body: MessageBody, rumours: readonly Rumour[]): void {
     const { life, incarnation, state } = this.#self
-    // Without `leaving`, the receiver takes the sender of the last message, `left`, for alive.
+    // Without `leaving`, the receiver would treat the sender of the last message, `left`, as alive.
     const isLeaving = state === 'leaving' || state === 'left'
     const head = { life, incarnation, view: this.#table.hash, ...(isLeaving && { leaving: true }) }
     const message = { ...body, ...head, ...(rumours.length > 0 && { rumours: [...rumours] }) }
@@ -670,7 +673,7 @@ function isSameStatement(one: Rumour, other: MemberEntry): boolean {
 
 /**
  * Returns undefined if the public status is unchanged, or if this node first hears of a member when it is
- * already leaving, failed or gone.
+ * already leaving, failed or left.
  */
 function eventOf({ before, after }: MemberChange): MemberEvent | undefined {
   if (!after.confirmed) return undefined

@@ -1,4 +1,5 @@
-// Performs the I/O of membership-state.ts: sends messages, dials members and runs the timer.
+// Performs the I/O of membership-state.ts: sends messages, dials members and runs the timer. `life` is the
+// generation of a member's registration.
 
 import { type Clock, type ClockReading, readClocks, type Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -30,9 +31,9 @@ export interface MembershipDeps {
   readonly logger: Logger
   /** Applied log position, sent with each ack; undefined before the first load. */
   readonly progress: () => Progress | undefined
-  /** Called with the position in an ack to the probe sent at `askedAt`. */
-  readonly onProgress: (member: string, progress: Progress, askedAt: ClockReading) => void
-  /** This node's generation has ended, or may have. If `certain` is false, the datastore must be asked. */
+  /** Called with the position in an ack to the probe sent at `probedAt`. */
+  readonly onProgress: (member: string, progress: Progress, probedAt: ClockReading) => void
+  /** This node's generation has ended, or may have. If `certain` is false, the datastore must be checked. */
   readonly onFenced: (certain: boolean) => void
   /** Another member has a new status. */
   readonly onStatus?: (member: Member) => void
@@ -165,7 +166,7 @@ export class Membership {
     const message = membershipMessage.parse(params)
     this.#act((members, now) => {
       const effects = members.receive(peer.name, message, now)
-      for (const answer of effects.acks) if (answer.name === peer.name) this.#onAck(message, answer)
+      for (const ack of effects.acks) if (ack.name === peer.name) this.#onAck(message, ack)
       return effects
     })
   }
@@ -173,9 +174,9 @@ export class Membership {
   /** The progress in an ack is at most as old as the probe. */
   #onAck(message: MembershipMessage, { name, sentAt, roundTripMs }: ProbeAck): void {
     this.roundTrips.observe(roundTripMs)
-    const askedAt = this.#probedAt.get(sentAt)
-    if (message.kind === 'ack' && message.progress && askedAt) {
-      this.#deps.onProgress(name, message.progress, askedAt)
+    const probedAt = this.#probedAt.get(sentAt)
+    if (message.kind === 'ack' && message.progress && probedAt) {
+      this.#deps.onProgress(name, message.progress, probedAt)
     }
   }
 

@@ -1,4 +1,5 @@
-// Messages between members. Wire format: kinds and fields may only be added.
+// Messages between members. Wire format: kinds and fields may only be added. `life` is the generation of a
+// member's registration, and a rumour is a gossiped member state.
 import { z } from 'zod'
 import { memberStates } from './member.ts'
 
@@ -27,7 +28,7 @@ const rumour = z.object({
 /** Rejects oversized messages. Profiles stay far below this. */
 const rumoursMax = 4096
 
-/** Every message carries the sender's own state, so its peers learn a new incarnation first. */
+/** Every message carries the sender's own state, so its peers receive a new incarnation first. */
 const head = {
   life: count,
   incarnation: count,
@@ -43,15 +44,17 @@ const anyMessage = z.discriminatedUnion('kind', [
   z.object({ ...head, kind: z.literal('ack'), sequence: count, progress: progress.exactOptional() }),
   /** Sent by a helper that has no ack from the target either. */
   z.object({ ...head, kind: z.literal('nack'), sequence: count }),
-  /** Asks a helper to probe `target`. */
+  /** Requests that a helper probe `target`. */
   z.object({ ...head, kind: z.literal('probe-for'), sequence: count, target: name }),
-  /** Asks whether the port of `target` refuses this member too. */
+  /** A witness request: does the port of `target` refuse connections from the receiver too? */
   z.object({ ...head, kind: z.literal('ask-witness'), target: name, targetLife: count }),
-  /** `refused: false` also means that the witness cannot tell. */
+  /**
+   * The reply to a witness request. `refused: false` can also mean that the witness could not determine it.
+   */
   z.object({ ...head, kind: z.literal('testify'), target: name, targetLife: count, refused: z.boolean() }),
-  /** Carries only rumours. Must not be answered. */
+  /** Carries only rumours. Must not get a reply. */
   z.object({ ...head, kind: z.literal('gossip') }),
-  /** Carries the whole member table. `answer` requests the receiver's table. */
+  /** Carries the entire member table. `answer` requests the receiver's table. */
   z.object({ ...head, kind: z.literal('sync'), answer: z.boolean() }),
 ])
 /** Compiled, it takes a fraction of the time, and checking these messages is much of an idle node's work. */

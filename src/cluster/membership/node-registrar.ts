@@ -1,4 +1,5 @@
-// Registers this node under its name, unless another running node owns that name.
+// Registers this node under its name, unless another running node owns that name. `life` is the generation of
+// a registration.
 
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -16,14 +17,14 @@ import {
   type OwnRegistry,
   type RegisteredNode,
   type RenewalReason,
-  sponsoredLife,
+  sponsoredGeneration,
 } from './registry.ts'
 
 export interface NodeRegistrarDeps {
   readonly registry: OwnRegistry
   /**
    * Finds out whether the process that has written `row` still runs.
-   * @throws if it neither answers nor is certain to be gone
+   * @throws if it neither responds nor has certainly exited
    */
   readonly ownerRuns: (identity: NodeIdentity, row: RegisteredNode) => Promise<boolean>
   /** Stores and returns a new name for this node. */
@@ -34,8 +35,8 @@ export interface NodeRegistrarDeps {
 
 export interface Start {
   readonly registration: ActiveRegistration
-  /** The life that the registration has replaced, if writers counted it until then. */
-  readonly countedLife: Position | undefined
+  /** The generation that the registration has replaced, if writers counted it until then. */
+  readonly countedGeneration: Position | undefined
 }
 
 export interface Renewal {
@@ -43,7 +44,7 @@ export interface Renewal {
   readonly why: RenewalReason
 }
 
-/** A running owner answers within one round trip. A stopped process does not answer at all. */
+/** A running owner responds within one round trip. A suspended process does not respond at all. */
 export const ownerTimeoutMs = 1500
 /** Each attempt fails only if another node registered under the same name in the meantime. */
 const attemptsMax = 5
@@ -52,10 +53,10 @@ export class NodeRegistrar {
   readonly #deps: NodeRegistrarDeps
   /** Kept until the registration succeeds, so that a retry does not leave a second row. */
   #newName: string | undefined
-  /** True from a start's registration whose answer was lost until the next one that succeeds. */
-  #isUnanswered = false
+  /** Set when the response to a registration at startup was lost, until a later registration succeeds. */
+  #isOutcomeUnknown = false
   /** After a failover, one of these may be higher than the present generation. */
-  readonly #formerLives = new Set<Position>()
+  readonly #previousGenerations = new Set<Position>()
 
   constructor(deps: NodeRegistrarDeps) {
     this.#deps = deps
@@ -75,13 +76,13 @@ export class NodeRegistrar {
       const row = rows.find(({ name }) => name === identity.name)
       if (row && mayServe(row)) await this.#requireDead(identity, row)
       const life = await registry.register(identity, row?.life).catch((error) => {
-        this.#isUnanswered ||= codeOf(error) === 'outcome-unknown'
+        this.#isOutcomeUnknown ||= codeOf(error) === 'outcome-unknown'
         throw error
       })
       if (life === undefined) continue
-      this.#isUnanswered = false
-      const countedLife = row?.status === 'alive' && !row.expired ? row.life : undefined
-      return { registration: { identity, life }, countedLife }
+      this.#isOutcomeUnknown = false
+      const countedGeneration = row?.status === 'alive' && !row.expired ? row.life : undefined
+      return { registration: { identity, life }, countedGeneration }
     }
     throw new NameTaken(identity.name, identity.address)
   }
@@ -89,7 +90,7 @@ export class NodeRegistrar {
   /** Registers a new generation. The name stays the same unless another node has taken it. */
   async renew(lost: ActiveRegistration, reported: RenewalReason): Promise<Renewal> {
     const { registry, rename } = this.#deps
-    this.#formerLives.add(lost.life)
+    this.#previousGenerations.add(lost.life)
     const rows = await registry.rows()
     const why = this.#reasonOf(lost, reported, rows)
     if (why === 'taken') this.#newName ??= await rename()
@@ -100,11 +101,14 @@ export class NodeRegistrar {
     if (renewed.name === lost.identity.name) life ??= await registry.register(renewed, lost.life)
     if (life === undefined) throw new NameTaken(renewed.name, renewed.address)
     this.#newName = undefined
-    this.#isUnanswered = false
+    this.#isOutcomeUnknown = false
     return { registration: { identity: renewed, life }, why }
   }
 
-  /** A name only seems taken if its row is this node's own. */
+  /**
+   * Returns the real reason for a renewal. If the row that holds the name is this node's own, the name is not
+   * really taken.
+   */
   #reasonOf(
     lost: ActiveRegistration,
     reported: RenewalReason,
@@ -114,23 +118,24 @@ export class NodeRegistrar {
     // A row with another address may belong to a process that still serves, and must stay counted.
     const row = rows.find((one) => one.name === name && one.address === address)
     // The node's sponsor has written the row.
-    if (row && lost.life === sponsoredLife) return 'resumed'
+    if (row && lost.life === sponsoredGeneration) return 'resumed'
     // A restore or a failover brings back the row of an earlier run.
     if (row && row.life < lost.life) return 'other-history'
     // Another node has written back a lost row of this run.
-    if (row && this.#formerLives.has(row.life) && reported === 'taken') return 'other-history'
-    return row && this.#isUnanswered && reported === 'taken' ? 'resumed' : reported
+    if (row && this.#previousGenerations.has(row.life) && reported === 'taken') return 'other-history'
+    return row && this.#isOutcomeUnknown && reported === 'taken' ? 'resumed' : reported
   }
 
   /**
    * A killed process leaves a row with status `alive`, so the row cannot show whether its owner runs. The
-   * owner has had this node's host name (node/host/identity.ts), so a silent one is taken for the last run.
+   * owner has had this node's host name (node/host/identity.ts), so an unresponsive owner is assumed to be
+   * this node's previous run.
    */
   async #requireDead(identity: NodeIdentity, row: RegisteredNode): Promise<void> {
     const { ownerRuns, logger, registry, clock } = this.#deps
     const { name, address, refusesAfterMs } = row
     const runs = await ownerRuns(identity, row).catch((error) => {
-      // A data plane that cannot ask has learnt nothing about the owner.
+      // If a data plane's request fails, that proves nothing about the owner.
       if (error instanceof DatastoreAway || error instanceof DatastoreError) throw error
       logger.warn('node name taken over: previous owner does not answer', { address, error })
     })
@@ -148,11 +153,11 @@ export async function dialOwner(
   { name, address }: NodeIdentity,
   row: RegisteredNode,
 ): Promise<boolean> {
-  const [own, its] = [parseAddress(address), parseAddress(row.address)]
-  if (!own || !its) return false
-  transport.introduce({ name, life: 0, address: own })
+  const [ownAddress, ownerAddress] = [parseAddress(address), parseAddress(row.address)]
+  if (!ownAddress || !ownerAddress) return false
+  transport.introduce({ name, life: 0, address: ownAddress })
   try {
-    await transport.dial(its, ownerTimeoutMs, { name })
+    await transport.dial(ownerAddress, ownerTimeoutMs, { name })
     return false
   } catch (error) {
     const reason = error instanceof HelloRefused ? error.reason : codeOf(error)
@@ -163,14 +168,14 @@ export async function dialOwner(
   }
 }
 
-/** A node that was forced out serves until it learns of that or exceeds its freshness bound. */
+/** A node that was forced out serves until it detects that or exceeds its freshness bound. */
 function mayServe({ status, forced, expired }: RegisteredNode): boolean {
   return (status !== 'left' || forced) && !expired
 }
 
 /**
- * Returns a node of the mesh on another machine, which cannot reach this node's loopback address. Former
- * names of the working directory do not count, or the row of a killed container would keep its successor out.
+ * Returns a node of the mesh on another machine, which cannot reach this node's loopback address. Previous
+ * names of the working directory do not count, or the row of a killed container would block its replacement.
  */
 export function findUnreachable(
   { name, address }: Pick<NodeIdentity, 'name' | 'address'>,

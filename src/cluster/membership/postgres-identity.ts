@@ -1,10 +1,10 @@
 // Records which server and database a cluster belongs to (migrations/datastore/0001_datastore_identity.ts),
-// and which nodes a copy has dropped.
+// and which node registrations were dropped because the database was found to be a copy.
 import { type RawBuilder, sql } from 'kysely'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreError } from '../../datastore/postgres/errors.ts'
 import type { NoteName } from '../../datastore/postgres/notes.ts'
-import type { Claim, DatastoreIdentity } from './copied-datastore.ts'
+import type { ClusterMarker, DatastoreIdentity } from './copied-datastore.ts'
 import { actor, databaseOid, expired } from './postgres-registry.ts'
 
 export interface DroppedDataPlane {
@@ -16,7 +16,7 @@ export interface DroppedDataPlane {
 /** SQLSTATEs of a function that is denied or missing (42), or that the server does not support (0A). */
 const deniedStates = /^(42|0A)/
 
-/** Its detail has the dropped rows of `nodes`, by the id of their cluster. */
+/** The datastore note whose `detail` column has the dropped rows of `nodes`, by the id of their cluster. */
 const note: NoteName = 'dropped-nodes'
 
 const droppedNodes = sql`(
@@ -26,7 +26,7 @@ const droppedNodes = sql`(
 
 const mayRun = sql`status <> 'left' and not ${expired}`
 
-/** `last_seen` is among them, so a restored row expires when the dropped one would have. */
+/** `last_seen` is included, so a restored row expires when the dropped one would have. */
 const restoredColumns = sql`
   name, cluster_listening_address, status, life, applied, last_seen, ttl_on_failure, version, created_at,
   refuses_after_ms, announcement`
@@ -49,7 +49,7 @@ export class PostgresIdentity implements DatastoreIdentity {
     return rows[0]?.server === server
   }
 
-  async confirms({ cluster, node }: Claim): Promise<boolean> {
+  async confirms({ cluster, node }: ClusterMarker): Promise<boolean> {
     const query = sql`select from cluster, nodes where id = ${cluster} and name = ${node}`
     return (await query.execute(this.#database.primary)).rows.length > 0
   }
@@ -83,7 +83,7 @@ export class PostgresIdentity implements DatastoreIdentity {
     return value
   }
 
-  async readmit({ cluster, node }: Claim): Promise<readonly string[]> {
+  async readmit({ cluster, node }: ClusterMarker): Promise<readonly string[]> {
     const statement = sql<{ name: string }>`
       with dropped as (select * from ${droppedNodes} node where cluster = ${cluster})
       insert into nodes (${restoredColumns})
@@ -110,7 +110,7 @@ export class PostgresIdentity implements DatastoreIdentity {
     try {
       return (await query.execute(this.#database.primary)).rows[0]?.id ?? ''
     } catch (error) {
-      // A failing server must not pass for another one, whose datastore would count as a copy.
+      // A failing server must not be mistaken for a different server, whose datastore would count as a copy.
       if (error instanceof DatastoreError && deniedStates.test(error.sqlState ?? '')) return ''
       throw error
     }

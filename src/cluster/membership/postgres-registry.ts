@@ -1,4 +1,5 @@
-// Stores the registered nodes in Postgres (migrations/core/0003_nodes.ts).
+// Stores the registered nodes in Postgres (migrations/core/0003_nodes.ts). The column `life` is the
+// generation of a registration: the log position of its registration event.
 
 import { type RawBuilder, sql } from 'kysely'
 import { onBehalfOfCaller } from '../../base/actor.ts'
@@ -84,10 +85,12 @@ export class PostgresRegistry implements Registry {
       left join nodes node on node.name = ${name}`
     const [row] = (await query.execute(this.#database.urgent)).rows
     if (!row) throw new DatastoreError('the log is empty: its genesis event is missing')
-    return { ...row, credentials: this.#open(row.credentials) }
+    return { ...row, credentials: this.#decrypt(row.credentials) }
   }
 
-  /** A node that goes back to 0.5.0 leaves the column as it is, so the announcement names its version. */
+  /**
+   * A node that is downgraded to 0.5.0 leaves the column as it is, so the announcement includes its version.
+   */
   async announce(name: string, life: Position, announcement: Announcement): Promise<void> {
     await sql`
       update nodes set announcement = ${JSON.stringify(announcement)}::jsonb || jsonb_build_object('version', version)
@@ -114,7 +117,8 @@ export class PostgresRegistry implements Registry {
     const { value } = await this.#database.transaction(
       async (trx) => {
         const { rows } = await sql`select from nodes where name = ${name} for update`.execute(trx)
-        // The name may have a later registration that was lost. The new time keeps `writeBack` from the row.
+        // The name may have a later registration that was lost. The new time keeps `writeBack` from replacing
+        // the row.
         await sql`update nodes set last_seen = clock_timestamp() where name = ${name} and status = 'left'`.execute(
           trx,
         )
@@ -132,9 +136,10 @@ export class PostgresRegistry implements Registry {
     const { primary } = this.#database
     const read = async () => (await sql<Credentials>`select id, secret from cluster`.execute(primary)).rows[0]
     const stored = await read()
-    const opened = this.#open(stored)
-    if (opened) return opened
-    // Nothing is lost with a damaged secret, so it counts as missing. A writer has the active key for sure.
+    const decrypted = this.#decrypt(stored)
+    if (decrypted) return decrypted
+    // Nothing is lost with a damaged secret, so it counts as missing. A node that can write is certain to
+    // have the active key.
     if (stored) await this.#replaceDamaged(stored, offered)
     else
       await this.#writeSecret(
@@ -143,14 +148,15 @@ export class PostgresRegistry implements Registry {
       select coalesce((select body::jsonb ->> 'cluster' from events where position = 0), gen_random_uuid()::text), ${seal(offered)}
       on conflict do nothing`,
       )
-    const row = this.#open(await read())
+    const row = this.#decrypt(await read())
     if (!row) throw new DatastoreError('the cluster secret is missing')
     return row
   }
 
-  async replaceSecret(former: string, secret: string): Promise<Credentials> {
+  async replaceSecret(previous: string, secret: string): Promise<Credentials> {
     await this.#writeSecret(
-      (seal) => sql`update cluster set secret = ${seal(secret)} where secret in (${seal(former)}, ${former})`,
+      (seal) =>
+        sql`update cluster set secret = ${seal(secret)} where secret in (${seal(previous)}, ${previous})`,
     )
     return this.credentials(secret)
   }
@@ -195,8 +201,8 @@ export class PostgresRegistry implements Registry {
     )
   }
 
-  /** Returns null for a damaged secret, since a sealed text must not become the key of the cluster. */
-  #open(stored: Credentials | null | undefined): Credentials | null {
+  /** Returns null for a damaged secret, since ciphertext must not become the cluster key. */
+  #decrypt(stored: Credentials | null | undefined): Credentials | null {
     if (!stored) return null
     const { secret } = decryptLiveRow(this.#database.keyring, 'cluster', { ...stored })
     return isSealed(secret) ? null : { id: stored.id, secret: secret as string }

@@ -39,7 +39,10 @@ export interface Profile {
    * others.
    */
   readonly silentProbesMax: number
-  /** Witnesses asked per round. One is enough; the second covers a failure of the first. */
+  /**
+   * Witnesses (members that double-check a refused connection) per round. One is enough; the second covers a
+   * failure of the first.
+   */
   readonly witnesses: number
   /** Witness rounds, `probeTimeoutMs` apart. After them, the suspicion timeout decides. */
   readonly witnessRoundsMax: number

@@ -1,7 +1,7 @@
 // Schedules dials to members without a connection, with exponential backoff, and a few at a time.
 //
 // A handshake costs both sides CPU time, and is wasted if it ends after the dial's timeout. If many nodes
-// that are short of CPU ("starved") all dialled each other at once, every handshake would end too late, in
+// that are low on CPU ("starved") all dialled each other at once, every handshake would end too late, in
 // each round of redials.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Random } from '../../base/random.ts'
@@ -11,9 +11,9 @@ import { shuffle } from './shuffle.ts'
 interface Redial {
   readonly attempt: number
   nextAt: number
-  /** Set while a dial runs: it holds up other dials until this time. */
+  /** Set while a dial runs: it blocks other dials until this time. */
   busyUntil?: number
-  /** The member has missed a heartbeat in the datastore, so its host may be gone. */
+  /** The member has missed a heartbeat in the datastore, so its host may be down. */
   isSilent?: boolean
 }
 
@@ -21,14 +21,14 @@ interface Redial {
  * Dials that a healthy node runs at once. Higher connects a large cluster sooner, and a starved one later or
  * never.
  */
-const dialsAtOnce = 8
+const concurrentDialsMax = 8
 
 /** A member writes a heartbeat every 10 s. */
 const silentAfterMs = 15_000
 
 /**
  * When dials are prioritized, a missed heartbeat counts as this many failed dials. The member may still run,
- * so it must get its turn.
+ * so it must still be dialled eventually.
  */
 const attemptsForSilence = 3
 
@@ -76,9 +76,9 @@ export class RedialSchedule {
 
   /**
    * Returns the members to dial now. Each is due again after its dial failed, or after dialLimitMs without a
-   * result. A dial holds up others only as long as a probe may take, since a host that is gone never answers.
-   * For a starved node that time grows with the square of its slowness, to 12 s in lan: a handshake waits for
-   * both sides several times.
+   * result. A dial holds up others only as long as a probe may take, since a host that is down never
+   * responds. For a starved node that time grows with the square of its slowness, to 12 s in lan: a handshake
+   * waits for both sides several times.
    */
   due(now: number): string[] {
     const freeSlots = this.#freeSlots(now)
@@ -100,7 +100,7 @@ export class RedialSchedule {
 
   /** Returns the number of dials that may begin now. */
   #freeSlots(now: number): number {
-    return Math.ceil(dialsAtOnce / this.#slowness()) - this.#busyUntil(now).length
+    return Math.ceil(concurrentDialsMax / this.#slowness()) - this.#busyUntil(now).length
   }
 
   #busyUntil(now: number): number[] {

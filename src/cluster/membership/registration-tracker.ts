@@ -1,5 +1,5 @@
-// Follows this node's registration in the log. Once the row is deleted, only the log tells whether the
-// registration had ended before.
+// Follows this node's registration in the log. Once the row is deleted, only the log shows whether the
+// registration had ended before. `life` is the registration's generation.
 import type { Position } from '../../base/stamp.ts'
 import type { NodeChange } from './joins.ts'
 import type { ActiveRegistration, RegistrationState } from './registry.ts'

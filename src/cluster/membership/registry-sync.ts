@@ -22,9 +22,11 @@ export interface RegistrySyncDeps {
   readonly logger: Logger
 }
 
-/** Nodes that start together may miss each other's rows at first, so young nodes read more often. */
-const youngIntervalMs = 3000
-const youngMs = 60_000
+/**
+ * Nodes that start together may miss each other's rows at first, so recently started nodes read more often.
+ */
+const startupIntervalMs = 3000
+const startupPeriodMs = 60_000
 const intervalMs = 10_000
 /**
  * A failed read is repeated this soon. The end of an outage often ends a partition too, and the rows show
@@ -33,9 +35,9 @@ const intervalMs = 10_000
 const retryIntervalMs = 1000
 
 /**
- * Time that a row must stay expired, with the datastore reachable, until its node is gone: three heartbeat
- * intervals. After a datastore outage or a clock change, every row looks expired until its node writes the
- * next heartbeat.
+ * Time that a row must stay expired, with the datastore reachable, before its node counts as permanently
+ * expired: three heartbeat intervals. After a datastore outage or a clock change, every row looks expired
+ * until its node writes the next heartbeat.
  */
 const confirmationMs = 30_000
 
@@ -56,8 +58,8 @@ export class RegistrySync {
     const startMs = clock.monotonic()
     while (!signal.aborted) {
       await this.syncOnce()
-      const usualMs = clock.monotonic() - startMs < youngMs ? youngIntervalMs : intervalMs
-      await clock.sleep(this.#contactSinceMs === undefined ? retryIntervalMs : usualMs, signal)
+      const normalMs = clock.monotonic() - startMs < startupPeriodMs ? startupIntervalMs : intervalMs
+      await clock.sleep(this.#contactSinceMs === undefined ? retryIntervalMs : normalMs, signal)
     }
   }
 
@@ -65,14 +67,14 @@ export class RegistrySync {
   async syncOnce(): Promise<void> {
     const { read, reconcile, logger, clock } = this.#deps
     try {
-      const { rows, asOf, askedAtMs } = await read()
+      const { rows, asOf, requestedAtMs } = await read()
       const nowMs = clock.monotonic()
       this.#contactSinceMs ??= nowMs
       const expired = rows.filter((row) => row.expired).map(keyOf)
       this.#expiredSinceMs = new Map(expired.map((key) => [key, this.#expiredSinceMs.get(key) ?? nowMs]))
       reconcile(rows, asOf)
       this.#checkAddress(rows)
-      await this.#recordLeaves(rows, askedAtMs)
+      await this.#recordLeaves(rows, requestedAtMs)
       await this.#removeExpired(rows)
     } catch (error) {
       this.#contactSinceMs = undefined
@@ -81,8 +83,11 @@ export class RegistrySync {
     }
   }
 
-  /** Returns true if a node with an expired row is gone, as far as this node can tell. */
-  isGone(node: Pick<RegisteredNode, 'name' | 'life'>): boolean {
+  /**
+   * Returns true if a node's row has stayed expired for long enough to be sure, and the node is not an alive
+   * member.
+   */
+  isConfirmedExpired(node: Pick<RegisteredNode, 'name' | 'life'>): boolean {
     const { statusOf, clock } = this.#deps
     const sinceMs = this.#expiredSinceMs.get(keyOf(node)) ?? Number.POSITIVE_INFINITY
     return statusOf(node.name) !== 'alive' && clock.monotonic() - sinceMs >= confirmationMs
@@ -92,14 +97,14 @@ export class RegistrySync {
    * Records the leave of nodes that stopped while they could not reach the datastore, since writes count
    * rows. A node that may start again without the datastore announces no leave, so it stays counted.
    */
-  async #recordLeaves(rows: readonly RegisteredNode[], askedAtMs: number): Promise<void> {
+  async #recordLeaves(rows: readonly RegisteredNode[], requestedAtMs: number): Promise<void> {
     const { registry, findDeparted, logger } = this.#deps
     for (const { name, life, status, silentMs } of rows) {
       const departed = findDeparted(name)
       if (status === 'left' || departed?.life !== life) continue
       // After a restore, a later process can register with the same name and generation. A heartbeat that is
       // newer than the leave shows that the row belongs to such a process.
-      if (askedAtMs - silentMs > departed.sinceMs) continue
+      if (requestedAtMs - silentMs > departed.sinceMs) continue
       await registry.leave(name, life, 'left')
       logger.info('leave of member recorded', { member: name, life })
     }
@@ -107,18 +112,18 @@ export class RegistrySync {
 
   /**
    * Removes expired rows. Since this node may be the isolated one, it must have had contact with the
-   * datastore for as long as rows live.
+   * datastore for a full time to live.
    */
   async #removeExpired(rows: readonly RegisteredNode[]): Promise<void> {
     const { registry, self, statusOf, clock, logger } = this.#deps
     const ttlMs = (self()?.ttlSeconds ?? Number.POSITIVE_INFINITY) * 1000
     if (clock.monotonic() - (this.#contactSinceMs ?? Number.POSITIVE_INFINITY) < ttlMs) return
-    const gone = rows
+    const expiredNames = rows
       .filter(({ name, expired }) => expired && statusOf(name) !== 'alive')
       .map(({ name }) => name)
-    if (gone.length === 0) return
-    await registry.removeExpired(gone)
-    logger.info('expired nodes removed', { nodes: gone })
+    if (expiredNames.length === 0) return
+    await registry.removeExpired(expiredNames)
+    logger.info('expired nodes removed', { nodes: expiredNames })
   }
 
   #checkAddress(rows: readonly RegisteredNode[]): void {

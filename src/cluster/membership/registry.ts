@@ -1,4 +1,7 @@
-// The registered nodes: candidates for joining, required acknowledgements, and owners of node names.
+// The registry of nodes (the table `nodes`). It determines which nodes to connect to, which nodes must
+// acknowledge a write, and which process owns a node name.
+//
+// `life` is the generation of a registration: the log position of its registration event.
 import type { Position, Stamp } from '../../base/stamp.ts'
 
 export interface NodeIdentity {
@@ -18,8 +21,11 @@ export interface ActiveRegistration {
   readonly life: Position
 }
 
-/** The generation of a data plane that has started from its sponsor's copy. No row has it. */
-export const sponsoredLife: Position = 0
+/**
+ * The generation of a data plane that has started from the local copy of its sponsor (a control plane that
+ * vouches for it during an outage). No row has it.
+ */
+export const sponsoredGeneration: Position = 0
 
 export interface RegisteredNode extends NodeIdentity {
   readonly status: 'alive' | 'leaving' | 'left'
@@ -36,7 +42,7 @@ export interface RegisteredNode extends NodeIdentity {
   readonly expired: boolean
 }
 
-/** The row of another node, as this one has last seen it. */
+/** The row of another node, as this node last saw it. */
 export interface SeenRegistration {
   readonly node: RegisteredNode
   /** The id of the cluster that had the row. */
@@ -47,7 +53,10 @@ export interface SeenRegistration {
   readonly ageMs: number
 }
 
-/** Tells writers which rows a node can run. Stored and sent: members may only be added. */
+/**
+ * A node's capabilities, from which writers determine which rows it can run. This format is stored and sent,
+ * so fields may only be added.
+ */
 export interface Announcement {
   readonly proxies: boolean
   /** The names of its custom plugins. */
@@ -100,7 +109,7 @@ export interface HeartbeatResult {
  */
 export interface Registry {
   /**
-   * Tries out whether a registration would succeed, and changes nothing.
+   * Checks whether a registration would succeed, and changes nothing.
    * @throws the error with which it would fail
    */
   requireWritable(): Promise<void>
@@ -137,8 +146,8 @@ export interface Registry {
    * missing or damaged. Any node that can read the datastore may join.
    */
   credentials(offered: string): Promise<Credentials>
-  /** Stores `secret` if the stored one is still `former`. Returns the credentials afterwards. */
-  replaceSecret(former: string, secret: string): Promise<Credentials>
+  /** Stores `secret` if the stored one is still `previous`. Returns the credentials afterwards. */
+  replaceSecret(previous: string, secret: string): Promise<Credentials>
   /**
    * Identifies the running database server and its database. Differs between a server and a copy of its
    * files, and changes when the server restarts.
@@ -153,7 +162,8 @@ export interface Registry {
 }
 
 /**
- * The part that a node needs for its own row. A data plane has no other, and `rows` gives it only that row.
+ * The part of the registry that a node needs for its own row. A data plane has access to nothing else, and
+ * `rows` returns only its own row.
  */
 export type OwnRegistry = Pick<
   Registry,

@@ -1,6 +1,7 @@
 // Records in the datastore that a failed member has returned, which counts as a join. All nodes see a return,
-// and one write is enough. So the member writes at once, and the others take turns until the log shows the
-// return: the member may never hear that it had failed, or may not reach the datastore.
+// and one write is enough. So the member writes at once, and the other nodes try one after another until the
+// log shows the return: the member may never find out that it was declared failed, or may not reach the
+// datastore.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { isReturn, type NodeChange } from './joins.ts'
@@ -11,7 +12,7 @@ export interface ReturnRecorderDeps {
   readonly registry: Pick<Registry, 'rejoin'>
   /** Returns the name of this node. */
   readonly self: () => string
-  readonly place: () => MemberRank
+  readonly memberRank: () => MemberRank
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -25,11 +26,11 @@ const intervalMs = 30_000
  * Time for one node's write to reach the log of the next. Lower makes more nodes write while Postgres is
  * slow.
  */
-const turnMs = 1000
+const staggerMs = 1000
 
 export class ReturnRecorder {
   readonly #deps: ReturnRecorderDeps
-  /** The returns that wait for this node's turn, by generation and name. */
+  /** The returns that this node will write after its delay, by generation and name. */
   readonly #waiting = new Map<string, Timer>()
   /** The times of the returns that were written in the last `intervalMs`, or that are being written. */
   readonly #recordedAtMs = new Map<string, number>()
@@ -40,12 +41,12 @@ export class ReturnRecorder {
 
   /** Handles the return of this node or of another member. */
   onReturned(member: Generation): void {
-    const { self, place, clock } = this.#deps
+    const { self, memberRank, clock } = this.#deps
     const key = keyOf(member)
     this.#forgetOld()
     if (this.#waiting.has(key) || this.#recordedAtMs.has(key)) return
     if (member.name === self()) return void this.#write(member)
-    const timer = clock.after((1 + place().rank) * turnMs, () => void this.#write(member))
+    const timer = clock.after((1 + memberRank().rank) * staggerMs, () => void this.#write(member))
     this.#waiting.set(key, timer)
   }
 

@@ -1,6 +1,7 @@
-// Decides which nodes count in `X-Troop-Applied`, and which of them are worth a wait. A write brings the
-// registered nodes from its commit. For everything else the roster remembers them, from reads of the registry
-// and from the log, so that they also count while the datastore is away.
+// Decides which nodes count in the `X-Troop-Applied` header, and which of them are worth waiting for. A write
+// gets the registered nodes from its own commit. For everything else, the roster keeps them in memory, from
+// reads of the registry and from the log, so that they also count while the datastore is unreachable. `life`
+// is the generation of a registration.
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { FailedNodes } from '../../reports/node-reports.ts'
@@ -15,8 +16,8 @@ export interface RosterDeps {
   /** Returns all members, including this node. */
   readonly members: () => readonly Member[]
   readonly statusOf: (name: string) => MemberStatus | undefined
-  /** See `RegistrySync.isGone`. */
-  readonly isGone: (node: Generation) => boolean
+  /** See `RegistrySync.isConfirmedExpired`. */
+  readonly isConfirmedExpired: (node: Generation) => boolean
   /** Called after each read of the registry. */
   readonly onRead?: () => void
   readonly uptimeMs: () => number
@@ -33,7 +34,7 @@ export interface Registration extends Generation, PeerAddress {
   readonly hasLeft: boolean
 }
 
-/** Registered nodes that this one has not met are worth a wait during this time after the start. */
+/** Registered nodes that are not yet known members are waited for during this time after startup. */
 export const unknownNodeWaitMs = 10_000
 /** A slower read of the registry is not awaited. It could add only nodes that the log has not shown yet. */
 const refreshLimitMs = 1000
@@ -45,27 +46,27 @@ export class Roster {
   #entries = new Map<string, Registration>()
   /** For each running read of the registry, the changes that its rows may lack. */
   readonly #changesDuringReads = new Set<NodeChange[]>()
-  /** Nodes that were removed by force, and the time at which `on_stale: refuse` ends their service. */
+  /** Nodes that were removed by force, and the time at which `on_stale: refuse` stops them from serving. */
   readonly #lapsesAtMs = new Map<string, number>()
 
   constructor(deps: RosterDeps) {
     this.#deps = deps
   }
 
-  /** Returns false for a registered node that has expired for good. */
+  /** Returns false for a registered node that has expired permanently. */
   counts(node: Generation): boolean {
-    return !(node.expired && this.#deps.isGone(node))
+    return !(node.expired && this.#deps.isConfirmedExpired(node))
   }
 
   /** Returns false for failed and left nodes. An unknown node may still be starting, but not for long. */
-  mayAnswer(name: string): boolean {
+  mayRespond(name: string): boolean {
     const status = this.#deps.statusOf(name)
     if (status !== undefined) return status === 'alive' || status === 'leaving'
     return this.#deps.uptimeMs() < unknownNodeWaitMs
   }
 
-  /** Like `mayAnswer`, but an unknown node gets no benefit of the doubt. */
-  answers(name: string): boolean {
+  /** Like `mayRespond`, but returns false for an unknown node. */
+  isResponsive(name: string): boolean {
     const status = this.#deps.statusOf(name)
     return status === 'alive' || status === 'leaving' || name === this.#deps.self()
   }
@@ -88,7 +89,7 @@ export class Roster {
     return [...this.#entries.values()].filter(({ name }) => isDataPlane(name))
   }
 
-  /** Reads the registry, unless the datastore is away or slow. Never throws. */
+  /** Reads the registry, unless the datastore is unreachable or slow. Never throws. */
   async refresh(limitMs: number): Promise<void> {
     if (this.#deps.isUnreachable()) return
     const ignore = () => {}
@@ -116,7 +117,7 @@ export class Roster {
 
   /** @throws {DatastoreAway} {DatastoreError} */
   async readFailed(): Promise<FailedNodes> {
-    const failed = (await this.#readOthers()).filter(({ name }) => !this.answers(name))
+    const failed = (await this.#readOthers()).filter(({ name }) => !this.isResponsive(name))
     const namesOf = (isBeating: boolean) =>
       failed.filter(({ silentMs }) => silentMs < freshHeartbeatMs === isBeating).map(({ name }) => name)
     return { silent: namesOf(false).sort(), beating: namesOf(true).sort() }
@@ -133,7 +134,7 @@ export class Roster {
     return rows.filter((row) => row.address === address && row.silentMs < silentMsMax).map(({ name }) => name)
   }
 
-  /** Takes over the nodes that the last run has saved, for a start without the datastore. */
+  /** Restores the nodes that the previous run saved, for a start without the datastore. */
   resume(nodes: readonly PeerAddress[]): void {
     for (const node of nodes) this.#entries.set(node.name, { ...node, expired: false, hasLeft: false })
   }

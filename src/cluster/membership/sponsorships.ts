@@ -1,8 +1,10 @@
-// The data planes that have started from this node's copy while the datastore was away. Writes do not count
-// them yet, so this node, their sponsor, stands in for them.
+// Tracks the data planes that have started from this node's local copy while the datastore was unreachable.
+// They have no registration, so writes do not wait for them yet. This node, their sponsor, therefore
+// acknowledges on their behalf.
 //
-// Invariant: from before such a data plane serves, the sponsor acknowledges a change that is older than its
-// registration only after the data plane has, and does not leave. That holds across restarts of the sponsor.
+// Invariant: starting before such a data plane serves, the sponsor acknowledges a change that is older than
+// the data plane's registration only after the data plane has, and does not leave the cluster. That holds
+// across restarts of the sponsor.
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Position } from '../../base/stamp.ts'
 import { asOutage } from '../../datastore/postgres/outage.ts'
@@ -12,7 +14,10 @@ import type { NodeIdentity, OwnRegistry } from './registry.ts'
 /** The name is new, so any row with that name is newer than the sponsorship. */
 export interface Sponsorship {
   readonly identity: NodeIdentity
-  /** Writes from this position on count the data plane. Undefined before its registration. */
+  /**
+   * The data plane's generation: writes from this log position on count it. Undefined before its
+   * registration.
+   */
   readonly life?: Position | undefined
 }
 
@@ -58,11 +63,15 @@ export class Sponsorships {
   /** Must precede this node's first acknowledgement. */
   async load(): Promise<void> {
     if (this.#isLoaded) return
-    for (const one of (await this.#deps.storage?.read()) ?? []) this.#byName.set(one.identity.name, one)
+    for (const sponsorship of (await this.#deps.storage?.read()) ?? [])
+      this.#byName.set(sponsorship.identity.name, sponsorship)
     this.#isLoaded = true
   }
 
-  /** Holds back acknowledgements at once. The data plane may serve once this has resolved. */
+  /**
+   * From this call on, acknowledgements wait for the data plane. The data plane may serve once this has
+   * resolved.
+   */
   async add(identity: NodeIdentity): Promise<void> {
     this.#byName.set(identity.name, { identity })
     try {
@@ -80,7 +89,7 @@ export class Sponsorships {
     for (const { new: row, position } of changes) this.#onRegistered(String(row?.name), position)
   }
 
-  /** Gives a row to each data plane that has none, even if it is silent. Never rejects. */
+  /** Gives a row to each data plane that has none, even if it is not responding. Never rejects. */
   register(): Promise<void> {
     this.#registering ??= this.#registerAll().finally(() => {
       this.#registering = undefined
@@ -90,9 +99,9 @@ export class Sponsorships {
 
   /**
    * Runs a registration of this node after those of its data planes. Older writes do not count its new
-   * generation, so it need not stand in for the registered ones any more.
+   * generation, so it no longer needs to acknowledge on behalf of the registered data planes.
    */
-  async beforeOwn<T>(register: () => Promise<T>): Promise<T> {
+  async runOwnRegistration<T>(register: () => Promise<T>): Promise<T> {
     if (this.#byName.size === 0) return register()
     await this.register()
     const ended = [...this.#byName].filter(([, { life }]) => life !== undefined)
@@ -127,7 +136,9 @@ export class Sponsorships {
     this.#saveSoon()
   }
 
-  /** An outdated list only makes the next run hold back more. */
+  /**
+   * Saves in the background. A stale list only makes the next run wait for more data planes than necessary.
+   */
   #saveSoon(): void {
     this.#save().catch((error) => this.#deps.logger.warn('sponsored data planes not stored', { error }))
   }

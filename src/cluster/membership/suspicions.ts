@@ -5,8 +5,8 @@ interface Suspicion {
   /** Moved by pauses of this node, during which it could not receive a refutation. */
   startedAt: number
   readonly accusers: Set<string>
-  /** See `SlowMembers`. */
-  patience: number
+  /** Multiplies the timeout. See `SlowMembers`. */
+  timeoutFactor: number
 }
 
 export class Suspicions {
@@ -28,16 +28,16 @@ export class Suspicions {
     return accusers.has(by) || accusers.size > expectedConfirmations(this.#profile, members)
   }
 
-  add(name: string, by: string, now: number, patience: number): void {
+  add(name: string, by: string, now: number, timeoutFactor: number): void {
     const suspicion = this.#suspicions.get(name)
     if (suspicion) suspicion.accusers.add(by)
-    else this.#suspicions.set(name, { startedAt: now, accusers: new Set([by]), patience })
+    else this.#suspicions.set(name, { startedAt: now, accusers: new Set([by]), timeoutFactor })
   }
 
-  /** Gives a suspected member no more time than usual. */
-  endPatience(name: string): void {
+  /** Resets a suspected member's timeout to the normal length. */
+  resetTimeoutFactor(name: string): void {
     const suspicion = this.#suspicions.get(name)
-    if (suspicion) suspicion.patience = 1
+    if (suspicion) suspicion.timeoutFactor = 1
   }
 
   clear(name: string): void {
@@ -55,14 +55,16 @@ export class Suspicions {
   }
 
   nextDueAt(members: number, multiplier: number): number {
-    const deadlines = [...this.#suspicions.values()].map((one) => this.#deadline(one, members, multiplier))
+    const deadlines = [...this.#suspicions.values()].map((suspicion) =>
+      this.#deadline(suspicion, members, multiplier),
+    )
     return Math.min(...deadlines)
   }
 
-  #deadline({ startedAt, accusers, patience }: Suspicion, members: number, multiplier: number): number {
+  #deadline({ startedAt, accusers, timeoutFactor }: Suspicion, members: number, multiplier: number): number {
     return (
       startedAt +
-      suspicionTimeoutMs(this.#profile, members, accusers.size - 1) * Math.max(multiplier, patience)
+      suspicionTimeoutMs(this.#profile, members, accusers.size - 1) * Math.max(multiplier, timeoutFactor)
     )
   }
 }

@@ -1,8 +1,9 @@
-// Makes data planes members and peers of a node in the mesh. Each carrier tells the mesh whom it carries, and
-// calls go through the carrier.
+// Lets a node in the mesh treat data planes as members and peers. Each control plane announces which data
+// planes are linked to it (the wire format calls these "claims"), and calls are relayed through that control
+// plane. `life` is the generation of a registration.
 //
-// Invariant: a claim only says where to send a call. So a wrong or late one can make a write name a data
-// plane as lagging, but can never make it count one that lacks the change.
+// Invariant: an announcement only determines where a call is sent. So a wrong or late one can make a write
+// list a data plane as lagging, but can never make it count one that lacks the change.
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { memoize } from '../../base/memoize.ts'
@@ -11,17 +12,17 @@ import type { Position } from '../../base/stamp.ts'
 import type { PushTarget } from '../delivery/change-pusher.ts'
 import type { Member, MemberStatus } from '../membership/member.ts'
 import type { Membership } from '../membership/membership.ts'
-import { type NodeIdentity, sponsoredLife } from '../membership/registry.ts'
+import { type NodeIdentity, sponsoredGeneration } from '../membership/registry.ts'
 import type { Registration } from '../membership/roster.ts'
 import type { Peer } from '../transport/transport.ts'
-import type { CarriedLinks } from './carried-links.ts'
-import { type Claims, ClaimTeller, claimMethods, toldClaims } from './claim-teller.ts'
+import type { DataPlaneLinks } from './data-plane-links.ts'
+import { LinkAnnouncer, type LinkList, linkListMethods, linkListSchema } from './link-announcer.ts'
 import { callAny, forwardCalls, type Receiver, RelayedCalls, relayMethods } from './relayed-calls.ts'
 
 export interface RelayDeps {
   readonly mesh: Pick<Membership, 'peer' | 'connectedNames' | 'statusOf'>
   /** Undefined unless this node is a control plane. */
-  readonly links: CarriedLinks | undefined
+  readonly links: DataPlaneLinks | undefined
   /** Returns the rows of the data planes. */
   readonly registered: () => readonly Registration[]
   /** Returns the data planes that this node sponsors, and that have no row yet. */
@@ -32,9 +33,10 @@ export interface RelayDeps {
 }
 
 /**
- * The last claims of another node. They outlast the connection, so that writes wait while the two reconnect.
+ * The links that another control plane last announced. They outlast the connection, so that writes wait while
+ * the two reconnect.
  */
-interface Carrier {
+interface ControlPlaneLinks {
   readonly life: Position
   readonly digest: string
   readonly claims: ReadonlyMap<string, readonly Receiver[]>
@@ -45,24 +47,28 @@ interface Route extends Receiver, PushTarget {}
 
 export class Relay {
   readonly #deps: RelayDeps
-  readonly #carriers = new Map<string, Carrier>()
+  readonly #controlPlanes = new Map<string, ControlPlaneLinks>()
   readonly #callsOn = memoize((peer: Peer) => new RelayedCalls(peer, this.#deps.clock))
   /** Undefined unless this node is a control plane. */
-  readonly #teller: ClaimTeller | undefined
+  readonly #announcer: LinkAnnouncer | undefined
   #members: ReadonlyMap<string, Member> = new Map()
 
   constructor(deps: RelayDeps) {
     const { mesh, links, sponsored, clock } = deps
     this.#deps = deps
-    this.#teller = links && new ClaimTeller({ mesh, links, sponsored, onTold: () => this.update(), clock })
+    this.#announcer =
+      links && new LinkAnnouncer({ mesh, links, sponsored, onAnnounced: () => this.update(), clock })
   }
 
-  /** Returns the data planes. Those without a carrier have failed. */
+  /** Returns the data planes. Those without a control plane have failed. */
   list(): Member[] {
     return [...this.#members.values()]
   }
 
-  /** Returns undefined without a carrier, whose claim may still be on its way to a node that starts. */
+  /**
+   * Returns undefined without a known control plane, since the announcement may not have reached a starting
+   * node yet.
+   */
   statusOf(name: string): MemberStatus | undefined {
     return this.#routesTo(name).length > 0 ? 'alive' : undefined
   }
@@ -77,8 +83,8 @@ export class Relay {
 
   /** Ignores notices of other methods. An invalid message throws, which closes the connection. */
   receive(peer: Peer, method: string, params: unknown): void {
-    if (method === claimMethods.tell) this.#onClaims(peer, toldClaims.parse(params))
-    else if (method === claimMethods.ask) this.#teller?.tell(peer.name)
+    if (method === linkListMethods.tell) this.#onLinkList(peer, linkListSchema.parse(params))
+    else if (method === linkListMethods.ask) this.#announcer?.announceTo(peer.name)
     else if (method === relayMethods.request) forwardCalls(peer, params, (to) => this.#linksOf(to))
     else if (method === relayMethods.reply) this.#callsOn(peer).onReply(params)
   }
@@ -87,25 +93,33 @@ export class Relay {
   onPeer(name: string): void {
     const life = this.#deps.mesh.peer(name)?.life
     if (life === undefined) return
-    // A new generation may be no control plane, and would then never take the claims back.
-    if (life !== this.#carriers.get(name)?.life && this.#carriers.delete(name)) this.update()
-    this.#teller?.tell(name)
+    // The new generation may not be a control plane, and would then never withdraw the old announcement.
+    if (life !== this.#controlPlanes.get(name)?.life && this.#controlPlanes.delete(name)) this.update()
+    this.#announcer?.announceTo(name)
   }
 
   onSponsoredChanged(): void {
-    this.#teller?.tell(...this.#deps.mesh.connectedNames())
+    this.#announcer?.announceTo(...this.#deps.mesh.connectedNames())
     this.update()
   }
 
-  /** Reports the data planes whose status has changed, after a change of rows, claims or carriers. */
+  /**
+   * Reports the data planes whose status has changed, after a change of rows, announcements or control
+   * planes.
+   */
   update(): void {
     const { mesh, registered, onStatus, clock, logger } = this.#deps
-    for (const name of this.#carriers.keys())
-      if (!mesh.peer(name) && !this.#isPresent(name)) this.#carriers.delete(name)
+    for (const name of this.#controlPlanes.keys())
+      if (!mesh.peer(name) && !this.#isPresent(name)) this.#controlPlanes.delete(name)
     const before = this.#members
-    // A node that has started from its copy knows few rows.
-    const claimed = this.#claims().map(({ name, life }) => ({ name, life, address: '', hasLeft: false }))
-    const nodes = new Map([...claimed, ...this.#sponsored(), ...registered()].map((one) => [one.name, one]))
+    // A node that has started from its copy has few rows.
+    const linked = this.#linkedDataPlanes().map(({ name, life }) => ({
+      name,
+      life,
+      address: '',
+      hasLeft: false,
+    }))
+    const nodes = new Map([...linked, ...this.#sponsored(), ...registered()].map((one) => [one.name, one]))
     const members = [...nodes.values()].map(({ name, address, life, hasLeft }): Member => {
       const status = hasLeft ? 'left' : (this.statusOf(name) ?? 'failed')
       const known = before.get(name)
@@ -123,27 +137,29 @@ export class Relay {
   }
 
   stop(): void {
-    this.#teller?.stop()
+    this.#announcer?.stop()
   }
 
-  /** Without a row or a link, these are members all the same, so that a question to all names them. */
+  /**
+   * Sponsored data planes are members even without a row or a link, so that a query to all nodes lists them.
+   */
   #sponsored() {
-    const others = [...this.#carriers.values()].flatMap(({ unlinked }) => unlinked)
+    const others = [...this.#controlPlanes.values()].flatMap(({ unlinked }) => unlinked)
     const all = [...others.map((name) => ({ name, address: '' })), ...this.#deps.sponsored()]
-    return all.map(({ name, address }) => ({ name, address, life: sponsoredLife, hasLeft: false }))
+    return all.map(({ name, address }) => ({ name, address, life: sponsoredGeneration, hasLeft: false }))
   }
 
-  #claims(): Receiver[] {
-    const others = [...this.#carriers.values()].flatMap(({ claims }) => [...claims.values()].flat())
+  #linkedDataPlanes(): Receiver[] {
+    const others = [...this.#controlPlanes.values()].flatMap(({ claims }) => [...claims.values()].flat())
     return [...(this.#deps.links?.all() ?? []), ...others]
   }
 
   #routesTo(name: string): Route[] {
     const routes: Route[] = [...(this.#deps.links?.named(name) ?? [])]
-    for (const [carrier, { claims }] of this.#carriers) {
-      for (const claim of claims.get(name) ?? [])
-        if (this.#isPresent(carrier))
-          routes.push({ ...claim, call: (...call) => this.#call(carrier, claim, ...call) })
+    for (const [controlPlane, { claims }] of this.#controlPlanes) {
+      for (const receiver of claims.get(name) ?? [])
+        if (this.#isPresent(controlPlane))
+          routes.push({ ...receiver, call: (...call) => this.#call(controlPlane, receiver, ...call) })
     }
     return routes
   }
@@ -152,25 +168,25 @@ export class Relay {
     return this.#deps.links?.named(name).filter((link) => link.life === life) ?? []
   }
 
-  #isPresent(carrier: string): boolean {
-    const status = this.#deps.mesh.statusOf(carrier)
+  #isPresent(controlPlane: string): boolean {
+    const status = this.#deps.mesh.statusOf(controlPlane)
     return status === 'alive' || status === 'leaving'
   }
 
-  #call(carrier: string, ...call: Parameters<RelayedCalls['call']>): Promise<unknown> {
-    const peer = this.#deps.mesh.peer(carrier)
+  #call(controlPlane: string, ...call: Parameters<RelayedCalls['call']>): Promise<unknown> {
+    const peer = this.#deps.mesh.peer(controlPlane)
     return peer ? this.#callsOn(peer).call(...call) : Promise.reject(new RpcClosed())
   }
 
-  #onClaims(peer: Peer, { digest, claims, unlinked = [] }: Claims): void {
+  #onLinkList(peer: Peer, { digest, claims, unlinked = [] }: LinkList): void {
     if (claims) {
-      this.#carriers.set(peer.name, {
+      this.#controlPlanes.set(peer.name, {
         life: peer.life,
         digest,
         claims: Map.groupBy(claims, ({ name }) => name),
         unlinked,
       })
       this.update()
-    } else if (digest !== this.#carriers.get(peer.name)?.digest) peer.notify(claimMethods.ask, null)
+    } else if (digest !== this.#controlPlanes.get(peer.name)?.digest) peer.notify(linkListMethods.ask, null)
   }
 }

@@ -1,5 +1,6 @@
-// Calls to data planes through another node of the mesh. They travel as notices, since a connection of the
-// mesh allows too few calls at a time. One notice names all receivers of a push, so its events are sent once.
+// Calls to data planes through their control plane. They travel as notices (one-way messages), since a
+// connection of the mesh allows too few calls at a time. One notice lists all receivers of a push, so its
+// events are sent once.
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
@@ -32,19 +33,19 @@ interface PendingCall extends PromiseWithResolvers<unknown> {
   readonly timer: Timer
 }
 
-/** The calls through one carrier, for as long as the connection to it lasts. */
+/** The calls through one control plane, for as long as the connection to it lasts. */
 export class RelayedCalls {
-  readonly #carrier: Pick<Peer, 'notify'>
+  readonly #controlPlane: Pick<Peer, 'notify'>
   readonly #clock: Clock
   readonly #pending = new Map<number, PendingCall>()
   /** The relay request that collects further receivers until its microtask sends it. */
   #unsent: Request | undefined
   #lastId = 0
 
-  constructor(carrier: Pick<Peer, 'notify' | 'closed'>, clock: Clock) {
-    this.#carrier = carrier
+  constructor(controlPlane: Pick<Peer, 'notify' | 'closed'>, clock: Clock) {
+    this.#controlPlane = controlPlane
     this.#clock = clock
-    void carrier.closed.then(() => this.#reject(this.#pending.keys(), new RpcClosed()))
+    void controlPlane.closed.then(() => this.#reject(this.#pending.keys(), new RpcClosed()))
   }
 
   /** @throws as `Peer.call` */
@@ -78,7 +79,7 @@ export class RelayedCalls {
   #send(message: Request): void {
     if (this.#unsent === message) this.#unsent = undefined
     try {
-      if (!this.#carrier.notify(relayMethods.request, message))
+      if (!this.#controlPlane.notify(relayMethods.request, message))
         throw new RpcBusy('the control plane is not reading')
     } catch (error) {
       const ids = message.calls.map(({ id }) => id)
@@ -99,8 +100,8 @@ export class RelayedCalls {
 }
 
 /**
- * The carrier's side: passes each call of a request on, and each result back as it is. So only a data plane
- * can acknowledge for itself.
+ * The control plane's side: forwards each call of a request, and returns each result unchanged. So only a
+ * data plane can acknowledge for itself.
  * @throws if the message is invalid
  */
 export function forwardCalls(
@@ -113,7 +114,7 @@ export function forwardCalls(
     void callAny(linksOf(receiver), method, params, timeoutMs)
       .then((result) => caller.notify(relayMethods.reply, { id, result }))
       .catch((failure) => {
-        // The data plane chooses both texts, and a notice that exceeds a frame would throw.
+        // The data plane chooses both strings, and a notice that exceeds a frame would throw.
         const code = (codeOf(failure) ?? 'internal').slice(0, 64)
         const error = { code, message: describeError(failure).slice(0, 1000) }
         caller.notify(relayMethods.reply, { id, error })
@@ -121,7 +122,7 @@ export function forwardCalls(
   }
 }
 
-/** Returns the first result. A data plane answers on one of its links only, so no call runs twice. */
+/** Returns the first result. A data plane replies on one of its links only, so no call runs twice. */
 export function callAny(
   routes: readonly Pick<PushTarget, 'call'>[],
   ...call: Parameters<PushTarget['call']>

@@ -15,8 +15,8 @@ export interface RankedConnection {
 }
 
 /**
- * Only the other side may know that the preferred connection is dead. So it must answer a ping before the
- * others are closed. One second allows for a slow link with a full queue.
+ * The preferred connection may be dead without this side having noticed. So it must respond to a ping before
+ * the other connections are closed. One second allows for a slow link with a full queue.
  */
 const pingTimeoutMs = 1000
 
@@ -30,12 +30,12 @@ export class ConnectedPeer implements Peer {
   #connections: RankedConnection[] = []
   #isClosingDuplicates = false
 
-  /** @param ended  called synchronously, before `closed` resolves */
-  constructor({ name, life, address }: Identity, ended: () => void) {
+  /** @param onClosed  called synchronously, before `closed` resolves */
+  constructor({ name, life, address }: Identity, onClosed: () => void) {
     this.name = name
     this.life = life
     this.address = address
-    this.#onClosed = ended
+    this.#onClosed = onClosed
   }
 
   get closed(): Promise<PeerEnd> {
@@ -68,10 +68,10 @@ export class ConnectedPeer implements Peer {
     if (this.#connections.length > 1) void this.#closeDuplicates()
   }
 
-  remove(ended: PeerConnection, end: PeerEnd): void {
-    const left = this.#connections.filter(({ connection }) => connection !== ended)
+  remove(onClosed: PeerConnection, end: PeerEnd): void {
+    const left = this.#connections.filter(({ connection }) => connection !== onClosed)
     if (left.length === this.#connections.length) return
-    // If the other node gives any reason but `duplicate`, it ends all its connections to this node.
+    // If the other node gives any reason but `duplicate`, it closes all its connections to this node.
     const isAboutNode = end.by === 'them' && end.reason !== 'duplicate'
     if (left.length > 0 && !isAboutNode) {
       this.#connections = left
@@ -81,7 +81,7 @@ export class ConnectedPeer implements Peer {
     for (const { connection } of left) connection.close('duplicate', 'the other connection was closed')
   }
 
-  /** Closes all connections except the preferred one that answers. Both sides choose the same. */
+  /** Closes all connections except the preferred one that responds. Both sides choose the same. */
   async #closeDuplicates(): Promise<void> {
     if (this.#isClosingDuplicates) return
     this.#isClosingDuplicates = true
@@ -91,11 +91,11 @@ export class ConnectedPeer implements Peer {
       const at = this.#connections.indexOf(best)
       // During the ping, this connection or all the others were closed.
       if (at < 0 || this.#connections.length < 2) continue
-      const [stay, go] = isAlive
+      const [kept, surplus] = isAlive
         ? [this.#connections.slice(0, at + 1), this.#connections.slice(at + 1)]
         : [this.#connections.toSpliced(at, 1), [best]]
-      this.#connections = stay
-      for (const { connection } of go)
+      this.#connections = kept
+      for (const { connection } of surplus)
         connection.close('duplicate', 'another connection between the two nodes is kept instead')
     }
     this.#isClosingDuplicates = false

@@ -14,22 +14,22 @@ export interface ClusterKey {
 export type ClusterKeys = readonly [ClusterKey, ...ClusterKey[]]
 
 /** Keys of Kong 0.8 have 16 bytes. */
-const keyBytes = { accepted: [16, 32], made: 32 }
+const keyBytes = { accepted: [16, 32], generated: 32 }
 
 /**
- * Parses base64 keys. To replace a key without refused connections, set `[old, new]` on all nodes, then
+ * Parses base64 keys. To replace a key without rejected connections, set `[old, new]` on all nodes, then
  * `[new, old]`, then `[new]`.
  * @throws {KeyInvalid} with the index of the key, never its value
  */
-export function parseKeys(texts: readonly string[]): ClusterKeys {
-  const [first, ...others] = texts.map(parseKey)
+export function parseKeys(encodedKeys: readonly string[]): ClusterKeys {
+  const [first, ...others] = encodedKeys.map(parseKey)
   if (!first) throw new KeyInvalid('expected at least one key, got none')
   return [first, ...others]
 }
 
 /** Returns a new key in base64. */
-export function makeKey(random: Random): string {
-  return Buffer.from(random.hex(keyBytes.made), 'hex').toString('base64')
+export function generateKey(random: Random): string {
+  return Buffer.from(random.hex(keyBytes.generated), 'hex').toString('base64')
 }
 
 function parseKey(text: string, index: number): ClusterKey {

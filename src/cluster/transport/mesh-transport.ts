@@ -7,23 +7,23 @@ import { HelloRefused, PeerUnreachable, PeerUntrusted, TransportStopped } from '
 import type { Credentials } from '../membership/registry.ts'
 import { ConnectedPeer } from './connected-peer.ts'
 import { PeerConnection } from './peer-connection.ts'
-import { RefusedConnections } from './refused-connections.ts'
+import { RejectedConnections } from './rejected-connections.ts'
 import {
   checkHello,
   type ExpectedPeer,
   encodeHello,
+  type HandshakeFailureReason,
   type Hello,
   type HelloRejection,
   type Identity,
   type Peer,
   type PeerEnd,
-  type StrangerReason,
   type Transport,
   type TransportHandlers,
   type TransportStats,
 } from './transport.ts'
 
-/** The place of a stream's key among the present keys. Dials use the first. */
+/** The rank of a stream's key among the current keys. Dials use the first. */
 export type KeyState = 'first' | 'accepted' | 'removed'
 
 /** Streams whose two ends have the cluster's key. */
@@ -35,7 +35,7 @@ export interface StreamLayer {
   listen(handlers: {
     readonly onStream: (stream: Duplex, from: string) => void
     /** The connection had no valid key, or took too long. */
-    readonly onRefused: (reason: StrangerReason, from: string) => void
+    readonly onRefused: (reason: HandshakeFailureReason, from: string) => void
   }): Promise<Address>
   /** Dials. Calls exactly one of the callbacks, and not before it has returned. */
   connect(
@@ -69,15 +69,15 @@ export interface MeshTransportOptions {
  * After a change of keys, this many connections are replaced at once. The number and the timeout equal those
  * of membership dials.
  */
-const renewalsAtOnce = 8
+const concurrentRenewalsMax = 8
 const renewalTimeoutMs = 3000
 
 export class MeshTransport implements Transport {
   readonly #options: MeshTransportOptions
-  readonly #refused: RefusedConnections
+  readonly #refused: RejectedConnections
   readonly #connections = new Set<PeerConnection>()
   readonly #peers = new Map<string, ConnectedPeer>()
-  /** Reject the running dials. */
+  /** The reject functions of the running dials. */
   readonly #dials = new Set<(error: Error) => void>()
   #dialCount = 0
   /** Renewals of the connections run one after the other. */
@@ -89,7 +89,7 @@ export class MeshTransport implements Transport {
 
   constructor(options: MeshTransportOptions) {
     this.#options = options
-    this.#refused = new RefusedConnections(options.clock, options.logger)
+    this.#refused = new RejectedConnections(options.clock, options.logger)
   }
 
   start(handlers: TransportHandlers): Promise<Address> {
@@ -106,8 +106,8 @@ export class MeshTransport implements Transport {
     if (isAnother) this.#closeAll('superseded', `the node is now ${self.name} with registration ${self.life}`)
   }
 
-  rekey({ id, secret }: Credentials, formerSecret?: string): void {
-    this.#options.streams.rekey(formerSecret === undefined ? [secret] : [secret, formerSecret])
+  rekey({ id, secret }: Credentials, previousSecret?: string): void {
+    this.#options.streams.rekey(previousSecret === undefined ? [secret] : [secret, previousSecret])
     if (id !== this.#cluster) this.#closeAll('superseded', 'the cluster has a new id')
     this.#cluster = id
     this.#closeRemoved()
@@ -137,7 +137,7 @@ export class MeshTransport implements Transport {
           resolve(peer)
           return peer
         },
-        onRefused: (refusal) => reject(new HelloRefused(where, 'us', refusal)),
+        onRefused: (rejection) => reject(new HelloRefused(where, 'us', rejection)),
         ended: (end) => {
           if (end.by === 'them') reject(new HelloRefused(where, 'them', end))
           else reject(new PeerUnreachable(where, new Error(end.message)))
@@ -151,12 +151,12 @@ export class MeshTransport implements Transport {
     try {
       return await withTimeout(clock, timeoutMs, promise, timeout)
     } catch (error) {
-      const isRefused = error instanceof HelloRefused
-      if (isRefused ? error.reason === 'foreign-datastore' : error instanceof PeerUntrusted)
+      const isRejected = error instanceof HelloRefused
+      if (isRejected ? error.reason === 'foreign-datastore' : error instanceof PeerUntrusted)
         handlers.onMismatch?.()
-      // A refused connection is not aborted: it closes by itself once the farewell message has given the
+      // A rejected connection is not aborted: it closes by itself once the farewell message has given the
       // reason.
-      if (!isRefused) attempt.abort()
+      if (!isRejected) attempt.abort()
       throw error
     } finally {
       this.#dials.delete(reject)
@@ -204,44 +204,44 @@ export class MeshTransport implements Transport {
     })
   }
 
-  /** Starts the protocol on a stream. The other side's hello is then accepted or refused. */
+  /** Starts the protocol on a stream. The other side's hello is then accepted or rejected. */
   #openConnection(
     stream: Duplex,
     handlers: TransportHandlers,
     side: {
       readonly expected?: ExpectedPeer | undefined
       readonly onAccepted: (hello: Hello) => ConnectedPeer
-      readonly onRefused: (refusal: HelloRejection, hello: Hello) => void
-      /** Called if the stream ends before a hello was accepted or refused. */
+      readonly onRefused: (rejection: HelloRejection, hello: Hello) => void
+      /** Called if the stream ends before a hello was accepted or rejected. */
       readonly ended: (end: PeerEnd) => void
     },
   ): PeerConnection {
     let peer: ConnectedPeer | undefined
-    let isRefused = false
+    let isRejected = false
     const connection = new PeerConnection(stream, {
       clock: this.#options.clock,
       urgent: this.#options.urgent,
       handlers,
       onHello: (hello) => {
-        const refusal = checkHello(hello, {
+        const rejection = checkHello(hello, {
           self: this.#self,
           cluster: this.#cluster,
           instance: handlers.instance?.(),
           expected: side.expected,
-          connectedLife: this.#peers.get(hello.name)?.life,
+          connectedGeneration: this.#peers.get(hello.name)?.life,
         })
-        if (!refusal) {
+        if (!rejection) {
           peer = side.onAccepted(hello)
           return peer
         }
-        isRefused = true
-        side.onRefused(refusal, hello)
-        connection.close(refusal.reason, refusal.message)
+        isRejected = true
+        side.onRefused(rejection, hello)
+        connection.close(rejection.reason, rejection.message)
         return undefined
       },
       onEnded: (end) => {
         if (peer) peer.remove(connection, end)
-        else if (!isRefused) side.ended(end)
+        else if (!isRejected) side.ended(end)
       },
     })
     this.#connections.add(connection)
@@ -288,7 +288,7 @@ export class MeshTransport implements Transport {
       this.dial(peer.address, renewalTimeoutMs, peer).catch((error) =>
         logger.warn('member not connected with the new cluster key', { member: peer.name, error }),
       )
-    while (due.length > 0) await Promise.all(due.splice(0, renewalsAtOnce).map(redial))
+    while (due.length > 0) await Promise.all(due.splice(0, concurrentRenewalsMax).map(redial))
   }
 
   #closeRemoved(): void {

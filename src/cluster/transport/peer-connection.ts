@@ -1,4 +1,5 @@
-// An authenticated connection between two nodes, from hello to farewell.
+// An authenticated connection between two nodes, from the opening hello message to the closing farewell
+// message.
 import type { Duplex } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, describeError } from '../../base/errors.ts'
@@ -36,7 +37,7 @@ export interface PeerConnectionOptions {
   /** Methods whose messages overtake all others. */
   readonly urgent: ReadonlySet<string>
   readonly handlers: TransportHandlers
-  /** Returns the peer, or undefined if it was refused. */
+  /** Returns the peer, or undefined if it was rejected. */
   readonly onHello: (received: Hello) => Peer | undefined
   /** Called once, when nothing can be sent any more. */
   readonly onEnded: (end: PeerEnd) => void
@@ -66,8 +67,8 @@ export class PeerConnection {
     this.closed = this.#connection.closed.then((error) => this.#finish(endOf(error)))
   }
 
-  hello(own: unknown): void {
-    this.#connection.notify(methods.hello, own)
+  hello(message: unknown): void {
+    this.#connection.notify(methods.hello, message)
   }
 
   async respondsWithin(timeoutMs: number): Promise<boolean> {
@@ -89,7 +90,7 @@ export class PeerConnection {
 
   /**
    * Sends the reason, then closes. Pending calls are rejected; running requests of the other side are still
-   * answered.
+   * completed.
    */
   close(reason: EndReason, message: string): void {
     if (this.#isClosed) return

@@ -5,9 +5,9 @@ import { canonicalHost, formatAddress } from '../../base/net/address.ts'
 
 /**
  * Time from the first packet to a valid hello, which takes three round trips. Higher tolerates slower links
- * and starved nodes, and lets unauthenticated connections occupy slots for longer. It exceeds the 27 s for
- * which a starved node waits for its dial, so that no handshake is thrown away while its dialler still wants
- * it.
+ * and CPU-starved nodes, and lets unauthenticated connections occupy slots for longer. It exceeds the 27 s
+ * for which a starved node waits for its dial, so that no handshake is thrown away while its dialler still
+ * wants it.
  */
 const graceMs = 30_000
 
@@ -16,7 +16,7 @@ const graceMs = 30_000
  * milliseconds, so an attacker would need ten thousand connections per second to keep it out, instead of 64
  * in half a minute.
  */
-const usualSlots = 64
+const defaultSlots = 64
 
 type OnFailed = (reason: 'too-slow' | 'too-many' | 'no-handshake', from: string) => void
 
@@ -27,7 +27,7 @@ export class PendingHandshakes {
   /** By remote address and port, oldest first. */
   readonly #waiting = new Map<string, { socket: Socket; timer: Timer }>()
 
-  constructor(clock: Clock, onFailed: OnFailed, slotsMax = usualSlots) {
+  constructor(clock: Clock, onFailed: OnFailed, slotsMax = defaultSlots) {
     this.#clock = clock
     this.#onFailed = onFailed
     this.#slotsMax = slotsMax
@@ -50,7 +50,9 @@ export class PendingHandshakes {
     })
   }
 
-  /** Removes a connection that was authenticated or refused. Returns false if it was not waiting any more. */
+  /**
+   * Removes a connection that was authenticated or rejected. Returns false if it was not waiting any more.
+   */
   remove(from: string): boolean {
     this.#waiting.get(from)?.timer.cancel()
     return this.#waiting.delete(from)

@@ -35,24 +35,25 @@ export interface PskServerEvents {
  */
 export function createPskServer(keys: () => readonly ClusterKey[], events: PskServerEvents): Server {
   /** Result of the key lookup, by socket. */
-  const named = new WeakMap<TLSSocket, ClusterKey | 'unknown'>()
+  const keyBySocket = new WeakMap<TLSSocket, ClusterKey | 'unknown'>()
   const server = createServer({
     ...suites,
     pskCallback(socket, identity) {
       const key = keys().find(({ id }) => identityPrefix + id === identity)
-      named.set(socket, key ?? 'unknown')
+      keyBySocket.set(socket, key ?? 'unknown')
       return key?.secret ?? null
     },
   })
   server.on('tlsClientError', (error, socket) => {
-    const isKeyWrong = named.get(socket) === 'unknown' || codeText(error).includes('BINDER_DOES_NOT_VERIFY')
+    const isKeyWrong =
+      keyBySocket.get(socket) === 'unknown' || codeText(error).includes('BINDER_DOES_NOT_VERIFY')
     events.onRefused(socket, isKeyWrong ? 'wrong-key' : 'no-handshake')
     socket.destroy()
   })
   server.on('secureConnection', (socket) => {
     // The key is checked again. A session ticket skips `pskCallback` and may stem from a removed key, and a
     // key may also be removed during the handshake.
-    const key = named.get(socket)
+    const key = keyBySocket.get(socket)
     if (typeof key === 'object' && keys().some(({ id }) => id === key.id))
       return events.onTrusted(socket, key)
     events.onRefused(socket, 'wrong-key')
@@ -81,7 +82,7 @@ export function connectPsk(
     secureContext,
     pskCallback: () => ({ psk: key.secret, identity: identityPrefix + key.id }),
     rejectUnauthorized: true,
-    checkServerIdentity: refuseCertificates,
+    checkServerIdentity: rejectCertificates,
   })
   return socket.setNoDelay(true)
 }
@@ -108,7 +109,7 @@ class CertificateShown extends Error {
   }
 }
 
-function refuseCertificates(_host: string, certificate: PeerCertificate): Error | undefined {
+function rejectCertificates(_host: string, certificate: PeerCertificate): Error | undefined {
   return Object.keys(certificate ?? {}).length > 0 ? new CertificateShown() : undefined
 }
 

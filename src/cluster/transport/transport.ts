@@ -6,7 +6,10 @@ import type { Credentials } from '../membership/registry.ts'
 
 export interface Identity {
   readonly name: string
-  /** Position of the registration event. A node that registers again gets a higher one. */
+  /**
+   * The node's generation: the log position of its registration event. A node that registers again gets a
+   * higher one.
+   */
   readonly life: Position
   readonly address: Address
 }
@@ -35,7 +38,7 @@ export interface Peer extends Identity {
 
 export interface Transport {
   /**
-   * Listens. All nodes are refused until `introduce` was called.
+   * Listens. All nodes are rejected until `introduce` was called.
    * @returns the bound address
    * @throws system errors, e.g. code `EADDRINUSE`
    */
@@ -44,15 +47,16 @@ export interface Transport {
   introduce(self: Identity): void
   /**
    * Connects to a node, or returns the existing connection.
-   * @param expected  refuses other names and older generations
+   * @param expected  rejects other names and older generations
    * @throws {NothingListens} {PeerUnreachable} {PeerUntrusted} {HelloRefused} {TransportStopped}
    */
   dial(address: Address, timeoutMs: number, expected?: ExpectedPeer): Promise<Peer>
   /**
-   * Sets cluster id and secret, first before `start`. Closes the connections of another id or a removed key.
-   * @param formerSecret  is still accepted
+   * Sets the cluster id and secret. Must first be called before `start`. Closes the connections with another
+   * id or a removed key.
+   * @param previousSecret  is still accepted
    */
-  rekey(credentials: Credentials, formerSecret?: string): void
+  rekey(credentials: Credentials, previousSecret?: string): void
   /**
    * Closes the connections whose key was removed, at once. Then replaces those of any key but the first, so
    * that its later removal interrupts nothing. Never throws.
@@ -70,11 +74,11 @@ export interface ExpectedPeer {
 
 export interface TransportHandlers {
   /**
-   * Identifies the database server, see `Registry.instance`. Nodes of different servers refuse each other.
+   * Identifies the database server, see `Registry.instance`. Nodes of different servers reject each other.
    * Undefined if unknown.
    */
   instance?(): string | undefined
-  /** A connection was refused because of its datastore or key, so this node's credentials may be outdated. */
+  /** A connection was rejected because of its datastore or key, so this node's credentials may be stale. */
   onMismatch?(): void
   /** Called for each new peer, before its first message. */
   onConnected(peer: Peer): void
@@ -91,15 +95,18 @@ export interface TransportStats {
   /** Connections without a valid hello yet. */
   readonly strangers: number
   /** By reason. */
-  readonly refused: Readonly<Record<StrangerReason | RefusalReason, number>>
+  readonly refused: Readonly<Record<HandshakeFailureReason | RejectionReason, number>>
 }
 
-/** Reasons to close an unauthenticated connection. It does not learn them. */
-export const strangerReasons = ['wrong-key', 'no-handshake', 'too-slow', 'too-many'] as const
-export type StrangerReason = (typeof strangerReasons)[number]
+/** Reasons to close an unauthenticated connection. They are not sent to the client. */
+export const handshakeFailureReasons = ['wrong-key', 'no-handshake', 'too-slow', 'too-many'] as const
+export type HandshakeFailureReason = (typeof handshakeFailureReasons)[number]
 
-/** Reasons to refuse an authenticated node. Both sides learn them. Wire format: entries may only be added. */
-export const refusalReasons = [
+/**
+ * Reasons to reject an authenticated node. They are sent to the other side. Wire format: entries may only be
+ * added.
+ */
+export const rejectionReasons = [
   'foreign-datastore',
   'no-common-protocol',
   'self',
@@ -108,17 +115,17 @@ export const refusalReasons = [
   'fenced-life',
   'not-ready',
 ] as const
-export type RefusalReason = (typeof refusalReasons)[number]
+export type RejectionReason = (typeof rejectionReasons)[number]
 
-/** Newer nodes may send other reasons, so `PeerEnd.reason` is any text. */
+/** Newer nodes may send other reasons, so `PeerEnd.reason` is any string. */
 export type EndReason =
-  | RefusalReason
-  /** Ends this connection alone: the two nodes had two, or its key was removed. */
+  | RejectionReason
+  /** Closes only this connection: the two nodes had two, or its key was removed. */
   | 'duplicate'
   /** The node has registered again, or the cluster has a new id. */
   | 'superseded'
   | 'stopping'
-  /** The connection broke, or the node does not answer. */
+  /** The connection broke, or the node does not respond. */
   | 'lost'
   /** The node sent an invalid message. */
   | 'protocol'
@@ -126,7 +133,7 @@ export type EndReason =
 export interface PeerEnd {
   /** `wire` if the connection broke without a farewell. */
   readonly by: 'us' | 'them' | 'wire'
-  /** An `EndReason`, or one that only newer nodes know. */
+  /** An `EndReason`, or one that only newer versions use. */
   readonly reason: string
   readonly message: string
 }
@@ -171,7 +178,7 @@ export function encodeHello(
 }
 
 export interface HelloRejection {
-  readonly reason: RefusalReason
+  readonly reason: RejectionReason
   readonly message: string
 }
 
@@ -182,41 +189,41 @@ export interface HelloPolicy {
   readonly instance?: string | undefined
   readonly expected?: ExpectedPeer | undefined
   /** Generation of an existing connection to the same name. */
-  readonly connectedLife?: Position | undefined
+  readonly connectedGeneration?: Position | undefined
 }
 
-/** Returns the reason to refuse a node, the most specific one first. */
+/** Returns the reason to reject a node, the most specific one first. */
 export function checkHello(received: Hello, policy: HelloPolicy): HelloRejection | undefined {
-  const { self, cluster, instance, expected, connectedLife } = policy
-  const refusal = (reason: RefusalReason, message: string): HelloRejection => ({ reason, message })
+  const { self, cluster, instance, expected, connectedGeneration } = policy
+  const rejection = (reason: RejectionReason, message: string): HelloRejection => ({ reason, message })
 
   if (received.protocol.min > protocolVersions.max || received.protocol.max < protocolVersions.min) {
-    return refusal(
+    return rejection(
       'no-common-protocol',
       `expected protocol version ${formatRange(protocolVersions)}, got ${formatRange(received.protocol)}`,
     )
   }
   if (received.cluster !== cluster) {
-    return refusal(
+    return rejection(
       'foreign-datastore',
       `expected a node of database ${cluster}, got one of ${received.cluster}`,
     )
   }
   if (received.instance !== undefined && instance !== undefined && received.instance !== instance) {
-    return refusal('foreign-datastore', 'the two nodes use different database servers')
+    return rejection('foreign-datastore', 'the two nodes use different database servers')
   }
-  if (!self) return refusal('not-ready', 'this node is not registered yet')
+  if (!self) return rejection('not-ready', 'this node is not registered yet')
   if (received.name === self.name) {
     return received.life === self.life
-      ? refusal('self', 'this is the node itself')
-      : refusal('name-conflict', `another node is running under the name ${self.name}`)
+      ? rejection('self', 'this is the node itself')
+      : rejection('name-conflict', `another node is running under the name ${self.name}`)
   }
   if (expected && expected.name !== received.name) {
-    return refusal('unexpected-node', `expected node ${expected.name}, got ${received.name}`)
+    return rejection('unexpected-node', `expected node ${expected.name}, got ${received.name}`)
   }
-  const lifeMin = Math.max(expected?.life ?? 0, connectedLife ?? 0)
-  if (received.life < lifeMin) {
-    return refusal('fenced-life', `registration ${received.life} of ${received.name} has ended`)
+  const generationMin = Math.max(expected?.life ?? 0, connectedGeneration ?? 0)
+  if (received.life < generationMin) {
+    return rejection('fenced-life', `registration ${received.life} of ${received.name} has ended`)
   }
   return undefined
 }

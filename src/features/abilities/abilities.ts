@@ -2,10 +2,10 @@
 // `troop status`.
 
 import { z } from 'zod'
-import { answerLimits, statusLimitMs } from '../../cluster/answer-limits.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
-import { Question } from '../../cluster/question.ts'
+import { QueryDefinition } from '../../cluster/query-definition.ts'
+import { replyLimits, statusLimitMs } from '../../cluster/reply-limits.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { databaseOf } from '../../node/steps/node-datastore.ts'
@@ -14,7 +14,7 @@ import { findDegradedNodes, nodeLoad } from '../../reports/node-reports.ts'
 import { servesTraffic } from '../../settings/roles.ts'
 import { announcementOf, ClusterAbilities, referenceAnswers } from './cluster-abilities.ts'
 
-const loadQuestion = new Question('report', z.undefined(), z.object({ load: nodeLoad }))
+const loadQuestion = new QueryDefinition('report', z.undefined(), z.object({ load: nodeLoad }))
 
 export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, datastore, vaultSources }) => {
   const announce = () => cluster.announcer.announce(announcementOf(setup))
@@ -24,7 +24,7 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
       cluster,
       readProxying: () => new PostgresRegistry(databaseOf(datastore)).readProxying(),
       plugins: () => setup.plugins,
-      answerLimitMs: () => answerLimits(setup.config['cluster.ack_timeout']).warningMs,
+      answerLimitMs: () => replyLimits(setup.config['cluster.ack_timeout']).warningMs,
     }),
     answers: servesTraffic(setup.config) ? referenceAnswers(storedVaults, vaultSources) : {},
     async compare() {
@@ -37,7 +37,7 @@ export const abilities = defineFeature(({ setup, agent: { cluster, catalog }, da
 })
 
 async function findOthersUnable(cluster: Cluster): Promise<DegradedNode[]> {
-  const reports = await loadQuestion.ask(cluster, undefined, {
+  const reports = await loadQuestion.queryAll(cluster, undefined, {
     limitMs: statusLimitMs,
     isReport: true,
     only: ({ name }) => name !== cluster.name,

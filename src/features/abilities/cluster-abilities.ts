@@ -3,9 +3,9 @@
 import { z } from 'zod'
 import type { Row } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
 import type { Announcement, ProxyingNode } from '../../cluster/membership/registry.ts'
-import { Question } from '../../cluster/question.ts'
+import { QueryDefinition } from '../../cluster/query-definition.ts'
 import type { WrittenRow } from '../../datastore/rows/store.ts'
 import { plugin as apiPlugin } from '../../kong08/entities/plugin.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
@@ -37,14 +37,14 @@ export interface ClusterAbilitiesDeps {
 const references = z.array(z.string())
 const vaultRows = z.array(z.looseObject({})).readonly()
 /** A node without a proxy does not know this question. */
-const question = new Question(
+const question = new QueryDefinition(
   'unresolved-references',
   z.object({ references, vaults: vaultRows }),
   references,
 )
 
 /** A node answers with the plugins of its servers that are down. */
-export const downPluginsQuestion = new Question('down-plugins', z.object({}), z.array(z.string()))
+export const downPluginsQuestion = new QueryDefinition('down-plugins', z.object({}), z.array(z.string()))
 
 /** Further references of a plan are not checked, so that the question fits into a frame. */
 const referencesMax = 1000
@@ -87,7 +87,7 @@ export class ClusterAbilities implements NodeAbilities {
     const served = this.#deps.plugins().filter((one) => serverOf(one) && needs.plugins.includes(one.name))
     if (served.length === 0) return []
     const options = { isReport: true, limitMs: this.#deps.answerLimitMs() }
-    const replies = await downPluginsQuestion.ask(this.#deps.cluster, {}, options)
+    const replies = await downPluginsQuestion.queryAll(this.#deps.cluster, {}, options)
     return served.flatMap(({ name: plugin }) => {
       const nodes = [...replies].filter(([, down]) => down?.includes(plugin)).map(([name]) => ({ name }))
       if (nodes.length === 0) return []
@@ -103,7 +103,7 @@ export class ClusterAbilities implements NodeAbilities {
   async #askForReferences(needs: RowNeeds): Promise<UnmetNeed[]> {
     const asked = { references: needs.references.slice(0, referencesMax), vaults: needs.vaults }
     const options = { isReport: true, limitMs: this.#deps.answerLimitMs() }
-    const replies = await question.ask(this.#deps.cluster, asked, options)
+    const replies = await question.queryAll(this.#deps.cluster, asked, options)
     const answers = [...replies].map(([name, unresolved]) => ({ name, unresolved: new Set(unresolved) }))
     return asked.references.flatMap((reference) => {
       const lacking = answers.filter(({ unresolved }) => unresolved.has(reference))
@@ -119,8 +119,11 @@ export function announcementOf(setup: { config: Config; plugins: readonly Plugin
   return { proxies: servesTraffic(setup.config), plugins: customNames(setup.plugins) }
 }
 
-export function referenceAnswers(storedVaults: () => readonly Row[], sources: () => VaultSources): Answers {
-  return question.answerWith((asked) => {
+export function referenceAnswers(
+  storedVaults: () => readonly Row[],
+  sources: () => VaultSources,
+): QueryHandlers {
+  return question.handleWith((asked) => {
     const vaults = [...(asked.vaults as Row[]), ...storedVaults()]
     const findVault = (prefix: string) => vaults.find((vault) => vault.prefix === prefix)
     return asked.references.filter((one) => !readReference(one, findVault, process.env, sources()).value)

@@ -209,7 +209,9 @@ export class ClusterActivity implements ActivityView {
     const { cluster } = this.#deps
     const replies: [string, ActivityReply<Method>][] = []
     const unanswered: string[] = []
-    for (const [node, parsed] of await activityQuestion(method).ask(cluster, question, { isReport: true })) {
+    for (const [node, parsed] of await activityQuestion(method).queryAll(cluster, question, {
+      isReport: true,
+    })) {
       if (!parsed) unanswered.push(node)
       else replies[node === cluster.name ? 'unshift' : 'push']([node, parsed as ActivityReply<Method>])
     }

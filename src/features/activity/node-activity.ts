@@ -2,9 +2,9 @@
 
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
 import { type Arrival, arrival } from '../../cluster/delivery/recent-arrivals.ts'
-import { Question } from '../../cluster/question.ts'
+import { QueryDefinition } from '../../cluster/query-definition.ts'
 import { readinessDetails } from '../../node/steps/readiness.ts'
 import type { WorkerPool } from '../../node/workers/worker-pool.ts'
 import type { WorkerActivity } from '../../node/workers/worker-protocol.ts'
@@ -91,10 +91,10 @@ export interface NodeActivityDeps {
 }
 
 export function activityQuestion<Method extends ActivityMethod>(method: Method) {
-  return new Question(method, question, activityReplies[method])
+  return new QueryDefinition(method, question, activityReplies[method])
 }
 
-export function activityAnswers(activity: () => NodeActivity | undefined): Answers {
+export function activityAnswers(activity: () => NodeActivity | undefined): QueryHandlers {
   const methods = Object.keys(activityReplies) as ActivityMethod[]
   return Object.fromEntries(
     methods.map((method) => [method, (params) => activity()?.answer(method, params) ?? null]),

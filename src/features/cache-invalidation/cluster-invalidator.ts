@@ -3,7 +3,7 @@ import QuickLRU from 'quick-lru'
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { SharedCache } from '../../base/threads/shared-cache.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
 import type { PushTarget } from '../../cluster/delivery/change-pusher.ts'
 import { type Batch, InvalidationStream, logMax, type Send } from './invalidation-stream.ts'
 
@@ -36,7 +36,7 @@ const settleMs = 1000
 const reportedMax = 100
 
 export class ClusterInvalidator {
-  readonly answers: Answers = {
+  readonly answers: QueryHandlers = {
     [methods.batch]: (params) => this.#onBatch(batch.parse(params)),
     [methods.ends]: (params) => this.#onEnds(ends.parse(params)),
   }

@@ -3,7 +3,7 @@ import { sql } from 'kysely'
 import type { Clock } from '../../base/clock.ts'
 import { LastKnown } from '../../base/last-known.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { sponsoredLife } from '../../cluster/membership/registry.ts'
+import { sponsoredGeneration } from '../../cluster/membership/registry.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { configHashOf, nodeIdOf } from '../../node/host/node-id.ts'
 import type { DataPlaneSource, ListedDataPlane } from './routes.ts'
@@ -84,7 +84,7 @@ export class DataPlaneList implements DataPlaneSource {
     const statuses = new Map(members.map(({ name, status }) => [name, status]))
     const seenAt = Math.floor(this.#deps.clock.now() / 1000)
     const sponsored = members
-      .filter(({ name, life }) => life === sponsoredLife && !rows.some((row) => row.name === name))
+      .filter(({ name, life }) => life === sponsoredGeneration && !rows.some((row) => row.name === name))
       .map(({ name, address }) => ({ name, address, version: '', seenAt, ttl: 0, digest: null }))
     return [...rows, ...sponsored].flatMap(({ digest, ...row }) => {
       const isLinked = statuses.get(row.name) === 'alive'

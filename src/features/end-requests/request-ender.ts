@@ -4,8 +4,8 @@ import { z } from 'zod'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
-import { Question } from '../../cluster/question.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
+import { QueryDefinition } from '../../cluster/query-definition.ts'
 import type { Agent } from '../../node/agent/agent.ts'
 import type { WorkerPool } from '../../node/workers/worker-pool.ts'
 import { sumEnded } from '../../proxy/pipeline/termination.ts'
@@ -16,7 +16,7 @@ import {
   requestOwner,
 } from '../../reports/ended-requests.ts'
 
-const question = new Question(
+const question = new QueryDefinition(
   'end-requests',
   z.object({ owner: requestOwner, position: z.int(), limitMs: z.number() }),
   endedCounts.extend({ isComplete: z.boolean() }),
@@ -37,7 +37,7 @@ export async function endEverywhere(
   limitMs: number,
 ): Promise<EndedReport> {
   const params = { owner, position: await newestPosition(node, clock, limitMs * stepShare), limitMs }
-  const replies = [...(await question.ask(node.cluster, params, { limitMs }))]
+  const replies = [...(await question.queryAll(node.cluster, params, { limitMs }))]
   const lagging = replies.filter(([, ended]) => !ended?.isComplete).map(([name]) => name)
   return {
     ...owner,
@@ -65,8 +65,8 @@ async function newestPosition(node: AskingNode, clock: Clock, limitMs: number): 
 export function endRequestsAnswers(
   agent: Pick<Agent, 'waitForPosition'>,
   workers: Pick<WorkerPool, 'callServing'>,
-): Answers {
-  return question.answerWith(async ({ owner, position, limitMs }) => {
+): QueryHandlers {
+  return question.handleWith(async ({ owner, position, limitMs }) => {
     const stepMs = Math.round(limitMs * stepShare)
     const isCurrent = await agent.waitForPosition(position, stepMs).then(
       () => true,

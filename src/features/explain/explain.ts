@@ -3,8 +3,8 @@
 import { z } from 'zod'
 import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
 import type { Row } from '../../base/json.ts'
-import { Question } from '../../cluster/question.ts'
-import { askTrafficNode } from '../../cluster/traffic-nodes.ts'
+import { QueryDefinition } from '../../cluster/query-definition.ts'
+import { queryTrafficNode } from '../../cluster/traffic-nodes.ts'
 import { DoesNotExist } from '../../datastore/rows/errors.ts'
 import type { Store } from '../../datastore/rows/store.ts'
 import { gatewayTables } from '../../model/stored.ts'
@@ -25,7 +25,7 @@ import type { Explain } from './routes.ts'
 import { explainRoute } from './routes.ts'
 
 /** A node without a proxy does not know this question. */
-const question = new Question(
+const question = new QueryDefinition(
   'explain',
   requestToExplain.extend({ isReader: z.boolean().exactOptional() }),
   requestExplanation,
@@ -38,12 +38,12 @@ export const explain = defineFeature((node) => {
   const hasProxy = servesTraffic(node.setup.config)
   /** If no node with a proxy answers, the explanation has no targets. */
   const explain: Explain = async (asked) => {
-    const told = hasProxy ? undefined : await askTrafficNode(node.agent.cluster, question, asked)
+    const told = hasProxy ? undefined : await queryTrafficNode(node.agent.cluster, question, asked)
     return told?.answer ?? explainHere(node, asked)
   }
   return {
     explain,
-    answers: hasProxy ? question.answerWith(explain) : {},
+    answers: hasProxy ? question.handleWith(explain) : {},
     routes: () => reserved([explainRoute(explain)]),
   }
 })

@@ -6,8 +6,8 @@ import type { Keyring } from '../../base/keyring.ts'
 import { joinWithAnd } from '../../base/list.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
-import { Question } from '../../cluster/question.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
+import { QueryDefinition } from '../../cluster/query-definition.ts'
 import { ActivationRefused } from '../../datastore/keyring/errors.ts'
 import {
   type ActivationProgress,
@@ -39,15 +39,15 @@ const answer = z.object({
   columns: z.record(z.string(), z.record(z.string(), z.enum(['value', 'key']))),
 })
 
-const question = new Question('keyring', z.object({}), answer)
+const question = new QueryDefinition('keyring', z.object({}), answer)
 
 type Answer = z.infer<typeof answer>
 
 /** By registered node; undefined for a node that does not answer, or is older than 0.5.0. */
 type NodeAnswers = ReadonlyMap<string, Answer | undefined>
 
-export function keyringAnswers(keyring: Keyring, plugins: () => readonly Plugin[]): Answers {
-  return question.answerWith(() => ({ ids: keyring.ids, columns: sealedColumnsOf(plugins()) }))
+export function keyringAnswers(keyring: Keyring, plugins: () => readonly Plugin[]): QueryHandlers {
+  return question.handleWith(() => ({ ids: keyring.ids, columns: sealedColumnsOf(plugins()) }))
 }
 
 export class KeyringOperator {
@@ -153,7 +153,7 @@ export class KeyringOperator {
   }
 
   async #askNodes(): Promise<NodeAnswers> {
-    const answers = await question.ask(this.#deps.cluster, {})
+    const answers = await question.queryAll(this.#deps.cluster, {})
     return new Map([...answers].sort(([a], [b]) => a.localeCompare(b)))
   }
 }

@@ -1,7 +1,7 @@
 // Corrects a count that all nodes share. Every worker reads the counter before the correction, which writes
 // its unsent counts, and after it, which replaces the count that it has cached and would restore.
 import type { DeliveryReport } from '../../cluster/delivery/acknowledgements.ts'
-import { deliveryOf } from '../../cluster/question.ts'
+import { deliveryOf } from '../../cluster/query-definition.ts'
 import type { PeriodUsages, UsageCorrection } from '../../model/limit-usage.ts'
 
 export interface NodeUsage {

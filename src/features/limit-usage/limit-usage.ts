@@ -1,7 +1,7 @@
 // Reads and resets a caller's usage of a rate limit or token budget. Worker threads query the counter store.
 import { z } from 'zod'
-import { deliveryOf, Question } from '../../cluster/question.ts'
-import { askTrafficNode } from '../../cluster/traffic-nodes.ts'
+import { deliveryOf, QueryDefinition } from '../../cluster/query-definition.ts'
+import { queryTrafficNode } from '../../cluster/traffic-nodes.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import type { FeaturePart } from '../../node/steps/feature-part.ts'
@@ -27,7 +27,7 @@ const answer = z.union([
 ])
 
 /** The name dates from 0.8.0, which answers only for ai-budget. */
-const question = new Question('token-usage', params, answer)
+const question = new QueryDefinition('token-usage', params, answer)
 
 /** A correction takes three round trips to the counters. */
 const workerCall = { limitMs: 20_000, act: 'reach the counters' }
@@ -59,14 +59,14 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
 
   /** A control plane may not reach Redis, so it prefers a node that takes traffic. */
   const read = async (asked: Asked) => {
-    const usage = hasProxy ? undefined : (await askTrafficNode(cluster, question, asked))?.answer
+    const usage = hasProxy ? undefined : (await queryTrafficNode(cluster, question, asked))?.answer
     return hasCounts(usage) ? usage.periods : askInsteadOfOthers(asked)
   }
 
   const correct = async (asked: Asked, before: NodeUsages) => {
     const node = hasProxy ? undefined : chooseCorrector(before, asked.correction ?? {})
     if (!node) return askInsteadOfOthers(asked)
-    const answers = await question.ask(cluster, asked, { only: ({ name }) => name === node })
+    const answers = await question.queryAll(cluster, asked, { only: ({ name }) => name === node })
     // A data plane cannot correct a count in Postgres if its own control plane is on 0.8.0.
     return answers.get(node)?.periods ?? askInsteadOfOthers(asked)
   }
@@ -74,7 +74,7 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
   const ask: AskUsage = async (request, isLocal) => {
     const asked = { ...request, workers: 'one' } as const
     if (isLocal) {
-      const answers = await question.ask(cluster, asked)
+      const answers = await question.queryAll(cluster, asked)
       const nodes = [...answers].flatMap(([node, usage]) => (hasCounts(usage) ? [[node, usage.periods]] : []))
       return { usage: { nodes: Object.fromEntries(nodes) }, delivery: deliveryOf(answers) }
     }
@@ -85,13 +85,13 @@ export const limitUsage = defineFeature(({ setup, agent, workers }): FeaturePart
     }
     const corrected = await correctSharedUsage(
       (before) => correct(asked, before),
-      () => question.ask(cluster, { ...counter, workers: 'all' }),
+      () => question.queryAll(cluster, { ...counter, workers: 'all' }),
     )
     return corrected && { usage: { periods: corrected.periods }, delivery: corrected.delivery }
   }
 
   return {
-    answers: question.answerWith(async (asked) => {
+    answers: question.handleWith(async (asked) => {
       const hasRecords = hasProxy || (asked.workers === 'all' && readHere.has(asked.plugin))
       const periods = hasRecords ? await askHere(asked) : {}
       return periods && asked.workers ? { periods } : periods

@@ -8,11 +8,11 @@ import { nameNodes } from '../../admin/server/delivery.ts'
 import { badRequest } from '../../admin/server/errors.ts'
 import { send } from '../../admin/server/reply.ts'
 import { parametersOf } from '../../admin/server/request.ts'
-import type { AskOptions } from '../../cluster/cluster-query.ts'
+import type { QueryOptions } from '../../cluster/cluster-query.ts'
 import type { PeerAddress } from '../../cluster/membership/member.ts'
 import { isInMesh } from '../../cluster/membership/member.ts'
-import type { AskingCluster } from '../../cluster/question.ts'
-import { deliveryOf, Question } from '../../cluster/question.ts'
+import type { QueryableCluster } from '../../cluster/query-definition.ts'
+import { deliveryOf, QueryDefinition } from '../../cluster/query-definition.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { kongLevels, NodeLevel } from './node-level.ts'
 
@@ -21,7 +21,7 @@ const defaultSeconds = 60
 const secondsMax = 24 * 24 * 3600
 
 const change = z.object({ level: z.enum(kongLevels), seconds: z.number().min(0).max(secondsMax) })
-const question = new Question('log-level', change, z.object({ hasChanged: z.boolean() }))
+const question = new QueryDefinition('log-level', change, z.object({ hasChanged: z.boolean() }))
 
 const message = z.object({ message: z.string() })
 
@@ -31,7 +31,7 @@ export const logLevel = defineFeature(({ setup, services, logs, agent: { cluster
   const isSelf = ({ name }: PeerAddress) => name === cluster.name
   return {
     information: () => ({ log_level: own.current }),
-    answers: question.answerWith(({ level, seconds }) => {
+    answers: question.handleWith(({ level, seconds }) => {
       const before = own.current
       own.override(level, seconds * 1000)
       return { hasChanged: before !== level || own.current !== level }
@@ -64,8 +64,8 @@ function readRoute(own: NodeLevel): AdminOperation {
 function changeRoute(
   scope: string,
   nodes: string,
-  cluster: AskingCluster,
-  options: AskOptions,
+  cluster: QueryableCluster,
+  options: QueryOptions,
 ): AdminOperation {
   return {
     method: 'put',
@@ -88,7 +88,7 @@ function changeRoute(
     },
     async handle(ctx) {
       const wanted = await readChange(ctx)
-      const answers = await question.ask(cluster, wanted, options)
+      const answers = await question.queryAll(cluster, wanted, options)
       const isAlready = answers.values().every((answer) => answer?.hasChanged === false)
       nameNodes(ctx, deliveryOf(answers))
       send(ctx, 200, { message: isAlready ? `log level is already ${wanted.level}` : 'log level changed' })

@@ -40,7 +40,7 @@ function createPluginServers({ setup, services, life }: FeatureNode) {
 
   return {
     running,
-    answers: downPluginsQuestion.answerWith(() =>
+    answers: downPluginsQuestion.handleWith(() =>
       down().flatMap(({ server }) => server.plugins.map(({ name }) => name)),
     ),
     problems: () => down().map(problemOf),

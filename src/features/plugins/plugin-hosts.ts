@@ -4,7 +4,7 @@ import { z } from 'zod'
 import type { PluginRoute } from '../../admin/kong3/routes/plugin-routes.ts'
 import type { Json, JsonObject } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
 import { routePlugins } from '../../node/host/plugins.ts'
 import type { NodeAnswers } from '../../plugins/api/admin.ts'
 import { declaredRoutes } from '../../plugins/api/declared-parts.ts'
@@ -30,7 +30,7 @@ const customMethod = 'ask-plugin'
 const customQuestion = z.object({ plugin: z.string(), question: z.string(), params: z.unknown() })
 
 /** Returns the messages that the cluster hands to plugins. */
-export function pluginAnswers(hosts: PluginHosts): Answers {
+export function pluginAnswers(hosts: PluginHosts): QueryHandlers {
   const shipped = gatewayPlugins.flatMap((plugin) =>
     Object.keys(plugin.answers ?? {}).map((question) => [
       question,
@@ -109,7 +109,7 @@ export class PluginHosts {
   async #ask(method: string, params: JsonObject): Promise<NodeAnswers> {
     const answers: Record<string, Json> = {}
     const unanswered: string[] = []
-    for (const [name, reply] of await this.#deps.cluster.ask(method, params)) {
+    for (const [name, reply] of await this.#deps.cluster.queryAll(method, params)) {
       if ('error' in reply) unanswered.push(name)
       else answers[name] = reply.value as Json
     }

@@ -4,7 +4,7 @@
 // Invariant: each request that fits the filter is sent, or counted in a `gap`, or its node is named.
 
 import type { Cluster } from '../../cluster/cluster.ts'
-import { isUnknownMethod } from '../../cluster/question.ts'
+import { isUnknownMethod } from '../../cluster/query-definition.ts'
 import { loggedRequestOf, type NodeState } from '../../reports/request-record.ts'
 import { roundRecordsMax, type TailBatch, tailAnswer, tailMethod } from './node-watches.ts'
 import type { RequestTail, TailOptions } from './request-stream.ts'

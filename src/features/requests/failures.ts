@@ -2,8 +2,8 @@
 
 import { z } from 'zod'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { AskingCluster } from '../../cluster/question.ts'
-import { deliveryOf, Question } from '../../cluster/question.ts'
+import type { QueryableCluster } from '../../cluster/query-definition.ts'
+import { deliveryOf, QueryDefinition } from '../../cluster/query-definition.ts'
 import type { WorkerPool } from '../../node/workers/worker-pool.ts'
 import { keepRecent } from '../../proxy/stats/recent-refusals.ts'
 import type { RejectionList } from '../../reports/cluster-activity.ts'
@@ -20,19 +20,19 @@ const params = z.object({
   withServiceErrors: z.boolean().default(false),
   filter: requestFilter.default({}),
 })
-const question = new Question('refusals', params, z.array(requestRecord))
+const question = new QueryDefinition('refusals', params, z.array(requestRecord))
 
 /** A worker that dies loses the records of this long a time, at most. */
 const collectEveryMs = 60_000
 
 /** Returns the newest first. */
 export async function findFailures(
-  cluster: AskingCluster,
+  cluster: QueryableCluster,
   { filter, node: selected }: RequestSelection,
   withServiceErrors: boolean,
 ): Promise<RejectionList> {
   const only = ({ name }: { readonly name: string }) => name === (selected ?? name)
-  const answers = await question.ask(cluster, { withServiceErrors, filter }, { isReport: true, only })
+  const answers = await question.queryAll(cluster, { withServiceErrors, filter }, { isReport: true, only })
   // Nodes before 0.5.0 do not filter.
   const data = [...answers].flatMap(([node, records = []]) =>
     records.filter((record) => matchesFilter(filter, record)).map((record) => ({ ...record, node })),
@@ -45,7 +45,7 @@ export async function findFailures(
 
 export class NodeFailures {
   /** A node that still starts counts as not answering. */
-  readonly answers = question.answerWith(async ({ filter, withServiceErrors }) => {
+  readonly answers = question.handleWith(async ({ filter, withServiceErrors }) => {
     if (!this.#timer) return null
     await this.#collect()
     return this.#find(filter, withServiceErrors)

@@ -6,8 +6,8 @@ import { reserved } from '../../admin/kong3/routes/plugin-routes.ts'
 import { withCopyReads } from '../../admin/server/copy-reads.ts'
 import type { Row } from '../../base/json.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { Question } from '../../cluster/question.ts'
-import { askTrafficNode } from '../../cluster/traffic-nodes.ts'
+import { QueryDefinition } from '../../cluster/query-definition.ts'
+import { queryTrafficNode } from '../../cluster/traffic-nodes.ts'
 import { nodeIdOf } from '../../node/host/node-id.ts'
 import { defineFeature } from '../../node/steps/feature.ts'
 import { servesTraffic } from '../../settings/roles.ts'
@@ -26,7 +26,7 @@ const target = z.object({
 })
 
 /** A node without a proxy does not know this question. */
-const question = new Question(
+const question = new QueryDefinition(
   'upstream-health',
   z.object({ upstream: z.string() }),
   z.object({ isServing: z.boolean(), isChecked: z.boolean(), targets: z.array(target).readonly() }),
@@ -35,7 +35,7 @@ const question = new Question(
 export const targetHealth = defineFeature(({ setup, services, agent: { cluster }, upstreams, datastore }) => {
   const marks = new TargetMarks(upstreams)
   const hasProxy = servesTraffic(setup.config)
-  const ownAnswer = question.answerWith(({ upstream }) => {
+  const ownAnswer = question.handleWith(({ upstream }) => {
     const found = upstreams.find(upstream)
     return found ? { isServing: found.isServing, isChecked: found.isChecked, targets: found.targets } : null
   })
@@ -54,6 +54,6 @@ export const targetHealth = defineFeature(({ setup, services, agent: { cluster }
 })
 
 async function healthElsewhere(cluster: Cluster, upstream: string): Promise<NodeHealth | undefined> {
-  const reply = await askTrafficNode(cluster, question, { upstream })
+  const reply = await queryTrafficNode(cluster, question, { upstream })
   return reply && { nodeId: nodeIdOf(reply.node), found: reply.answer }
 }

@@ -4,9 +4,9 @@ import { z } from 'zod'
 import type { WriteDelivery } from '../../admin/server/delivery.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
 import { aliveByAge, isInMesh } from '../../cluster/membership/member.ts'
-import { deliveryOf, Question } from '../../cluster/question.ts'
+import { deliveryOf, QueryDefinition } from '../../cluster/query-definition.ts'
 import type { HealthMonitor } from '../../proxy/balancing/health-monitor.ts'
 
 const targetMark = z.object({
@@ -23,8 +23,8 @@ export type TargetMark = z.infer<typeof targetMark>
 /** An invalid list counts as empty, so it does not hide the marks of other nodes. */
 const markList = z.array(targetMark).catch([])
 
-const setQuestion = new Question('mark-target', targetMark, z.object({}))
-const listQuestion = new Question('marked-targets', z.object({}), markList)
+const setQuestion = new QueryDefinition('mark-target', targetMark, z.object({}))
+const listQuestion = new QueryDefinition('marked-targets', z.object({}), markList)
 
 /**
  * Connecting to the other nodes takes some 10 ms. A node that does not answer must not delay the start for
@@ -42,7 +42,7 @@ const newerMax = 100
 
 export class TargetMarks {
   /** For other nodes. */
-  readonly answers: Answers
+  readonly answers: QueryHandlers
   readonly #monitor: HealthMonitor
   /** The newest verdicts that have arrived. The lists that `adopt` gets from other nodes may be older. */
   #newer: readonly TargetMark[] = []
@@ -50,16 +50,16 @@ export class TargetMarks {
   constructor(monitor: HealthMonitor) {
     this.#monitor = monitor
     this.answers = {
-      ...setQuestion.answerWith((mark) => {
+      ...setQuestion.handleWith((mark) => {
         this.#newer = [...this.#newer, mark].slice(-newerMax)
         return this.#apply(mark)
       }),
-      ...listQuestion.answerWith(() => this.#list()),
+      ...listQuestion.handleWith(() => this.#list()),
     }
   }
 
   async set(cluster: Pick<Cluster, 'ask'>, mark: TargetMark): Promise<WriteDelivery> {
-    return deliveryOf(await setQuestion.ask(cluster, mark))
+    return deliveryOf(await setQuestion.queryAll(cluster, mark))
   }
 
   /**
@@ -121,6 +121,6 @@ async function readLists(cluster: Pick<Cluster, 'ask' | 'members'>): Promise<Map
     .filter((member) => !isInMesh(member))
     .slice(0, dataPlanesAsked)
   const only = (node: { name: string }) => isInMesh(node) || oldest.some(({ name }) => name === node.name)
-  const lists = await listQuestion.ask(cluster, {}, { isReport: true, limitMs: adoptMs, only })
+  const lists = await listQuestion.queryAll(cluster, {}, { isReport: true, limitMs: adoptMs, only })
   return new Map([...lists].flatMap(([name, list]) => (list ? [[name, list]] : [])))
 }

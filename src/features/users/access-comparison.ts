@@ -3,11 +3,11 @@
 import { createHmac } from 'node:crypto'
 import { z } from 'zod'
 import type { Random } from '../../base/random.ts'
-import { statusLimitMs } from '../../cluster/answer-limits.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
 import { isInMesh } from '../../cluster/membership/member.ts'
-import { Question } from '../../cluster/question.ts'
+import { QueryDefinition } from '../../cluster/query-definition.ts'
+import { statusLimitMs } from '../../cluster/reply-limits.ts'
 import type { AccessDifference } from '../../reports/node-reports.ts'
 import { requiresToken } from '../../settings/admin-tokens.ts'
 import { type Config, signInOf } from '../../settings/config.ts'
@@ -15,7 +15,11 @@ import { adminSettings, listenersOf } from '../../settings/listeners.ts'
 import type { SignInConf } from '../../settings/sign-in-conf.ts'
 
 /** An answer has a digest for each setting that the node compares. */
-const question = new Question('access', z.object({ salt: z.string() }), z.record(z.string(), z.string()))
+const question = new QueryDefinition(
+  'access',
+  z.object({ salt: z.string() }),
+  z.record(z.string(), z.string()),
+)
 
 /**
  * Compares the admin tokens and access settings of all nodes. The comparison skips a node that does not
@@ -26,7 +30,7 @@ export async function compareAccess(
   random: Random,
 ): Promise<AccessDifference[]> {
   const salt = random.hex(16)
-  const answers = await question.ask(
+  const answers = await question.queryAll(
     cluster,
     { salt },
     { limitMs: statusLimitMs, isReport: true, only: isInMesh },
@@ -45,8 +49,8 @@ function groupNodes(digests: readonly { readonly node: string; readonly digest: 
     .sort((a, b) => b.length - a.length || String(a).localeCompare(String(b)))
 }
 
-export function accessAnswers(config: () => Config): Answers {
-  return question.answerWith(({ salt }) => {
+export function accessAnswers(config: () => Config): QueryHandlers {
+  return question.handleWith(({ salt }) => {
     const digestOf = (value: unknown) =>
       createHmac('sha256', salt).update(JSON.stringify(value)).digest('hex')
     return Object.fromEntries(

@@ -1,7 +1,7 @@
 // The permits of limit-conn in the agent: takes the claims of all workers, bounds their waits, and counts
 // them.
 import type { Clock, Timer } from '../../base/clock.ts'
-import { answerLimits } from '../../cluster/answer-limits.ts'
+import { replyLimits } from '../../cluster/reply-limits.ts'
 import type { PermitOutcome } from '../../plugins/api/shipped.ts'
 import { batcher } from './batcher.ts'
 import { ClusterLink, type PermitCluster } from './cluster-link.ts'
@@ -128,7 +128,7 @@ export class NodePermits {
   }
 
   #expire(id: number, claim: OpenClaim): void {
-    claim.timer = this.#clock.after(answerLimits(this.#ackTimeoutMs()).verdictMs, () => {
+    claim.timer = this.#clock.after(replyLimits(this.#ackTimeoutMs()).decisionMs, () => {
       this.#conclude(id, 'unanswered')
       this.#decider.release(id)
     })

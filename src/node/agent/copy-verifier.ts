@@ -8,8 +8,8 @@ import { loggedOf } from '../../catalog/local-copy/copied-rows.ts'
 import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import { type RowRange, rangeOf } from '../../catalog/local-copy/row-range.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
-import { type AskingCluster, isUnknownMethod } from '../../cluster/question.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
+import { isUnknownMethod, type QueryableCluster } from '../../cluster/query-definition.ts'
 import type { Table } from '../../model/tables/define.ts'
 import {
   type CopyComparisonResult,
@@ -26,7 +26,7 @@ export interface CopyVerifierDeps {
   readonly source: Pick<CopySource, 'entities' | 'read'>
   /** Undefined if this node has no local copy. */
   readonly copy: Pick<LocalCopy, 'verify'> | undefined
-  readonly cluster: AskingCluster
+  readonly cluster: QueryableCluster
   readonly waitForPosition: (position: Position, limitMs: number) => Promise<void>
   /** See `CopyOptions`. */
   readonly pageRows: number | undefined
@@ -53,7 +53,7 @@ const question = z.object({
 const pagesPerStep = 5
 
 export class CopyVerifier {
-  readonly answers: Answers = { [method]: (params) => this.#answer(question.parse(params)) }
+  readonly answers: QueryHandlers = { [method]: (params) => this.#answer(question.parse(params)) }
   readonly #deps: CopyVerifierDeps
 
   constructor(deps: CopyVerifierDeps) {
@@ -66,7 +66,7 @@ export class CopyVerifier {
     const tables = loggedOf(source.entities()).toSorted((a, b) => (a.name < b.name ? -1 : 1))
     const ranges = await this.#readRanges(tables, from)
     const params = { ranges, tables: tables.map(({ name }) => name), limitMs }
-    const replies = await cluster.ask(method, params, {
+    const replies = await cluster.queryAll(method, params, {
       limitMs,
       only: ({ name }) => !skipped.includes(name),
     })

@@ -16,8 +16,8 @@ import {
   type ReceiptStorage,
 } from '../../catalog/local-copy/receipt.ts'
 import { type ReceiptContents, ReceiptKeeper } from '../../catalog/local-copy/receipt-keeper.ts'
-import type { SavedLife } from '../../cluster/delivery/receipts.ts'
-import { sponsoredLife } from '../../cluster/membership/registry.ts'
+import type { SavedRegistration } from '../../cluster/delivery/receipts.ts'
+import { sponsoredGeneration } from '../../cluster/membership/registry.ts'
 import { OtherHistory } from '../../event-log/errors.ts'
 import type { LogEvent } from '../../event-log/event.ts'
 import type { EventLog } from '../../event-log/event-log.ts'
@@ -41,20 +41,20 @@ export interface ResumptionDeps extends ResumptionOptions {
   /** Undefined unless this node is a data plane. */
   readonly sponsoredStart: SponsoredStart | undefined
   readonly time: HistoryTime
-  readonly savedLife: () => SavedLife | undefined
+  readonly savedRegistration: () => SavedRegistration | undefined
   readonly clock: Clock
   readonly logger: Logger
 }
 
 /** The catalog is loaded up to `stamp`, and the node may go on with `life`. */
 export interface Resumed {
-  readonly life: SavedLife
+  readonly life: SavedRegistration
   readonly stamp: Stamp
   /**
    * Set for a data plane that writes no longer count. It must be called once the node has caught up, and
    * returns the life to go on with instead.
    */
-  readonly seekSponsor?: () => Promise<SavedLife>
+  readonly seekSponsor?: () => Promise<SavedRegistration>
 }
 
 /** A disk that stalls must not keep the node from asking Postgres again. */
@@ -191,11 +191,11 @@ export class Resumption {
   }
 
   async #needsSponsor(receipt: Receipt): Promise<boolean> {
-    if (!this.#deps.sponsoredStart || receipt.registration.life === sponsoredLife) return false
+    if (!this.#deps.sponsoredStart || receipt.registration.life === sponsoredGeneration) return false
     return this.#deps.mode === 'always' && (await this.#findObstacle(receipt, 'counted')) !== undefined
   }
 
-  async #seekSponsor(former: Receipt): Promise<SavedLife> {
+  async #seekSponsor(former: Receipt): Promise<SavedRegistration> {
     const { sponsoredStart, catalog, copy, time } = this.#deps
     const copyId = copy.completeId ?? former.copyId
     const { position, digest } = this.#owed ?? catalog().applied
@@ -254,8 +254,8 @@ export class Resumption {
   }
 
   #contents(): ReceiptContents | undefined {
-    const { savedLife, catalog, copy, circumstances, time } = this.#deps
-    const registration = savedLife()
+    const { savedRegistration, catalog, copy, circumstances, time } = this.#deps
+    const registration = savedRegistration()
     if (!registration) return undefined
     const { position, digest } = this.#owed ?? catalog().applied
     this.#wasEmpty = copy.rows === 0

@@ -6,8 +6,8 @@ import type { Logger } from '../../base/logs/logger.ts'
 import type { CopyVersion } from '../../catalog/local-copy/copy-storage.ts'
 import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { Receipt } from '../../catalog/local-copy/receipt.ts'
-import type { SavedLife } from '../../cluster/delivery/receipts.ts'
-import { type NodeIdentity, sponsoredLife } from '../../cluster/membership/registry.ts'
+import type { SavedRegistration } from '../../cluster/delivery/receipts.ts'
+import { type NodeIdentity, sponsoredGeneration } from '../../cluster/membership/registry.ts'
 import type { HeldPosition, RemoteSponsoring, SponsorTerms } from '../../hybrid/sponsoring.ts'
 import { type CopyTransfer, granted } from './copy-transfer.ts'
 
@@ -120,6 +120,6 @@ function heldOf({ registration, stamp, isEmpty = false, seenAt }: Receipt): Held
   return { cluster: registration.credentials.id, stamp, isEmpty, seenAt }
 }
 
-function unregistered({ name, address }: NodeIdentity, cluster: string): SavedLife {
-  return { name, address, life: sponsoredLife, credentials: { id: cluster, secret: '' }, peers: [] }
+function unregistered({ name, address }: NodeIdentity, cluster: string): SavedRegistration {
+  return { name, address, life: sponsoredGeneration, credentials: { id: cluster, secret: '' }, peers: [] }
 }

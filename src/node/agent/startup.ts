@@ -207,7 +207,7 @@ export class Startup {
    */
   async #catchUp(stamp: Stamp): Promise<void> {
     const { cluster, follower, resumption } = this.#deps
-    await follower.resume(stamp, cluster.registration.savedLife?.life)
+    await follower.resume(stamp, cluster.registration.savedRegistration?.life)
     // The log ends before the receipt's position, so it has lost changes.
     if (resumption?.owed) await this.#reload().catch(() => undefined)
   }

@@ -3,7 +3,11 @@
 import type { Keyring } from '../../base/keyring.ts'
 import { systemRandom } from '../../base/random.ts'
 import { readReceipt } from '../../catalog/local-copy/receipt-file.ts'
-import { type Claim, type ClaimStorage, CopyDetector } from '../../cluster/membership/copied-datastore.ts'
+import {
+  type ClusterMarker,
+  type ClusterMarkerStorage,
+  CopyDetector,
+} from '../../cluster/membership/copied-datastore.ts'
 import { PostgresIdentity } from '../../cluster/membership/postgres-identity.ts'
 import { PostgresRegistry } from '../../cluster/membership/postgres-registry.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
@@ -26,11 +30,11 @@ export function openCopyDetector(
     ...services,
     identity: new PostgresIdentity(database),
     registry: new PostgresRegistry(database),
-    claims: new ClaimFile(settings, datastore, database.keyring),
+    markers: new ClaimFile(settings, datastore, database.keyring),
   })
 }
 
-export class ClaimFile implements ClaimStorage {
+export class ClaimFile implements ClusterMarkerStorage {
   readonly #settings: Settings
   readonly #dir: WorkingDir
   readonly #address: string
@@ -48,7 +52,7 @@ export class ClaimFile implements ClaimStorage {
    * A directory from another host name has no claim: a staging machine that was cloned from production may
    * reach its own database at the same address, such as `localhost`. An unreadable directory has none either.
    */
-  async read(): Promise<Claim | undefined> {
+  async read(): Promise<ClusterMarker | undefined> {
     try {
       const node = await readOwnName(this.#settings)
       const cluster = (await this.#readFile()) ?? (await this.#readReceipt())

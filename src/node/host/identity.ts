@@ -7,7 +7,7 @@ import { hostOf, lineageOf } from '../../base/node-name.ts'
 import { packageVersion } from '../../base/os/version.ts'
 import { systemRandom } from '../../base/random.ts'
 import { advertisedAddress } from '../../cluster/membership/advertised.ts'
-import { dataPlaneMark, isDataPlane } from '../../cluster/membership/member.ts'
+import { dataPlaneMarker, isDataPlane } from '../../cluster/membership/member.ts'
 import type { NodeIdentity } from '../../cluster/membership/registry.ts'
 import type { Config } from '../../settings/config.ts'
 import { readName, replaceName, workingDirAt } from './working-dir.ts'
@@ -54,7 +54,7 @@ export function ownName(name: string | undefined, role: Config['role'], host: st
 export async function rename(config: NameSettings, address: string): Promise<string> {
   const { nameFile } = workingDirAt(config.working_dir)
   const lineage = lineageOf((await readName(nameFile)) ?? '') ?? systemRandom.hex(8)
-  const place = config.role === 'data_plane' ? dataPlaneMark : address
+  const place = config.role === 'data_plane' ? dataPlaneMarker : address
   const host = hostInName(config.role, hostname())
   return replaceName(nameFile, `${host}_${place}_${systemRandom.hex(8)}${lineage}`, systemRandom)
 }

@@ -3,7 +3,7 @@
 import { withTimeout } from '../../base/clock.ts'
 import { TroopError } from '../../base/errors.ts'
 import { Mesh, type MeshOptions } from '../../cluster/mesh.ts'
-import { CarriedLinks } from '../../cluster/relay/carried-links.ts'
+import { DataPlaneLinks } from '../../cluster/relay/data-plane-links.ts'
 import { parseKeys } from '../../cluster/transport/keys.ts'
 import { TlsTransport } from '../../cluster/transport/tls-transport.ts'
 import { Database } from '../../datastore/postgres/database.ts'
@@ -46,7 +46,7 @@ export async function openDatabase(node: WithPlugins): Promise<NodeDatastore> {
   if (setup.config['cluster.profile'] === 'wan') database.keepWarm()
   else database.keepOne()
   const datastore = postgresDatastore(database, services.clock, logger)
-  const links = setup.config.role === 'control_plane' ? new CarriedLinks() : undefined
+  const links = setup.config.role === 'control_plane' ? new DataPlaneLinks() : undefined
   const copyDetector = openCopyDetector(setup.config, database, description, {
     ...services,
     logger: services.logger.scope('cluster'),
@@ -101,7 +101,7 @@ function meshOptions(
     logger,
     registry,
     log,
-    makeTransport: (urgent) =>
+    createTransport: (urgent) =>
       new TlsTransport({ listen: config.cluster_listen, urgent, clock: services.clock, logger, keys }),
     profile: config['cluster.profile'],
     timing: {

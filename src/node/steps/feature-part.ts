@@ -7,7 +7,7 @@ import type { ActivityView } from '../../admin/server/activity-view.ts'
 import type { AdminOperation } from '../../admin/server/admin-operation.ts'
 import type { GuardOptions } from '../../admin/server/guard.ts'
 import type { JsonObject } from '../../base/json.ts'
-import type { Answers } from '../../cluster/cluster-query.ts'
+import type { QueryHandlers } from '../../cluster/cluster-query.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { Invalidations } from '../../hybrid/calls.ts'
 import type { Kong08RouteContext } from '../../kong08/admin/admin.ts'
@@ -21,7 +21,7 @@ import type { NodeStatus } from '../control/control.ts'
 /** The node calls each hook on all features, in the order of their list. */
 export interface FeaturePart {
   /** Answers the questions of all nodes; see `Question`. They can arrive before `start`. */
-  readonly answers?: Answers
+  readonly answers?: QueryHandlers
   /** Returns routes of Kong 3's Admin API. Each reload calls it again; a data plane never does. */
   routes?(admin: RouteContext): readonly AdminOperation[]
   /** Like `routes`, for the Admin API of Kong 0.8. */

@@ -20,6 +20,6 @@ export function createFeatures(launched: WithWorkers, list: FeatureList): Featur
   later.waitingRoom = life.resources.use('waiting room', waitingRoom)
   const node: FeatureNode = { ...launched, waitingRoom, features: new NodeFeatures(list, () => node) }
   later.features = node.features
-  for (const { answers = {} } of node.features.parts) agent.cluster.addAnswers(answers)
+  for (const { answers = {} } of node.features.parts) agent.cluster.addQueryHandlers(answers)
   return node
 }

@@ -1,8 +1,8 @@
 // The datastore as the steps of a start see it: Postgres, or the control plane of a data plane.
 
 import assert from 'node:assert/strict'
-import type { Attachment, PeerHost } from '../../cluster/peers.ts'
-import type { CarriedLinks } from '../../cluster/relay/carried-links.ts'
+import type { PeerHost, PeerNetwork } from '../../cluster/peers.ts'
+import type { DataPlaneLinks } from '../../cluster/relay/data-plane-links.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { Notes } from '../../datastore/postgres/notes.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
@@ -32,14 +32,14 @@ export interface NodeDatastore extends AgentDatastore {
   /** Undefined on a data plane, which leaves migrations, upkeep, jobs and the Admin API to other nodes. */
   readonly database: Database | undefined
   /** Undefined unless this node is a control plane. */
-  readonly links?: CarriedLinks | undefined
+  readonly links?: DataPlaneLinks | undefined
   /** Undefined unless this node is a data plane. */
   readonly uplink?: Pick<Uplink, 'carrier' | 'failure' | 'onOtherCarrier'>
   readonly notes: Notes
   readonly suspects: SuspectRows
   readonly countAll: CountAll
   /** Returns the node's way to the others. */
-  readonly attach: (host: PeerHost) => Attachment
+  readonly attach: (host: PeerHost) => PeerNetwork
   /** Returns the writer for the rows of plugins. */
   readonly writerOf: (agent: Agent) => RowWriter
   /** Default: the mesh decides. */

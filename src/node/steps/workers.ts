@@ -1,5 +1,5 @@
 // Launches the threads that proxy. They open their ports only when the configuration is complete (proxy.ts).
-import { answerLimits } from '../../cluster/answer-limits.ts'
+import { replyLimits } from '../../cluster/reply-limits.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import { CounterQueue } from '../../limits/counters/counter-queue.ts'
 import { UsedUpLimits } from '../../limits/counters/used-up-limits.ts'
@@ -43,7 +43,7 @@ export async function launchWorkers(node: WithAgent): Promise<WithWorkers> {
     permits: node.permits,
     countBatch: new UsedUpLimits((...args) => counters.count(...args), services.clock).count,
     stallLimitMs: config.worker_timeout,
-    answerLimits: () => answerLimits(setup.config['cluster.ack_timeout']),
+    answerLimits: () => replyLimits(setup.config['cluster.ack_timeout']),
     responseCacheBytes: config['proxy.response_cache_size'] * 2 ** 20,
     dictionarySizes: dictionarySizes(config['lua.shared_dicts']),
     apisMax: config['metrics.apis_max'],

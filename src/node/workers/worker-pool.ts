@@ -14,7 +14,7 @@ import { sharedDictionaryBuffer, spareDictionaryBytes } from '../../base/threads
 import type { VaultFiles } from '../../base/vault-files.ts'
 import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { type CacheCounters, cacheCounterNames } from '../../catalog/cache/cache.ts'
-import type { AnswerLimits } from '../../cluster/answer-limits.ts'
+import type { ReplyLimits } from '../../cluster/reply-limits.ts'
 import type { RowWriter } from '../../datastore/rows/row-writer.ts'
 import { api } from '../../kong08/entities/api.ts'
 import type { NodePermits } from '../../limits/concurrency/node-permits.ts'
@@ -62,7 +62,7 @@ export interface WorkerPoolOptions {
   readonly apisMax: number
   /** Time that a worker may block before it is replaced; 0 for no limit. */
   readonly stallLimitMs: number
-  readonly answerLimits: () => AnswerLimits
+  readonly answerLimits: () => ReplyLimits
   /** Returns the present files of the vault `fs`, for a worker that starts. */
   readonly vaultFiles?: () => VaultFiles | undefined
   readonly setup: Pick<
@@ -287,7 +287,7 @@ export class WorkerPool {
     method: Method,
     args: WorkerArgs<Method>,
     add: (result: WorkerResult<Method>) => void,
-    limit: keyof AnswerLimits = 'activityMs',
+    limit: keyof ReplyLimits = 'activityMs',
   ): Promise<void> {
     const limitMs = this.#options.answerLimits()[limit]
     await Promise.allSettled(

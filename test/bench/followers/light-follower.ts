@@ -3,7 +3,7 @@
 import type { CleanupStack } from '../../../src/base/cleanup-stack.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import { packageVersion } from '../../../src/base/os/version.ts'
-import { dataPlaneMark } from '../../../src/cluster/membership/member.ts'
+import { dataPlaneMarker } from '../../../src/cluster/membership/member.ts'
 import { neededMigrations } from '../../../src/datastore/postgres/migrate.ts'
 import { LinkPeers } from '../../../src/hybrid/link-peers.ts'
 import { RemoteCalls } from '../../../src/hybrid/remote-calls.ts'
@@ -30,7 +30,7 @@ export async function startLightFollower(
   services: SystemServices,
   resources: CleanupStack,
 ): Promise<void> {
-  const newName = () => `light-follower_${dataPlaneMark}_${services.random.hex(16)}`
+  const newName = () => `light-follower_${dataPlaneMarker}_${services.random.hex(16)}`
   let name = newName()
   const { uplink } = createUplink(config, trust, services)
   const keyring = new Keyring([])

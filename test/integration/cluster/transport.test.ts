@@ -11,7 +11,7 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import type { Address } from '../../../src/base/net/address.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { encodeFrame } from '../../../src/base/rpc/wire.ts'
-import { type ClusterKeys, makeKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
+import { type ClusterKeys, generateKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
 import { connectPsk } from '../../../src/cluster/transport/tls.ts'
 import { TlsTransport, type TlsTransportOptions } from '../../../src/cluster/transport/tls-transport.ts'
 import { encodeHello, type Peer, type TransportStats } from '../../../src/cluster/transport/transport.ts'
@@ -29,7 +29,7 @@ import { root } from '../../support/sources.ts'
 import { nextEvent, until } from '../../support/wait.ts'
 
 const limitMs = 60_000
-const key = () => makeKey(systemRandom)
+const key = () => generateKey(systemRandom)
 /** Of all clusters here; used without `keys`. */
 const secret = key()
 const releases: (() => unknown)[] = []

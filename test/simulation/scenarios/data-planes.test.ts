@@ -22,7 +22,7 @@ describe('simulated cluster with data planes', () => {
       const writes = [change(node(1)), change(node(2))]
       let replies: ReadonlyMap<string, NodeReply> | undefined
       void node(1)
-        .agent.cluster.ask('ping', undefined)
+        .agent.cluster.queryAll('ping', undefined)
         .then((all) => {
           replies = all
         })
@@ -111,7 +111,10 @@ describe('simulated cluster with data planes', () => {
       expect(holders).to.deep.equal({ confirmed: [node(1).name, node(2).name].sort(), lagging: [] })
       run(11_000)
       const { id } = world.datastore.credentials('')
-      expect(node(3).agent.cluster.registration.savedLife?.credentials).to.deep.equal({ id, secret: '' })
+      expect(node(3).agent.cluster.registration.savedRegistration?.credentials).to.deep.equal({
+        id,
+        secret: '',
+      })
     }))
 
   it('refuses a copy of one that still runs @slow', () =>

@@ -98,7 +98,7 @@ describe('a simulated data plane with a sponsor @slow', () => {
       const laggingOfQuestion = () => {
         let replies: ReadonlyMap<string, NodeReply> = new Map()
         void node(2)
-          .agent.cluster.ask('ping', undefined)
+          .agent.cluster.queryAll('ping', undefined)
           .then((all) => (replies = all))
         world.scheduler.runUntil(() => replies.size > 0, 20_000, 1)
         expect([...replies.keys()]).include(node(3).name)

@@ -6,7 +6,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
 import { type Address, parseAddress } from '../../../src/base/net/address.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { makeKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
+import { generateKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
 import { connectPsk } from '../../../src/cluster/transport/tls.ts'
 import { workingDirAt } from '../../../src/node/host/working-dir.ts'
 import { expectRight, KeyedCluster } from '../../support/cluster/keyed-cluster.ts'
@@ -156,7 +156,7 @@ describe('cluster keys', () => {
   })
 
   describe('a key in cluster.encrypt', () => {
-    let key = makeKey(systemRandom)
+    let key = generateKey(systemRandom)
     const keyFile = () => join(two.dir, 'cluster-keys')
 
     before(async () => {
@@ -188,7 +188,7 @@ describe('cluster keys', () => {
 
     it('is replaced under traffic by the three steps', async () => {
       const old = key
-      key = makeKey(systemRandom)
+      key = generateKey(systemRandom)
       await expectNoInterruption(async () => {
         for (const keys of [[old, key], [key, old], [key]])
           for (const node of cluster.nodes) await setKeys(node, keys)
@@ -199,7 +199,7 @@ describe('cluster keys', () => {
     it('loses its open connections as soon as it is removed, by a reload or from the file', async () => {
       wire.isolate()
       expect(await shareSecret('before-removal')).to.deep.equal(['3/3', 200])
-      const fresh = makeKey(systemRandom)
+      const fresh = generateKey(systemRandom)
       for (const keys of [[key, fresh], [fresh]]) for (const node of [one, two]) await setKeys(node, keys)
       const [shared, written] = await Promise.all([shareSecret('after-removal'), cluster.write(two)])
       expect(shared).to.deep.equal(['2/3', 401])

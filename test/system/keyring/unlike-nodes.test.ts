@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { systemRandom } from '../../../src/base/random.ts'
-import { makeKey } from '../../../src/cluster/transport/keys.ts'
+import { generateKey } from '../../../src/cluster/transport/keys.ts'
 import { asking } from '../../support/admin/users.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
@@ -24,7 +24,7 @@ describe('an activation among unlike nodes', () => {
   afterEach(() => group.remove())
 
   it('covers the table of a later plugin, also from a node without it, beside cluster.encrypt', async () => {
-    const settings = { keyring_keys, cluster: { ...patientCluster, encrypt: [makeKey(systemRandom)] } }
+    const settings = { keyring_keys, cluster: { ...patientCluster, encrypt: [generateKey(systemRandom)] } }
     const plain = await group.start(settings)
     const ask = asking(await group.start({ ...settings, custom_plugins: [safes] }), '')
     const storedCode = async () => (await group.database.query('select code from safes'))[0].code

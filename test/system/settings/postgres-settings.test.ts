@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../src/base/json.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { makeKey } from '../../../src/cluster/transport/keys.ts'
+import { generateKey } from '../../../src/cluster/transport/keys.ts'
 import { TcpProxy } from '../../support/network/tcp-proxy.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import { type NodeProcess, patientCluster } from '../../support/node/node-process.ts'
@@ -51,7 +51,7 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
     await query(`create user ${user} password 'one'; grant create on database ${database} to ${user};
       grant all on all tables in schema public to ${user}`)
     dir = await mkdtemp(join(tmpdir(), 'troop-secrets-'))
-    await mount({ password: 'one', token: 'first', keys: makeKey(systemRandom) })
+    await mount({ password: 'one', token: 'first', keys: generateKey(systemRandom) })
     for (const name of ['password', 'token', 'keys']) await symlink(join('..data', name), join(dir, name))
     blue = await group.start({
       postgres: { url: url(), password_file: join(dir, 'password'), schema: 'blue' },
@@ -88,7 +88,7 @@ describe('nodes in schemas of their own, with secrets that rotate', () => {
     await untilDatastoreAnswers(green)
     expect((await write(green)).status).to.equal(201)
 
-    const key = makeKey(systemRandom)
+    const key = generateKey(systemRandom)
     await mount({ password: 'two', token: 'second', keys: key })
     await untilDatastoreAnswers(blue, { authorization: 'Bearer second' })
     expect((await write(blue, 'second')).status).to.equal(201)

@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.ts'
-import { answerLimits } from '../../../src/cluster/answer-limits.ts'
 import { ClusterQuery, type ClusterQueryDeps } from '../../../src/cluster/cluster-query.ts'
 import type { Member } from '../../../src/cluster/membership/member.ts'
 import type { RegisteredNode } from '../../../src/cluster/membership/registry.ts'
 import { Roster, type RosterDeps } from '../../../src/cluster/membership/roster.ts'
+import { replyLimits } from '../../../src/cluster/reply-limits.ts'
 import type { Peer } from '../../../src/cluster/transport/transport.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 
@@ -49,7 +49,7 @@ describe('the cluster query', () => {
       isUnreachable: () => false,
       members,
       statusOf: (name) => members().find((one) => one.name === name)?.status,
-      isGone: () => true,
+      isConfirmedExpired: () => true,
       uptimeMs: () => 60_000,
       clock: systemClock,
       ...given,
@@ -62,7 +62,7 @@ describe('the cluster query', () => {
     isUnreachable: () => false,
     lastPosition: () => undefined,
     roster: rosterWith(),
-    limits: () => answerLimits(60_000),
+    limits: () => replyLimits(60_000),
     head: async () => ({ position: 1, digest: 'a' }),
     report: () => ({ position: 1, digest: 'a', freshnessMs: 0, propagationMs: {} }),
     verify: async (request) => request,
@@ -100,7 +100,7 @@ describe('the cluster query', () => {
     const reads = [Promise.resolve(rows)]
     const roster = rosterWith({ clock, rows: () => reads.pop() ?? new Promise(() => {}) })
     await roster.read()
-    const replies = new ClusterQuery({ ...deps, clock, roster }).ask('ping', undefined)
+    const replies = new ClusterQuery({ ...deps, clock, roster }).queryAll('ping', undefined)
     clock.advance(1000)
     expect([...(await replies).keys()]).to.deep.equal(['self', 'dead', 'stranger'])
   })
@@ -114,7 +114,7 @@ describe('the cluster query', () => {
   })
 
   it('counts an expired node until it is certain to be gone', async () => {
-    const roster = rosterWith({ isGone: () => false })
+    const roster = rosterWith({ isConfirmedExpired: () => false })
     await roster.read()
     expect(namesOf(roster)).to.include('expired')
   })
@@ -134,8 +134,8 @@ describe('the cluster query', () => {
     await roster.read()
     const peers = new Map<string, Pick<Peer, 'call'>>()
     const query = new ClusterQuery({ ...deps, roster, peer: (name) => peers.get(name) as Peer })
-    const replies = query.ask('ping', undefined)
-    expect((await query.ask('ping', undefined, { isReport: true })).get('stranger')).to.have.key('error')
+    const replies = query.queryAll('ping', undefined)
+    expect((await query.queryAll('ping', undefined, { isReport: true })).get('stranger')).to.have.key('error')
     peers.set('stranger', { call: async () => 'here' })
     expect((await replies).get('stranger')).to.deep.equal({ value: 'here' })
   })

@@ -4,21 +4,21 @@ import { codeOf } from '../../../src/base/errors.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { KeyRotation, type KeyRotationDeps } from '../../../src/cluster/key-rotation.ts'
 import type { RegistrationState } from '../../../src/cluster/membership/registry.ts'
-import { makeKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
+import { generateKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
 import type { NodeReply } from '../../../src/reports/node-reports.ts'
 import { captureLines } from '../../../src/testing/captured-lines.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
 
 describe('the rotation of the cluster key', () => {
-  const [own, other] = [makeKey(systemRandom), makeKey(systemRandom)]
+  const [own, other] = [generateKey(systemRandom), generateKey(systemRandom)]
   const id = 'cluster'
   let clock: ManualClock
   let rotation: KeyRotation
   let stored: string
   let accepted: string[]
   let sent: unknown[]
-  let ask: KeyRotationDeps['ask']
-  let mayAnswer: boolean
+  let ask: KeyRotationDeps['queryAll']
+  let mayRespond: boolean
   let saves: number
   let renewals: number
   let logged: string[]
@@ -27,7 +27,7 @@ describe('the rotation of the cluster key', () => {
     clock = new ManualClock()
     stored = own
     sent = []
-    mayAnswer = false
+    mayRespond = false
     saves = 0
     renewals = 0
     logged = []
@@ -53,8 +53,8 @@ describe('the rotation of the cluster key', () => {
           renewals++
         },
       },
-      ask: (...args) => ask(...args),
-      mayAnswer: () => mayAnswer,
+      queryAll: (...args) => ask(...args),
+      mayRespond: () => mayRespond,
       onChanged: () => saves++,
       clock,
       random: systemRandom,
@@ -90,7 +90,7 @@ describe('the rotation of the cluster key', () => {
   }
 
   it('takes each step once, under the name that released nodes know', async () => {
-    mayAnswer = true
+    mayRespond = true
     expect(await rotateBeside(['b', 'a'], () => true)).to.deep.equal({
       steps: ['key.read at 0', 'key.reconnect at 0', 'ping at 0', 'key.drop at 0'],
       holders: { confirmed: ['a', 'b'], lagging: [] },
@@ -98,7 +98,7 @@ describe('the rotation of the cluster key', () => {
   })
 
   it('repeats a step until each node has answered it once', async () => {
-    mayAnswer = true
+    mayRespond = true
     const isLost = (name: string, method: string) =>
       method === 'key.read' && (name === 'a') === (clock.now() === 0)
     const { steps, holders } = await rotateBeside(['a', 'b'], (name, method) => !isLost(name, method))
@@ -107,7 +107,7 @@ describe('the rotation of the cluster key', () => {
   })
 
   it('gives a node that knows no steps the time of a heartbeat, and confirms it by a ping', async () => {
-    mayAnswer = true
+    mayRespond = true
     const { steps, holders } = await rotateBeside(['old'], (_, method) => method === 'ping')
     expect(steps.slice(-3)).to.deep.equal(['key.reconnect at 11750', 'ping at 11750', 'key.drop at 11750'])
     expect(holders).to.deep.equal({ confirmed: ['old'], lagging: [] })
@@ -167,7 +167,7 @@ describe('the rotation of the cluster key', () => {
 
   it('leaves no timer when the node stops', async () => {
     await find(other)
-    await find(makeKey(systemRandom))
+    await find(generateKey(systemRandom))
     rotation.stop()
     expect(clock.pending).to.equal(0)
   })

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { systemRandom } from '../../../src/base/random.ts'
 import { KeyInvalid } from '../../../src/cluster/errors.ts'
-import { makeKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
+import { generateKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
 
 describe('a cluster key', () => {
   const bytes = Buffer.from('0123456789abcdef')
@@ -17,7 +17,7 @@ describe('a cluster key', () => {
   })
 
   it('is generated with 32 bytes', () => {
-    expect(parseKeys([makeKey(systemRandom)])[0].secret).to.have.length(32)
+    expect(parseKeys([generateKey(systemRandom)])[0].secret).to.have.length(32)
   })
 
   for (const [title, text, message] of [

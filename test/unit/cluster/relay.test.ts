@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { silentLogger as logger } from '../../../src/base/logs/logger.ts'
 import { RemoteError } from '../../../src/base/rpc/errors.ts'
 import { encodeFrame } from '../../../src/base/rpc/wire.ts'
-import { CarriedLinks } from '../../../src/cluster/relay/carried-links.ts'
+import { DataPlaneLinks } from '../../../src/cluster/relay/data-plane-links.ts'
 import { Relay } from '../../../src/cluster/relay/relay.ts'
 import { frameBytesMax } from '../../../src/cluster/transport/transport.ts'
 import { ManualClock } from '../../support/base/manual-clock.ts'
@@ -12,9 +12,9 @@ const edge = 'edge_data-plane_1'
 
 function pair() {
   const clock = new ManualClock()
-  const links = new CarriedLinks()
+  const links = new DataPlaneLinks()
   const wire = { losesNotices: false }
-  const relayOf = (other: 'carrier' | 'writer', own?: CarriedLinks) => {
+  const relayOf = (other: 'carrier' | 'writer', own?: DataPlaneLinks) => {
     const mesh = { peer: () => peers[other], connectedNames: () => [other], statusOf: () => 'alive' } as never
     const none = () => []
     return new Relay({ mesh, links: own, registered: none, sponsored: none, onStatus() {}, clock, logger })

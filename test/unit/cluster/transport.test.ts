@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemRandom } from '../../../src/base/random.ts'
-import { makeKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
+import { generateKey, parseKeys } from '../../../src/cluster/transport/keys.ts'
 import {
   checkHello,
   encodeHello,
@@ -41,8 +41,8 @@ describe('a hello', () => {
 
   it('is accepted from another node of the same datastore', () => {
     expect(verdict({})).to.equal(undefined)
-    expect(verdict({}, { expected: { name: 'b' }, connectedLife: 7 })).to.equal(undefined)
-    expect(verdict({}, { expected: { name: 'b', life: 6 }, connectedLife: 6 })).to.equal(undefined)
+    expect(verdict({}, { expected: { name: 'b' }, connectedGeneration: 7 })).to.equal(undefined)
+    expect(verdict({}, { expected: { name: 'b', life: 6 }, connectedGeneration: 6 })).to.equal(undefined)
   })
 
   it('is accepted from a node that cannot reach its datastore, or does not name its server', () => {
@@ -60,7 +60,7 @@ describe('a hello', () => {
     expect(verdict({ name: 'a', life: 6 })).to.equal('name-conflict')
     expect(verdict({}, { expected: { name: 'c' } })).to.equal('unexpected-node')
     expect(verdict({}, { expected: { name: 'b', life: 8 } })).to.equal('fenced-life')
-    expect(verdict({}, { connectedLife: 8 })).to.equal('fenced-life')
+    expect(verdict({}, { connectedGeneration: 8 })).to.equal('fenced-life')
   })
 
   it('of an unknown protocol is refused for that, whatever else it contains', () => {
@@ -72,15 +72,15 @@ describe('a hello', () => {
 
 describe('cluster keys', () => {
   it('have 32 bytes, and can be parsed again', () => {
-    const text = makeKey(systemRandom)
+    const text = generateKey(systemRandom)
     const [key] = parseKeys([text])
     expect(key.secret.toString('base64')).to.equal(text)
     expect(key.secret).to.have.length(32)
-    expect(makeKey(systemRandom)).not.to.equal(text)
+    expect(generateKey(systemRandom)).not.to.equal(text)
   })
 
   it('keep their order, and have ids that identify them on both sides', () => {
-    const texts = [makeKey(systemRandom), Buffer.alloc(16, 1).toString('base64')]
+    const texts = [generateKey(systemRandom), Buffer.alloc(16, 1).toString('base64')]
     const keys = parseKeys(texts)
     expect(keys.map(({ secret }) => secret.toString('base64'))).to.deep.equal(texts)
     expect(keys[0].id).not.to.equal(keys[1]?.id)
@@ -94,7 +94,7 @@ describe('cluster keys', () => {
         .to.throw(text)
         .that.has.property('code', 'key-invalid')
     refused([], /at least one/)
-    refused([makeKey(systemRandom), secret], /^key 2: expected 16 or 32 bytes in base64, got 21$/)
+    refused([generateKey(systemRandom), secret], /^key 2: expected 16 or 32 bytes in base64, got 21$/)
     refused(['not base64!'], /^key 1 is not base64$/)
     refused([''], /got 0/)
   })

@@ -16,12 +16,12 @@ async function answerOf(env: Variables, params: unknown): Promise<unknown> {
 
 /** Returns the settings in which two nodes differ. */
 async function differences(one: Variables, two: Variables): Promise<string[]> {
-  const ask = async (_: string, params: unknown) =>
+  const queryAll = async (_: string, params: unknown) =>
     new Map([
       ['one', { value: await answerOf(one, params) }],
       ['two', { value: await answerOf(two, params) }],
     ])
-  return (await compareAccess({ ask }, systemRandom)).map(({ setting }) => setting)
+  return (await compareAccess({ queryAll }, systemRandom)).map(({ setting }) => setting)
 }
 
 describe('the comparison of access settings', () => {
@@ -91,7 +91,7 @@ describe('the comparison of access settings', () => {
       ['silent', { error: 'it does not answer' }],
       ['odd', { value: 7 }],
     ])
-    expect(await compareAccess({ ask: async () => replies }, systemRandom)).to.deep.equal([
+    expect(await compareAccess({ queryAll: async () => replies }, systemRandom)).to.deep.equal([
       { setting: 'tokens', groups: [['b', 'c'], ['a']] },
     ])
   })

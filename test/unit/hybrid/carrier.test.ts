@@ -8,7 +8,7 @@ import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import { Keyring } from '../../../src/base/keyring.ts'
 import { silentLogger as logger } from '../../../src/base/logs/logger.ts'
 import { encodeFrame } from '../../../src/base/rpc/wire.ts'
-import { type CarriedLink, CarriedLinks } from '../../../src/cluster/relay/carried-links.ts'
+import { type DataPlaneLink, DataPlaneLinks } from '../../../src/cluster/relay/data-plane-links.ts'
 import { frameBytesMax } from '../../../src/cluster/transport/transport.ts'
 import {
   DatastoreError,
@@ -71,7 +71,7 @@ const rejection = (promise: Promise<unknown>) =>
 async function link(parts: Record<string, unknown> = {}) {
   const clock = new ManualClock()
   const gate = { lastFingerprint: 'first' }
-  const links = new CarriedLinks()
+  const links = new DataPlaneLinks()
   const written: string[] = []
   const answers = new CarrierCalls({
     log: { head: async () => stamp },
@@ -223,7 +223,7 @@ describe('a carrier', () => {
     const page = { kind: 'events', events: [{ ...stamp, first: 7, body }], more: false }
     const rows = Array.from({ length: 20_000 }, (_, id) => ({ id, username: `😀 ${id}` }))
     const { calls } = await link({
-      cluster: { log: { answerDataPlane: () => ({ events: [] }) } },
+      cluster: { log: { handleDataPlaneFetch: () => ({ events: [] }) } },
       log: { head: async () => stamp, read: async () => page },
       store: {
         async scan([table]: unknown[], take: (table: unknown, rows: unknown) => void) {
@@ -512,7 +512,7 @@ describe('a carrier', () => {
     uplink.introduce({ name, life: 1 }, (_, depth) => nested(depth as number))
     const { message } = await rejection(calls.call('rows.insert', ['tickets', { serial: nested(depthMax) }]))
     expect([message, written]).to.deep.equal([`the control plane rejected the call: ${tooDeep}`, []])
-    const [carried] = links.all() as [CarriedLink]
+    const [carried] = links.all() as [DataPlaneLink]
     expect(await carried.call('verify', depthMax, 1000)).to.deep.equal(nested(depthMax))
     expect(await rejection(carried.call('verify', depthMax + 1, 1000))).to.include({ message: tooDeep })
   })

@@ -20,7 +20,7 @@ describe('consumers in Lua', () => {
   const addConsumer = () => lua.gateway.add('consumers', { id, username: 'jörg', custom_id: 'c1' })
   const removeConsumer = () => lua.gateway.catalog.remove('gateway_consumers', (row) => row.id === id)
   const answer = async (path = '/') => (await lua.send(path)).body
-  const answerWith = (code: string) =>
+  const handleWith = (code: string) =>
     lua.add('pre-function', {
       access: [
         `local cache, consumers, key = kong.cache, kong.db.consumers, "key ${++keys}"
@@ -44,7 +44,7 @@ describe('consumers in Lua', () => {
     renew: 'return cache:get(key) or cache:renew(key, nil, find)',
   }))
     it(`sees at once that a consumer came and went, which it caches by ${way}`, async () => {
-      await answerWith(code)
+      await handleWith(code)
       expect(await answer()).to.equal('nil')
       addConsumer()
       expect(await answer()).to.equal('c1')
@@ -53,7 +53,7 @@ describe('consumers in Lua', () => {
     })
 
   it('keeps an entry without a lookup, also within one that has a lookup', async () => {
-    await answerWith(`return cache:get(key, nil, function()
+    await handleWith(`return cache:get(key, nil, function()
       find()
       return (cache:get(key .. "inner", nil, kong.request.get_path))
     end)`)
@@ -64,7 +64,7 @@ describe('consumers in Lua', () => {
 
   it('judges each of the loads that overlap by its own lookups', async () => {
     addConsumer()
-    await answerWith(`local path = kong.request.get_path()
+    await handleWith(`local path = kong.request.get_path()
       return cache:get(key .. path, nil, function()
         local consumer = path == "/consumer" and find()
         local body = require("socket.http").request("${lua.upstream.url}")
@@ -92,12 +92,12 @@ describe('consumers in Lua', () => {
     ['ngx.var.session_secret = ("x"):rep(5000)', 'up to 4096 bytes'],
   ])
     it(`refuses ${call}`, async () => {
-      await answerWith(`return pcall(function() ${call} end)`)
+      await handleWith(`return pcall(function() ${call} end)`)
       expect(await answer()).to.include(message)
     })
 
   it("warns that a snippet's handler of events is never called", async () => {
-    await answerWith(`kong.worker_events.register(find, "crud", "consumers")
+    await handleWith(`kong.worker_events.register(find, "crud", "consumers")
       require("ngx.errlog").raw_log(ngx.ERR, "done")`)
     await answer()
     expect(lua.gateway.lines.flatMap(({ fields }) => fields.message ?? [])).to.deep.equal([

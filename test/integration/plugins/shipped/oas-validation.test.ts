@@ -310,14 +310,14 @@ describe('oas-validation', () => {
     })
 
     it('tells the rule only with verbose_response', async () => {
-      const answerWith = async (config: JsonObject) => {
+      const handleWith = async (config: JsonObject) => {
         await use(payments, { structured_errors: true, ...config })
         return JSON.parse((await plugin.send('/', jsonType, { method: 'POST', body: '{"amount":0}' })).body)
       }
-      expect(await answerWith({ verbose_response: false })).deep.equal({
+      expect(await handleWith({ verbose_response: false })).deep.equal({
         message: "request param doesn't conform to schema",
       })
-      expect((await answerWith({})).errors).deep.equal([
+      expect((await handleWith({})).errors).deep.equal([
         { instanceLocation: '/amount', error: 'must be at least 1' },
       ])
     })

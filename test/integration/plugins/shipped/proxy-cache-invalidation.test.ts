@@ -31,11 +31,11 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
       const config = await route.complete('proxy-cache', { strategy: 'memory', invalidation })
       route.forward(gateway, { path: `/${invalidation}`, url: upstream.url }).addPlugin('proxy-cache', config)
     }
-    answerWith((response) => response.writeHead(200, json).end('{}'))
+    handleWith((response) => response.writeHead(200, json).end('{}'))
   })
   afterEach(() => releases.disposeAsync())
 
-  function answerWith(answer: (response: ServerResponse) => void): void {
+  function handleWith(answer: (response: ServerResponse) => void): void {
     upstream.answer = (request, response) => request.resume().on('end', () => answer(response))
   }
 
@@ -46,7 +46,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
   for (const bytes of [0, 10, 3_000_000])
     it(`holds a response of ${bytes} bytes back until they have, and then sends all of it`, async () => {
       const body = 'x'.repeat(bytes)
-      answerWith((response) => response.writeHead(bytes ? 200 : 204).end(body))
+      handleWith((response) => response.writeHead(bytes ? 200 : 204).end(body))
       let hasAnswer = false
       const answered = put('/cluster').finally(() => {
         hasAnswer = true
@@ -59,13 +59,13 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
     })
 
   it('does not wait for a write that the service has rejected', async () => {
-    answerWith((response) => response.writeHead(409).end())
+    handleWith((response) => response.writeHead(409).end())
     expect([(await put('/cluster')).status, acknowledgements]).to.deep.equal([409, []])
   })
 
   it('sends the status of a response that breaks off meanwhile, and then breaks off too', async () => {
     const begun = Promise.withResolvers<ServerResponse>()
-    answerWith((response) => {
+    handleWith((response) => {
       response.writeHead(200).flushHeaders()
       begun.resolve(response)
     })
@@ -81,7 +81,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
 
   it('ends the exchange of a client that leaves meanwhile', async () => {
     const begun = Promise.withResolvers<ServerResponse>()
-    answerWith((response) => response.writeHead(200).write('begun', () => begun.resolve(response)))
+    handleWith((response) => response.writeHead(200).write('begun', () => begun.resolve(response)))
     const { answer, abandon } = way.begin(gateway, '/cluster', { method: 'DELETE' })
     answer.catch(() => undefined)
     const closed = once(await begun.promise, 'close')
@@ -94,13 +94,13 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
 
   it('invalidates for a write whose client leaves before the service responds', async () => {
     await cacheStatusOf('/cluster')
-    answerWith(() => {})
+    handleWith(() => {})
     const { answer, abandon } = way.begin(gateway, '/cluster', { method: 'DELETE' })
     answer.catch(() => undefined)
     await until(() => upstream.requests === 2)
     abandon()
     await until(() => acknowledgements.length === 1)
-    answerWith((response) => response.writeHead(200, json).end('{}'))
+    handleWith((response) => response.writeHead(200, json).end('{}'))
     expect(await cacheStatusOf('/cluster')).to.equal('Miss')
   })
 
@@ -126,7 +126,7 @@ forEachProtocol('proxy-cache with invalidation: cluster', (way) => {
   }
   for (const [event, happen] of Object.entries(misses))
     it(`serves no response that was requested before ${event} and arrived after it`, async () => {
-      answerWith((response) => {
+      handleWith((response) => {
         if (upstream.requests === 1) happen()
         response.writeHead(200, json).end('{}')
       })

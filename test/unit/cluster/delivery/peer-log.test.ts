@@ -28,7 +28,7 @@ describe('the log of other nodes', () => {
       life: 1,
       async call(_: string, params: unknown) {
         asked.push(params)
-        return JSON.parse(JSON.stringify(other.answer(params)))
+        return JSON.parse(JSON.stringify(other.handleFetch(params)))
       },
     }
     return { log, asked, target, own: new PeerLog({ ...common, peersAhead: () => [target], ...parts }) }
@@ -80,7 +80,7 @@ describe('the log of other nodes', () => {
 
   it('returns no events to a node of another history', () => {
     const { own, log } = make()
-    expect(own.answer({ position: 2, digest: 'f'.repeat(64) })).to.deep.equal({ events: [], applied: 6 })
-    expect(own.answer(log.at(2)).events).to.have.length(4)
+    expect(own.handleFetch({ position: 2, digest: 'f'.repeat(64) })).to.deep.equal({ events: [], applied: 6 })
+    expect(own.handleFetch(log.at(2)).events).to.have.length(4)
   })
 })

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
 import { type Logger, silentLogger } from '../../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../../src/base/random.ts'
-import { type Claim, CopyDetector } from '../../../../src/cluster/membership/copied-datastore.ts'
+import { type ClusterMarker, CopyDetector } from '../../../../src/cluster/membership/copied-datastore.ts'
 import type { RegisteredNode } from '../../../../src/cluster/membership/registry.ts'
 import { DatastoreAway, DatastoreError } from '../../../../src/datastore/postgres/errors.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
@@ -28,7 +28,7 @@ interface Situation {
   /** Of the first node, by the time that has passed. */
   silentMs?: (passedMs: number) => number
   isSettled?: boolean
-  claim?: Claim
+  claim?: ClusterMarker
   /** The step that fails next, and its error. */
   failure?: [string, Error] | undefined
 }
@@ -60,7 +60,7 @@ function detectorIn(situation: Situation) {
         return []
       },
     },
-    claims: { read: async () => situation.claim, write: async (cluster) => act('claim', cluster) },
+    markers: { read: async () => situation.claim, write: async (cluster) => act('claim', cluster) },
     registry: {
       rows: async () =>
         rows.map((row, i) => ({

@@ -7,7 +7,7 @@ describe('JoinBatcher', () => {
     const clock = new ManualClock()
     const times: number[] = []
     const revalidate = () => void times.push(clock.monotonic())
-    const batcher = new JoinBatcher({ place: () => ({ members, rank }), revalidate, clock })
+    const batcher = new JoinBatcher({ memberRank: () => ({ members, rank }), revalidate, clock })
     const join = (count: number, gapMs: number) => {
       for (let i = 0; i < count; i++) {
         batcher.onJoin()

@@ -9,7 +9,7 @@ import {
   supersedes,
 } from '../../../../src/cluster/membership/member.ts'
 import { MemberTable } from '../../../../src/cluster/membership/member-table.ts'
-import { sponsoredLife } from '../../../../src/cluster/membership/registry.ts'
+import { sponsoredGeneration } from '../../../../src/cluster/membership/registry.ts'
 
 const rumour = fc.record({
   name: fc.constant('a'),
@@ -94,8 +94,8 @@ describe('the place of a node', () => {
 describe('the age of members', () => {
   it('puts sponsored data planes after registered ones, and the one that has just started last', () => {
     const members = [
-      { name: 'starting', life: sponsoredLife, sinceMs: 30 },
-      { name: 'sponsored', life: sponsoredLife, sinceMs: 10 },
+      { name: 'starting', life: sponsoredGeneration, sinceMs: 30 },
+      { name: 'sponsored', life: sponsoredGeneration, sinceMs: 10 },
       { name: 'young', life: 9, sinceMs: 0 },
       { name: 'old', life: 4, sinceMs: 20 },
     ].map((member): Member => ({ ...member, address: '', status: 'alive', incarnation: 0 }))

@@ -47,7 +47,7 @@ describe('the registry sync', () => {
       },
       async read() {
         if (seen.isUnreachable) throw new Error('away')
-        return { rows, asOf: 9, askedAtMs: clock.monotonic() }
+        return { rows, asOf: 9, requestedAtMs: clock.monotonic() }
       },
       self: () => self,
       statusOf: (name) => statuses[name],
@@ -81,7 +81,7 @@ describe('the registry sync', () => {
     const [gone, back, silent] = [row('a', true), row('b', true), row('c', true)]
     const rows = [gone, back, silent]
     const { clock, seen, rounds } = make(rows, { [silent.name]: 'alive' })
-    const told = () => rows.filter((one) => rounds.isGone(one)).map(({ name }) => name[0])
+    const told = () => rows.filter((one) => rounds.isConfirmedExpired(one)).map(({ name }) => name[0])
     await rounds.syncOnce()
     clock.advance(29_999)
     rows[1] = row('b', false)
@@ -91,7 +91,7 @@ describe('the registry sync', () => {
     expect(told()).to.deep.equal([])
     clock.advance(1)
     expect(told()).to.deep.equal(['a'])
-    expect(rounds.isGone({ ...gone, life: 2 })).to.equal(false)
+    expect(rounds.isConfirmedExpired({ ...gone, life: 2 })).to.equal(false)
     // Nobody could write while the datastore was away.
     seen.isUnreachable = true
     await rounds.syncOnce()

@@ -20,11 +20,11 @@ describe('ReturnRecorder', () => {
           for (const node of nodes) node.onApplied([{ position: 9, old: row, new: row }])
         })
       }
-      const place = () => ({ members: 60, rank })
+      const memberRank = () => ({ members: 60, rank })
       return new ReturnRecorder({
         registry: { rejoin },
         self: () => self,
-        place,
+        memberRank,
         clock,
         logger: silentLogger,
       })

@@ -118,7 +118,7 @@ describe('the data planes that a node sponsors', () => {
   })
 
   it('are forgotten only if they were registered before their sponsor registers again', async () => {
-    const life = await sponsorships.beforeOwn(async () => {
+    const life = await sponsorships.runOwnRegistration(async () => {
       expect(asked).to.deep.equal(['a', 'b'])
       sponsorships.onApplied([registered('a', 12)])
       return 11

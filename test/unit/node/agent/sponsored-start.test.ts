@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import type { Receipt } from '../../../../src/catalog/local-copy/receipt.ts'
-import { sponsoredLife } from '../../../../src/cluster/membership/registry.ts'
+import { sponsoredGeneration } from '../../../../src/cluster/membership/registry.ts'
 import { DatastoreAway } from '../../../../src/datastore/postgres/errors.ts'
 import type { SponsorTerms } from '../../../../src/hybrid/sponsoring.ts'
 import { SponsoredStart, type SponsoredStartDeps } from '../../../../src/node/agent/sponsored-start.ts'
@@ -10,7 +10,7 @@ import { ManualClock } from '../../../support/base/manual-clock.ts'
 const stampAt = (position: number) => ({ position, digest: `digest ${position}` })
 const circumstances = { 'the version': '1' }
 const credentials = { id: 'cluster', secret: '' }
-const newRegistration = { name: 'new', address: 'host:1', life: sponsoredLife, credentials, peers: [] }
+const newRegistration = { name: 'new', address: 'host:1', life: sponsoredGeneration, credentials, peers: [] }
 const ownReceipt: Receipt = {
   copyId: 'own',
   stamp: stampAt(8),

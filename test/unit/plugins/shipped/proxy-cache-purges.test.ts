@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { SharedCache, sharedCacheBuffer } from '../../../../src/base/threads/shared-cache.ts'
-import type { Answers } from '../../../../src/cluster/cluster-query.ts'
+import type { QueryHandlers } from '../../../../src/cluster/cluster-query.ts'
 import { PluginHosts, pluginAnswers } from '../../../../src/features/plugins/plugin-hosts.ts'
 import type { AdminHost } from '../../../../src/plugins/api/admin.ts'
 import { purgeAll } from '../../../../src/plugins/shipped/proxy-cache/purges.ts'
@@ -13,7 +13,10 @@ const key = SharedCache.keyOf('a')
 
 describe('purges of proxy-cache', () => {
   let clock: ManualClock
-  let nodes: Map<string, { cache: SharedCache; host: AdminHost; answers: Answers; isUnreachable: boolean }>
+  let nodes: Map<
+    string,
+    { cache: SharedCache; host: AdminHost; answers: QueryHandlers; isUnreachable: boolean }
+  >
   /** Resolves once the nodes were asked so many times. */
   let asked: { times: number; wait: PromiseWithResolvers<void> }
 
@@ -24,7 +27,7 @@ describe('purges of proxy-cache', () => {
     for (const name of ['a', 'b', 'c']) {
       const cache = new SharedCache(sharedCacheBuffer(10_000))
       const hosts = new PluginHosts({
-        cluster: { name, ask },
+        cluster: { name, queryAll },
         plugins: () => [],
         responseCache: cache,
         writer: noWriter,
@@ -37,7 +40,7 @@ describe('purges of proxy-cache', () => {
     }
   })
 
-  async function ask(method: string, params: unknown): Promise<ReadonlyMap<string, NodeReply>> {
+  async function queryAll(method: string, params: unknown): Promise<ReadonlyMap<string, NodeReply>> {
     const replies = [...nodes].map(
       async ([name, { answers, isUnreachable }]): Promise<[string, NodeReply]> => [
         name,

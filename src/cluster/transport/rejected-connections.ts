@@ -1,12 +1,12 @@
-// Counts refused connections, and limits the log lines about them, since their number is up to the clients.
+// Counts rejected connections, and limits the log lines about them, since their number is up to the clients.
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import { SharedCounters } from '../../base/threads/shared-counters.ts'
-import { refusalReasons, strangerReasons, type TransportStats } from './transport.ts'
+import { handshakeFailureReasons, rejectionReasons, type TransportStats } from './transport.ts'
 
-export class RefusedConnections {
-  readonly #counters = new SharedCounters([...strangerReasons, ...refusalReasons])
+export class RejectedConnections {
+  readonly #counters = new SharedCounters([...handshakeFailureReasons, ...rejectionReasons])
   readonly #throttle: LogThrottle
   readonly #logger: Logger
 
@@ -22,8 +22,8 @@ export class RefusedConnections {
   /** @param fields  log fields, e.g. `{ from: '10.0.0.7:51234' }` */
   add(reason: keyof TransportStats['refused'], fields: Readonly<Record<string, unknown>>): void {
     this.#counters.add(reason)
-    this.#throttle.log(reason, (keptBack) => {
-      this.#logger.warn('connection refused', { reason, ...fields, sinceLastLine: keptBack + 1 })
+    this.#throttle.log(reason, (suppressed) => {
+      this.#logger.warn('connection refused', { reason, ...fields, sinceLastLine: suppressed + 1 })
     })
   }
 }

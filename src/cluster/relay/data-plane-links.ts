@@ -1,15 +1,18 @@
-// The data planes that this node carries. The carrier adds their links, and the relay calls them.
+// The links of the data planes that are connected to this control plane. The control plane adds the links,
+// and the relay calls them.
 import type { PushTarget } from '../delivery/change-pusher.ts'
 
-export interface CarriedLink extends PushTarget {
+export interface DataPlaneLink extends PushTarget {
   readonly name: string
 }
 
-type Watcher = (link: CarriedLink, isOpen: boolean) => void
+type Watcher = (link: DataPlaneLink, isOpen: boolean) => void
 
-export class CarriedLinks {
-  /** A name has several links while a former one is not closed yet, or if a working directory was copied. */
-  readonly #byName = new Map<string, readonly CarriedLink[]>()
+export class DataPlaneLinks {
+  /**
+   * A name has several links while a previous one is not closed yet, or if a working directory was copied.
+   */
+  readonly #byName = new Map<string, readonly DataPlaneLink[]>()
   readonly #watchers: Watcher[] = []
 
   watch(onChanged: Watcher): void {
@@ -17,20 +20,20 @@ export class CarriedLinks {
   }
 
   /** Returns a function that removes the link. */
-  add(link: CarriedLink): () => void {
+  add(link: DataPlaneLink): () => void {
     this.#set(link, true)
     return () => this.#set(link, false)
   }
 
-  named(name: string): readonly CarriedLink[] {
+  named(name: string): readonly DataPlaneLink[] {
     return this.#byName.get(name) ?? []
   }
 
-  all(): CarriedLink[] {
+  all(): DataPlaneLink[] {
     return [...this.#byName.values()].flat()
   }
 
-  #set(link: CarriedLink, isOpen: boolean): void {
+  #set(link: DataPlaneLink, isOpen: boolean): void {
     const others = this.named(link.name).filter((other) => other !== link)
     const links = isOpen ? [...others, link] : others
     if (links.length > 0) this.#byName.set(link.name, links)
