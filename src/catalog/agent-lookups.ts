@@ -1,5 +1,5 @@
-// Answers the lookups that reach the agent: from its cache, the key filter, the local copy or the datastore,
-// in that order.
+// Resolves the lookups that reach the agent (the main thread): from its cache, the key filter, the local copy
+// or the datastore, in that order.
 import { type Clock, withTimeout } from '../base/clock.ts'
 import type { Keyring } from '../base/keyring.ts'
 import type { Logger } from '../base/logs/logger.ts'
@@ -9,12 +9,12 @@ import { type CachedValue, toCachedValue } from './apply.ts'
 import type { Cache, Entry, FlightResult, LoadAttempt, SingleFlight } from './cache/cache.ts'
 import { type CatalogCopy, copyFirstLimitMs } from './catalog-copy.ts'
 import type { CheckedReads } from './checked-reads.ts'
+import { requireDecrypted } from './decrypted-rows.ts'
 import { LookupTimeout, LookupUnavailable } from './errors.ts'
 import type { KeyFilter } from './key-filter.ts'
 import { cacheKey, isStorableKey, type Query } from './keys.ts'
 import { batchedLookupsMax } from './lookup-batcher.ts'
 import { LookupFallback } from './lookup-fallback.ts'
-import { requireOpened } from './opened-rows.ts'
 
 /** The position of a lookup's result is never above the one that this node has applied. */
 export type LookupResult = FlightResult<CachedValue>
@@ -24,7 +24,7 @@ export interface LookupLimits {
    * The time that a lookup may take, retries included. Default 10,000, which is above the store's own limits.
    */
   readonly lookupMs?: number
-  /** Bounds the lookups that wait. Default 20,000. */
+  /** The maximum number of waiting lookups. Default 20,000. */
   readonly waitersMax?: number
 }
 
@@ -72,16 +72,16 @@ export class AgentLookups {
       cache.countAbsence()
       return { value: null, position, isStale: false }
     }
-    let isOpen = true
+    let isPending = true
     try {
-      const load = this.#load(key, query, () => isOpen && isWaiting())
+      const load = this.#load(key, query, () => isPending && isWaiting())
       const limited = withTimeout(clock, this.#lookupMs, load, () => new LookupTimeout(this.#lookupMs))
-      return await this.#fallback.answer(key, query, limited)
+      return await this.#fallback.withFallback(key, query, limited)
     } catch (cause) {
       logger.debug('lookup failed', { family: lookup.prefix, error: cause })
       throw new LookupUnavailable(key, cause)
     } finally {
-      isOpen = false
+      isPending = false
     }
   }
 
@@ -108,7 +108,7 @@ export class AgentLookups {
     try {
       await history.load.promise
       const { value: rows, stamp } = await this.#readAnySource(attempt)
-      requireOpened(keyring, attempt.query.entity.name, rows)
+      requireDecrypted(keyring, attempt.query.entity.name, rows)
       attempt.resolve(toCachedValue(attempt.key, attempt.query.lookup, rows), stamp.position)
     } catch (error) {
       attempt.reject(error)
@@ -136,9 +136,9 @@ export class AgentLookups {
   }
 
   /**
-   * Stores the rows that came with a lookup. Their keys were unknown during the read, so no floor has noted
-   * events for them. They are therefore stored only while their stamp is the applied one. Otherwise a later
-   * lookup reads them.
+   * Stores the related rows that a lookup also returned. Their keys were unknown during the read, so no
+   * minimum position has tracked events for them. They are therefore stored only while their stamp is the
+   * applied one. Otherwise a later lookup reads them.
    */
   async #storeRelated({ related = [], stamp }: FoundRows, resets: number): Promise<void> {
     const { cache, history, keyring } = this.#deps
@@ -146,7 +146,7 @@ export class AgentLookups {
     if (stamp.position > history.stamp.position) await history.waitForPosition(stamp.position, resets)
     if (resets !== history.resets || stamp.digest !== history.stamp.digest) return
     for (const { entity, lookup, key: value, rows } of related) {
-      requireOpened(keyring, entity.name, rows)
+      requireDecrypted(keyring, entity.name, rows)
       const key = cacheKey(lookup, [value])
       if (!cache.peek(key)) cache.fill(key, toCachedValue(key, lookup, rows), stamp.position, stamp)
     }

@@ -1,5 +1,6 @@
-// The position that the agent's catalog has applied, and the state of its load. A reset voids every read that
-// began before it, since positions of two histories cannot be compared.
+// Tracks the log position that the agent's catalog has applied, and the state of its load. A history is one
+// sequence of log events; restoring a backup, for example, starts a different one. A reset invalidates every
+// read that began before it, since positions in different histories cannot be compared.
 import type { Position, Stamp } from '../base/stamp.ts'
 
 /** Applies the log to the catalog. */
@@ -7,11 +8,11 @@ export interface LogFollower {
   /** Pulls the log if necessary, and resolves once everything up to `position` is applied. */
   waitForPosition(position: Position): Promise<void>
   /**
-   * Handles the head `answered` of the primary, which was read when `sent` was applied. If it is ahead, the
-   * follower pulls the log and compares the digest. If that differs, it calls `load`, and `waitForPosition`
-   * does not resolve.
+   * Handles the log head `head` that the primary returned for a read that was sent when `sent` was the
+   * applied stamp. If the head is ahead, the follower pulls the log and compares the digest. If the digest
+   * differs, it calls `load`, and `waitForPosition` does not resolve.
    */
-  checkHead(sent: Stamp, answered: Stamp): void
+  checkHead(sent: Stamp, head: Stamp): void
   /** Must call `load`: the catalog found another history and deleted everything. */
   reset(reason: string): void
 }

@@ -1,5 +1,5 @@
-// Translates events into operations on cache entries. The agent does so once; it and every worker then apply
-// the operations to their own caches.
+// Translates events into operations on cache entries. The agent (the main thread) does so once; it and every
+// worker then apply the operations to their own caches.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { RowChange } from '../event-log/event.ts'
@@ -15,7 +15,7 @@ export type CacheOperation = ValueChange &
   ({ readonly key: string } | { readonly prefix: string }) & { readonly position: Position }
 
 type ValueChange =
-  /** Removes the entry: the event does not say what the value is now. */
+  /** Removes the entry: the event does not contain the new value. */
   | { readonly kind: 'drop' }
   | { readonly kind: 'put'; readonly row: Row }
   /** Adds the row to the list, in place of the one with its id. */
@@ -120,7 +120,7 @@ function including(rows: readonly Row[], row: Row): readonly Row[] {
   return [...excluding(rows, idOf(row)), row].sort(byCreation)
 }
 
-/** Returns the same list if the row is not in it, so that views which read it still hold. */
+/** Returns the same list if the row is not in it, so that views which read it remain valid. */
 function excluding(rows: readonly Row[], id: string): readonly Row[] {
   return rows.some((row) => row.id === id) ? rows.filter((row) => row.id !== id) : rows
 }
@@ -139,8 +139,9 @@ export function idOf(row: Row): string {
  * entry.
  */
 export function toCachedValue(key: string, lookup: Lookup, rows: readonly Row[]): CachedValue | null {
-  const own = rows.filter((row) => isCachedUnder(key, lookup, row))
-  if (lookup.many) return own
-  if (own.length > 1) throw new TypeError(`${lookup.prefix}: ${own.length} rows have the same unique key`)
-  return own[0] ?? null
+  const matching = rows.filter((row) => isCachedUnder(key, lookup, row))
+  if (lookup.many) return matching
+  if (matching.length > 1)
+    throw new TypeError(`${lookup.prefix}: ${matching.length} rows have the same unique key`)
+  return matching[0] ?? null
 }

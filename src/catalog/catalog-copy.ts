@@ -9,7 +9,7 @@ import type { Table } from '../model/tables/define.ts'
 import type { Query } from './keys.ts'
 import type { ReaderPort } from './reader-protocol.ts'
 
-/** A copy that is asked first and takes longer than this is no faster than a far datastore. */
+/** Timeout when the copy is queried before Postgres. A slower copy is no faster than a remote datastore. */
 export const copyFirstLimitMs = 200
 
 /** The copy's view of the catalog. */
@@ -26,7 +26,7 @@ export interface CopySource {
   onChecked(): void
 }
 
-/** Spreads a repair to the other nodes. See event-log/repair-announcer.ts. */
+/** Announces a repair to the other nodes. See event-log/repair-announcer.ts. */
 export interface Repairs {
   readonly pending: readonly string[]
   onDifference(table: string): void
@@ -63,23 +63,28 @@ export interface CatalogCopy {
    */
   scan(source: CopySource, entities: readonly Table[], take: TakeRows): Promise<ScannedCopy>
   /**
-   * Ends the fill, since the catalog loads again. Until `begin`, the copy answers at the position before the
-   * load.
+   * Stops filling the copy, because the catalog is reloading. Until `begin`, the copy serves lookups at the
+   * position before the load.
    */
   suspend(source: CopySource): void
-  /** Takes one whole transaction. */
+  /** Applies one complete transaction. */
   apply(changes: readonly RowChange[], stamp: Stamp): void
   /** Fills the entities that the source has added. */
   updateEntities(): void
-  /** Checks the copy against Postgres. Returns true if a part of that ends later, with `onChecked`. */
+  /**
+   * Called when a node joins. Checks the copy against Postgres. Returns true if part of the check continues
+   * in the background and ends with `onChecked`.
+   */
   onJoin(): boolean
-  /** Learns that the rows of one entity, or of all, are to be read from Postgres again. */
+  /** Marks the rows of one entity, or of all entities, to be read from Postgres again. */
   onPurge(entity?: string): void
   /** Like `onPurge`, for a `check` event. The differences that this finds are not announced. */
   onCheck(entity: string): void
-  /** Learns that the rows under one cache key are to be read from Postgres again. */
+  /** Marks the rows under one cache key to be read from Postgres again. */
   onKeyPurge(entity: string, key: string): void
-  /** True if lookups ask the copy before Postgres. Its rows were then read after the last purge or repair. */
+  /**
+   * True if lookups query the copy before Postgres. Its rows were then read after the last purge or repair.
+   */
   isFirstFor(entity: Table, key?: string): boolean
   /**
    * Returns the rows at the applied position or a later one; undefined if they are unknown, or not read
@@ -87,8 +92,8 @@ export interface CatalogCopy {
    */
   find(query: Query, limitMs: number): Promise<Stamped<readonly Row[]> | undefined>
   /**
-   * Returns whole rows for the key filter, at a position that was applied during the call. Undefined unless
-   * `isFirstFor` the entity, and the disk answers.
+   * Returns full rows for the key filter, at a position that was applied during the call. Undefined unless
+   * `isFirstFor` the entity, and the disk read succeeds.
    */
   page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]> | undefined>
 }

@@ -1,12 +1,13 @@
-// The interface by which a worker's proxy reads the catalog.
+// The interface through which a worker's proxy reads the catalog, the configuration rows that requests need.
+// A position is the number of an event in the configuration log.
 import type { Row } from '../base/json.ts'
 import type { Position } from '../base/stamp.ts'
 import type { RowChange } from '../event-log/event.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
 
 /**
- * The catalog as one request sees it. A request whose view no longer holds at a lookup is resolved again from
- * the start, so that it never combines lookups of different positions.
+ * The catalog as one request sees it. A request whose view is no longer valid at a lookup is resolved again
+ * from the start, so that it never combines lookups of different positions.
  */
 export interface View {
   /** Returns the row under the key, or null if there is none. Synchronous when it is in memory. */
@@ -29,7 +30,7 @@ export interface View {
   readonly position: Position
 }
 
-/** A lookup rejects with {LookupUnavailable} if the datastore would have to be asked and can't be. */
+/** A lookup rejects with {LookupUnavailable} if the datastore would have to be queried but is unavailable. */
 export interface Catalog {
   /**
    * Returns the newest position that this thread has applied.
@@ -38,15 +39,15 @@ export interface Catalog {
   position(): Position
   /**
    * Resolves once this thread has applied `position`, and requests a pull of the log. Resolves also when
-   * `signal` aborts or the thread loses its agent; a new view shows which. The caller bounds the number of
-   * waiters.
+   * `signal` aborts or the thread loses its connection to the agent (the main thread); a new view shows
+   * which. The caller bounds the number of waiters.
    * @throws {LookupUnavailable} as `view`
    */
   waitForPosition(position: Position, signal: AbortSignal): Promise<void>
   /**
    * @param onLookup  called when a lookup of the view has ended, before its caller gets the result; it must
    *   not throw
-   * @throws {LookupUnavailable} if this thread receives no changes, so that even projections may be outdated
+   * @throws {LookupUnavailable} if this thread receives no changes, so that even projections may be stale
    */
   view(onLookup?: () => void): View
 }
@@ -75,7 +76,7 @@ export interface ProjectionBuilder {
  */
 export type RowListener = (changes: readonly RowChange[] | undefined) => void
 
-/** Returns a function that ends the watch. */
+/** Returns a function that stops watching. */
 export type WatchRows = (table: Table, listener: RowListener) => () => void
 
 export type { Lookup, RowChange, Table }

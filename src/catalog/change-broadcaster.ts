@@ -35,7 +35,7 @@ export interface CatalogSnapshot extends Stamp {
 }
 
 export type ChangeMessage =
-  /** Starts a snapshot, or the rows of a change. Rows of an earlier one that did not end are void. */
+  /** Starts a snapshot, or the rows of a change. Rows of an earlier, unfinished one are discarded. */
   | { readonly kind: 'begin'; readonly isChange?: boolean }
   /** Adds some rows of one projected table. */
   | ({ readonly kind: 'rows' } & PackedRows)
@@ -51,7 +51,7 @@ export type ChangeMessage =
    * whose keys the previous filter lacks.
    */
   | { readonly kind: 'filter'; readonly filter: SharedFilter | undefined }
-  /** Says what workers may read from the local copy. After a snapshot that is nothing. */
+  /** Lists what workers may read from the local copy. After a snapshot that is nothing. */
   | { readonly kind: 'copy'; readonly readable: ReadableCopy | undefined }
 
 export interface ChangeListener {
@@ -82,7 +82,7 @@ const chunkRowsDefault = 200
  */
 const chunksPerTick = 8
 
-/** A snapshot of which chunks are being sent, with the changes that have come meanwhile. */
+/** A snapshot whose chunks are being sent, with the changes that have come meanwhile. */
 interface PendingSnapshot {
   readonly patches: Patch[]
 }
@@ -120,7 +120,7 @@ export class ChangeBroadcaster {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Ends pending snapshots after a reset. Listeners keep what they have until the next load has ended. */
+  /** Cancels pending snapshots after a reset. Listeners keep what they have until the next load has ended. */
   interrupt(): void {
     this.#isLoaded = false
     this.#streamed = new Set()
@@ -176,16 +176,18 @@ export class ChangeBroadcaster {
     await this.whenBuilt()
   }
 
-  /** @param rest  replaces `message` for listeners that already have the rows from `sendAhead` */
-  send(message: ChangeMessage, rest = message): void {
+  /** @param remainder  replaces `message` for listeners that already have the rows from `sendAhead` */
+  send(message: ChangeMessage, remainder = message): void {
     for (const [listener, state] of this.#listeners) {
-      if (state === 'synced') listener.receive(this.#streamed.has(listener) ? rest : message)
+      if (state === 'synced') listener.receive(this.#streamed.has(listener) ? remainder : message)
       else if (state !== 'waiting' && message.kind === 'changes') state.patches.push(...message.patches)
     }
   }
 
   #syncedThreads(): ChangeListener[] {
-    return [...this.#listeners].flatMap(([one, state]) => (state === 'synced' && one.thread ? one : []))
+    return [...this.#listeners].flatMap(([listener, state]) =>
+      state === 'synced' && listener.thread ? listener : [],
+    )
   }
 
   #stream(message: ChangeMessage): void {

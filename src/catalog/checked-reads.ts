@@ -1,4 +1,5 @@
-// Reads the datastore for the catalog, and checks the stamp of each result against the applied history.
+// Reads the datastore for the catalog, and checks that each result's stamp (log position and digest) belongs
+// to the log history that this node has applied.
 import type { Clock } from '../base/clock.ts'
 import type { Stamped } from '../base/stamp.ts'
 import type { FoundRows, ReadSource, Relation, StampedReader } from '../datastore/rows/store.ts'

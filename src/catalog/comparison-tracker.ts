@@ -1,5 +1,5 @@
-// Keeps which keys a verification has compared. An event for a key voids its comparison, so that in the end
-// all results are correct at one position.
+// Tracks which keys a consistency check (`troop cluster verify`) has compared. An event for a key invalidates
+// its comparison, so that in the end all results are correct at one log position.
 import { hash } from 'node:crypto'
 
 export interface Comparison {
@@ -12,7 +12,7 @@ export interface Comparison {
   readonly inWorkers: number
 }
 
-/** `term` is the key's summand in `FamilyDigests`. It takes less memory than the text of a hash. */
+/** `term` is the key's summand in `FamilyDigests`. It takes less memory than the hash as a hex string. */
 interface StoredComparison extends Omit<Comparison, 'hash'> {
   readonly term: bigint
 }

@@ -1,5 +1,5 @@
-// Compares everything that a node serves from with the datastore, and repairs and reports differences: the
-// cache entries and projected rows of the main thread and of its workers.
+// Compares all data that a node serves with the datastore, and repairs and reports differences. That covers
+// the cache entries and the projected rows (rows of preloaded tables) of the main thread and of its workers.
 import { type Clock, type Timer, waitAtMost, withTimeout } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
 import type { Logger } from '../base/logs/logger.ts'
@@ -19,7 +19,7 @@ import { isProjected, type Patch } from './projected-tables.ts'
 export interface CheckedCatalog {
   readonly clock: Clock
   readonly logger: Logger
-  /** The entities whose whole tables every thread has, by name. */
+  /** The tables that are preloaded into every thread, by name. */
   readonly projected: ReadonlyMap<string, Table>
   /** Rejects if the load fails. */
   whenLoaded(): Promise<void>
@@ -35,7 +35,7 @@ export interface CheckedCatalog {
   scan(take: TakeRows): Promise<void>
   /** Reads the rows of several keys from the primary. Resolves once the position of the read is applied. */
   find(entity: Table, lookup: Lookup, keys: readonly KeyValues[]): Promise<readonly Row[]>
-  /** Calls `receive` in the tick of each change. Returns a function that ends this. */
+  /** Calls `receive` in the tick of each change. Returns a function that unsubscribes. */
   watch(receive: (message: ChangeMessage) => void): () => void
   /** Deletes an entry in all threads. */
   delete(key: string): void
@@ -79,7 +79,7 @@ interface RunningCheck {
 const batchKeys = 200
 
 /** Listing this many ids of rows takes a millisecond. */
-const idsPerTurn = 5000
+const idsPerTick = 5000
 
 /** The pause between batches leaves threads and datastore free for traffic. */
 const pauseMs = 1
@@ -90,8 +90,11 @@ const pauseMs = 1
  */
 const roundsMax = 8
 
-/** The next step follows when all nodes have responded, and a silent one is given 10 s more than the rest. */
-const keptMs = 30_000
+/**
+ * How long a check keeps running between two steps of a caller. The next step follows when all nodes have
+ * responded, and an unresponsive node is given 10 s more than the rest.
+ */
+const stepGapMsMax = 30_000
 
 const mainThread = 'node'
 const absentHash = valueHash(null)
@@ -100,7 +103,7 @@ const absentHash = valueHash(null)
 export class ConsistencyChecker {
   readonly #catalog: CheckedCatalog
   /** The callers that are between two steps. */
-  readonly #kept = new Map<string, { readonly running: RunningCheck; readonly timer: Timer }>()
+  readonly #betweenSteps = new Map<string, { readonly running: RunningCheck; readonly timer: Timer }>()
   #running: RunningCheck | undefined
   #repair: Promise<unknown> | undefined
 
@@ -124,10 +127,10 @@ export class ConsistencyChecker {
   }
 
   /**
-   * Like `run`, but returns null after `limitMs` if the check has made progress. It then goes on for a while,
-   * until the next step of this caller.
-   * @throws {VerifyInterrupted} if the check has stalled, or if this step comes after `keptMs`; the datastore
-   *   errors of `run`
+   * Like `run`, but returns null after `limitMs` if the check has made progress. The check then keeps running
+   * for a while, until the next step of this caller.
+   * @throws {VerifyInterrupted} if the check has stalled, or if this step comes after `stepGapMsMax`; the
+   *   datastore errors of `run`
    */
   async step(limitMs: number, { caller, isFirst }: VerifyStep): Promise<ConsistencyReport | null> {
     const { clock } = this.#catalog
@@ -139,7 +142,10 @@ export class ConsistencyChecker {
       if ((running.check()?.progress ?? 0) === progressBefore)
         throw new VerifyInterrupted(`it made no progress for ${limitMs} ms`)
       running.callers++
-      this.#kept.set(caller, { running, timer: clock.after(keptMs, () => this.#leave(this.#resume(caller))) })
+      this.#betweenSteps.set(caller, {
+        running,
+        timer: clock.after(stepGapMsMax, () => this.#leave(this.#resume(caller))),
+      })
       return null
     } finally {
       this.#leave(running)
@@ -169,11 +175,11 @@ export class ConsistencyChecker {
     return this.#running
   }
 
-  /** A new check would hide the differences that the former one has repaired. */
+  /** A new check would hide the differences that the previous check has repaired. */
   #resume(caller: string): RunningCheck {
-    const kept = this.#kept.get(caller)
+    const kept = this.#betweenSteps.get(caller)
     if (!kept) throw new VerifyInterrupted('the node restarted, or the command was suspended')
-    this.#kept.delete(caller)
+    this.#betweenSteps.delete(caller)
     kept.timer.cancel()
     return kept.running
   }
@@ -188,7 +194,7 @@ export class ConsistencyChecker {
     const abandoned = new AbortController()
     let check: ConsistencyCheck | undefined
     const run = async (): Promise<ConsistencyReport> => {
-      // Results of one history say nothing about the next, so a reset starts the check again.
+      // Results do not carry over to a different log history, so a reset restarts the check.
       for (;;) {
         await this.#catalog.whenLoaded()
         abandoned.signal.throwIfAborted()
@@ -213,7 +219,8 @@ export class ConsistencyChecker {
  *   3. Once the position of that read is applied, every thread must have had the datastore's value, unless an
  *      event touched the key meanwhile. Such keys are compared again.
  *
- * An event also voids earlier results of its key. So all results in the report are correct at one position.
+ * An event also invalidates earlier results of its key. So all results in the report are correct at one
+ * position.
  */
 class ConsistencyCheck {
   /** Grows with each page that is listed and each batch that is compared. */
@@ -293,7 +300,7 @@ class ConsistencyCheck {
     for (const table of this.#catalog.projected.keys()) {
       for (const id of this.#catalog.rows(table).keys()) {
         this.#trackers.get(table)?.pending.add(id)
-        if (++listed % idsPerTurn === 0) await this.#pause()
+        if (++listed % idsPerTick === 0) await this.#pause()
       }
     }
     await this.#catalog.scan(({ name }, rows) => {
@@ -348,8 +355,8 @@ class ConsistencyCheck {
   }
 
   /**
-   * Posts all requests in this tick, so that all threads answer at the same position. Leaves out threads that
-   * ended.
+   * Posts all requests in this tick, so that all threads reply at the same position. Leaves out threads that
+   * have exited.
    */
   async #inspect(table: TableName, keys: readonly string[]): Promise<readonly ThreadHashes[]> {
     const threads = this.#catalog.threads().map(async (thread) => {
@@ -434,8 +441,8 @@ class ConsistencyCheck {
 
   #mismatches(): Mismatch[] {
     const mismatches = new Map<string, { where: string; family: string; count: number }>()
-    for (const { where: places, family } of this.#wrong.values()) {
-      for (const where of places) {
+    for (const { where: threadNames, family } of this.#wrong.values()) {
+      for (const where of threadNames) {
         const mismatch = mismatches.get(`${where} ${family}`) ?? { where, family, count: 0 }
         mismatch.count++
         mismatches.set(`${where} ${family}`, mismatch)
@@ -496,8 +503,8 @@ function queriesOf(lookup: Lookup, keys: readonly string[]): Map<string, KeyValu
 /** Returns the value that each key of the batch must have, given the rows that were read for it. */
 function valuesOf({ table, lookup, queries }: Batch, rows: readonly Row[]): ReadonlyMap<string, CachedValue> {
   const common = rows.filter((row) => isInAllLists(lookup, row))
-  const own = common.length === 0 ? rows : rows.filter((row) => !isInAllLists(lookup, row))
-  const groups = Map.groupBy(own, (row) => (table === null ? keyOfRow(lookup, row) : idOf(row)))
+  const keyedRows = common.length === 0 ? rows : rows.filter((row) => !isInAllLists(lookup, row))
+  const groups = Map.groupBy(keyedRows, (row) => (table === null ? keyOfRow(lookup, row) : idOf(row)))
   for (const key of common.length === 0 ? [] : queries.keys()) {
     groups.set(key, [...(groups.get(key) ?? []), ...common].sort(byCreation))
   }

@@ -1,8 +1,9 @@
-// Reads a worker's cache misses from the local copy through a reader thread, so they bypass the agent.
+// Reads a worker's cache misses from the local copy through a reader thread, so they bypass the agent (the
+// main thread).
 //
-// The copy's commits lag behind the applied position. An answer is therefore used only if the worker knows
+// The copy's commits lag behind the applied position. A result is therefore used only if the worker knows
 // every change since its stamp, none of them has touched the key, and the agent has withdrawn no table since
-// the question. Every other lookup goes to the agent, which waits for the copy or asks Postgres.
+// the query was sent. Every other lookup goes to the agent, which waits for the copy or queries Postgres.
 
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Row } from '../base/json.ts'
@@ -13,7 +14,7 @@ import { byCreation, type CachedValue, toCachedValue } from './apply.ts'
 import type { LoadAttempt } from './cache/cache.ts'
 import { copyFirstLimitMs, type ReadableCopy } from './catalog-copy.ts'
 import { copiedKeys, type Query } from './keys.ts'
-import type { CopyQuestion, ReaderPort } from './reader-protocol.ts'
+import type { CopyQuery, ReaderPort } from './reader-protocol.ts'
 import type { RecentChanges } from './recent-changes.ts'
 
 type Attempt = LoadAttempt<CachedValue, Query>
@@ -22,28 +23,28 @@ export interface DirectReadsDeps {
   /** Applies all posted messages, and returns the position. Returns undefined if the agent is lost. */
   readonly catchUp: () => Position | undefined
   readonly recent: () => RecentChanges
-  readonly askAgent: (attempt: Attempt) => void
-  /** The agent may answer with a port for `connect`. */
+  readonly sendToAgent: (attempt: Attempt) => void
+  /** The agent may reply with a port for `connect`. */
   readonly requestReader: () => void
-  /** Calls back after the current turn of the event loop. */
+  /** Calls back after the current event loop iteration. */
   readonly defer: (call: () => void) => void
   readonly clock: Clock
 }
 
 interface Batch {
-  /** Empty once they have gone to the agent. */
+  /** Emptied when the lookups are handed over to the agent. */
   readonly attempts: Attempt[]
   readonly readable: ReadableCopy | undefined
   readonly timer: Timer
 }
 
-/** The reader takes a few milliseconds for so many, so other workers do not wait long for it. */
+/** The reader takes a few milliseconds for a batch of this size, so other workers do not wait long for it. */
 const batchMax = 200
 
 const connectGapMs = 1000
 
 export class DirectReads {
-  /** What the agent has announced last. */
+  /** The readable part of the copy, as last announced by the agent. */
   readable: ReadableCopy | undefined
   readonly #deps: DirectReadsDeps
   readonly #connecting: Throttle
@@ -63,11 +64,11 @@ export class DirectReads {
     if (isReadable && !this.#port) this.#connecting.call()
     const isLate = this.#sent?.attempts.length === 0
     if (isReadable && this.#port && !isLate) this.#waiting.push(attempt)
-    else this.#deps.askAgent(attempt)
+    else this.#deps.sendToAgent(attempt)
     this.#sendSoon()
   }
 
-  /** The reader closes the port when it ends, as before the copy is replaced. */
+  /** The reader closes the port when it exits, for example before the copy is replaced. */
   connect(port: ReaderPort): void {
     if (this.#port) {
       port.close()
@@ -105,14 +106,14 @@ export class DirectReads {
     const attempts: Attempt[] = []
     for (const attempt of this.#waiting.splice(0, batchMax)) {
       if (this.#isReadable(attempt)) attempts.push(attempt)
-      else this.#deps.askAgent(attempt)
+      else this.#deps.sendToAgent(attempt)
     }
     if (attempts.length === 0) {
       this.#sendSoon()
       return
     }
-    const questions = attempts.map(
-      ({ key, query: { entity, lookup } }): CopyQuestion => [
+    const queries = attempts.map(
+      ({ key, query: { entity, lookup } }): CopyQuery => [
         entity.name,
         readable?.lookups.get(lookup.prefix) as number,
         copiedKeys(lookup, key),
@@ -120,7 +121,7 @@ export class DirectReads {
       ],
     )
     this.#sent = { attempts, readable, timer: this.#deps.clock.after(copyFirstLimitMs, () => this.#giveUp()) }
-    this.#port?.postMessage(JSON.stringify(questions))
+    this.#port?.postMessage(JSON.stringify(queries))
   }
 
   #onReply(reply: string | null): void {
@@ -130,7 +131,7 @@ export class DirectReads {
     timer.cancel()
     this.#sent = undefined
     for (const [i, attempt] of attempts.entries()) {
-      if (!found || position === undefined) this.#deps.askAgent(attempt)
+      if (!found || position === undefined) this.#deps.sendToAgent(attempt)
       else if (readable !== this.readable) this.load(attempt)
       else this.#settle(attempt, found.value[i] as Row[], found.stamp, position)
     }
@@ -142,16 +143,16 @@ export class DirectReads {
     const { lookup } = query
     const recent = this.#deps.recent()
     const isCurrent = recent.includes(stamp) && recent.isUnchanged(key, lookup.prefix, stamp.position)
-    // The agent reports a value that it could not open, and a key that is not unique.
-    const isFaulty = rows.some(findSealed) || (!lookup.many && rows.length > 1)
-    if (isCurrent && !isFaulty) attempt.resolve(toCachedValue(key, lookup, rows.sort(byCreation)), position)
-    else this.#deps.askAgent(attempt)
+    // The agent reports a value that it could not decrypt, and a key that is not unique.
+    const isInvalid = rows.some(findSealed) || (!lookup.many && rows.length > 1)
+    if (isCurrent && !isInvalid) attempt.resolve(toCachedValue(key, lookup, rows.sort(byCreation)), position)
+    else this.#deps.sendToAgent(attempt)
   }
 
   /** Hands all open lookups to the agent. Later ones go there too, until the reader has replied. */
   #giveUp(): void {
     this.#sent?.timer.cancel()
     for (const attempt of [...(this.#sent?.attempts.splice(0) ?? []), ...this.#waiting.splice(0)])
-      this.#deps.askAgent(attempt)
+      this.#deps.sendToAgent(attempt)
   }
 }

@@ -26,7 +26,7 @@ export class EmptyLists {
     }
   }
 
-  /** The lists that exist from this change on. */
+  /** Returns the lists that come into existence with this change. */
   createdBy({ entity, operation, new: row }: RowChange): readonly Query[] {
     if (operation !== 'create' || !row) return []
     return (this.#lookups.get(entity) ?? []).map((lookup) => listOf(lookup, idOf(row)))

@@ -1,5 +1,5 @@
-// The entities that the catalog knows, and what follows from their definitions. A reload of the plugins
-// replaces the set.
+// The entities (tables) of the catalog, with the lookups and relations derived from their definitions.
+// Reloading the plugins replaces the set.
 import { isDeepStrictEqual } from 'node:util'
 import type { Table } from '../model/tables/define.ts'
 import { EmptyLists } from './empty-lists.ts'

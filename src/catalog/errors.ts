@@ -19,7 +19,8 @@ export class LookupTimeout extends TroopError {
 }
 
 /**
- * Has the code of a failed connection, so that callers treat a datastore that was not asked in the same way.
+ * The datastore was not queried because it is known to be unreachable. Has the same code as a failed
+ * connection, so that callers treat both alike.
  */
 export class DatastoreMarkedDown extends TroopError {
   constructor() {

@@ -1,4 +1,5 @@
-// Loads the filter of keys and keeps it correct by events. Without a loaded filter, every lookup is a read.
+// Loads the key filter (key-filter.ts) and keeps it current by applying events. Without a loaded filter,
+// every lookup needs a read.
 import { backoffMs } from '../base/backoff.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
@@ -27,7 +28,7 @@ export interface FilterOptions {
   readonly read: (entity: Table, page: KeyPage) => Promise<Stamped<readonly Row[]>>
   /** Called when `shared` has changed, before any later change is sent to workers. */
   readonly onChange: () => void
-  /** With more keys than this, at 9 to 15 bytes each, the filter is off. 0 turns it off for good. */
+  /** With more keys than this, at 9 to 15 bytes each, the filter is off. 0 turns it off permanently. */
   readonly keysMax: number
   /**
    * Rows per read, which the unfinished tables share. More need fewer reads and block this thread longer.
@@ -106,15 +107,18 @@ export class FilterProjection {
     this.#options.onChange()
   }
 
-  /** Turns the filter off, since a purge may be there to repair it, and loads it again in the background. */
+  /**
+   * Turns the filter off, since it may be what a purge is meant to repair, and loads it again in the
+   * background.
+   */
   rebuild(entities: Iterable<Table>): void {
     this.disable()
     if (this.#options.keysMax > 0 && !this.#stopped) void this.#load(this.#loads, [...entities], 0)
   }
 
   /**
-   * Adds the keys that rows got. Must be called before workers receive the changes: they then look these keys
-   * up.
+   * Adds the keys that rows have gained. Must be called before workers receive the changes: they then look
+   * these keys up.
    */
   add(applied: readonly AppliedChange[]): void {
     const content = this.#content
@@ -139,7 +143,7 @@ export class FilterProjection {
     })
   }
 
-  /** Ends loading. A filter in use stays so. */
+  /** Stops loading. A filter that is in use stays in use. */
   stop(): void {
     this.#stopped = true
     this.#retry?.cancel()
@@ -198,12 +202,12 @@ export class FilterProjection {
     const upTo = rows.length < size ? afterAllIds : idOf(rows.at(-1) as Row)
     for (const row of rows) for (const key of keysOf(row, lookups)) content.keys.add(key)
     coverage.upTo = upTo
-    const isOfPage = (_: Coverage, id: string) => (after === null || id > after) && id <= upTo
+    const isInPage = (_: Coverage, id: string) => (after === null || id > after) && id <= upTo
     this.#edit(content, () => {
       for (const { position, change } of this.#missed) {
         if (position <= stamp.position || change.entity !== entity.name) continue
-        this.#editRow('new', change, content, isOfPage)
-        this.#editRow('old', change, content, isOfPage)
+        this.#editRow('new', change, content, isInPage)
+        this.#editRow('old', change, content, isInPage)
       }
     })
   }

@@ -16,12 +16,12 @@ const loadAfterCopy = 0.58
 const slotsPerAdd = 16
 
 const empty = 0
-const removed = 1
-/** The high half of every hash has this bit, which keeps it apart from the two marks above. */
+const tombstone = 1
+/** The high half of every hash has this bit, which keeps it apart from the two marker values above. */
 const hashBit = 2
 
 /**
- * Open addressing with linear probing. Keys never move, and a removed key leaves a mark, so concurrent
+ * Open addressing with linear probing. Keys never move, and a removed key leaves a tombstone, so concurrent
  * readers miss no key. A set that is too full is copied to new memory. The old memory then stays as it is.
  */
 export class KeySet {
@@ -88,8 +88,8 @@ export class KeySet {
       if (used < count * loadMax) return
       // After many removals, more keys can arrive during the copy than the set has now.
       const sizeAfterCopy = size + count / slotsPerAdd
-      const room = Math.ceil(Math.max(slotsMin, (size + 1) / loadAfterCopy, sizeAfterCopy / loadMax))
-      this.#next = { slots: new Slots(bufferFor(room, memory)), copied: 0 }
+      const capacity = Math.ceil(Math.max(slotsMin, (size + 1) / loadAfterCopy, sizeAfterCopy / loadMax))
+      this.#next = { slots: new Slots(bufferFor(capacity, memory)), copied: 0 }
     }
     const { slots, copied } = this.#next
     const end = Math.min(count, copied + slotsPerAdd)
@@ -104,9 +104,9 @@ export class KeySet {
 class Slots {
   readonly memory: Int32Array
   readonly count: number
-  /** Slots with a hash. Only the writing thread keeps this number and the next. */
+  /** Slots with a hash. Only the writing thread maintains `size` and `used`. */
   size = 0
-  /** Slots with a hash or a mark of removal. */
+  /** Slots with a hash or a tombstone. */
   used = 0
 
   constructor(buffer: SharedArrayBuffer) {
@@ -142,24 +142,24 @@ class Slots {
   }
 
   remove(slot: number): void {
-    Atomics.store(this.memory, headerInts + slot * slotInts + 1, removed)
+    Atomics.store(this.memory, headerInts + slot * slotInts + 1, tombstone)
     this.size--
   }
 
-  copy(begin: number, end: number, others: Slots): void {
+  copy(begin: number, end: number, target: Slots): void {
     const hash = { low: 0, high: 0 }
     for (let slot = begin; slot < end; slot++) {
       if (!this.#isTaken(slot)) continue
       const at = headerInts + slot * slotInts
       hash.low = this.memory[at] as number
       hash.high = this.memory[at + 1] as number
-      others.put(hash)
+      target.put(hash)
     }
   }
 
   #isTaken(slot: number): boolean {
     const high = this.memory[headerInts + slot * slotInts + 1]
-    return high !== empty && high !== removed
+    return high !== empty && high !== tombstone
   }
 
   #home(low: number): number {

@@ -1,4 +1,4 @@
-// How cache keys are spelled. Events find the entries that they change by these keys, and /cache shows them.
+// The format of cache keys. Events find the entries that they change by these keys, and /cache shows them.
 
 import type { Row } from '../base/json.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
@@ -27,7 +27,7 @@ export function findableKey(lookup: Lookup, values: KeyValues): string | undefin
   return isStorableKey(values) ? cacheKey(lookup, values) : undefined
 }
 
-/** The inverse of `cacheKey`. Returns undefined for a text that is no key of this lookup. */
+/** The inverse of `cacheKey`. Returns undefined for a string that is not a key of this lookup. */
 export function parseKey(lookup: Lookup, key: string): KeyValues | undefined {
   const { prefix, by } = lookup
   const text = key.startsWith(`${prefix}:`) ? key.slice(prefix.length + 1) : undefined
@@ -51,7 +51,7 @@ export function keyOfRow(lookup: Lookup, row: Row): string {
   )
 }
 
-/** Returns the keys under which the local copy has the rows of `key`. */
+/** Returns the keys under which the local copy has the rows for `key`. */
 export function copiedKeys({ prefix, everywhere }: Lookup, key: string): readonly string[] {
   return everywhere && key !== prefix ? [key, prefix] : [key]
 }
@@ -66,7 +66,7 @@ export function isCachedUnder(key: string, lookup: Lookup, row: Row): boolean {
 
 /**
  * False for values that no text in Postgres can equal: U+0000 and half of a surrogate pair. The driver
- * refuses the first and sends U+FFFD for the second, which could find a row of another key.
+ * rejects the first and sends U+FFFD for the second, which could find a row of another key.
  */
 export function isStorableKey(values: KeyValues): boolean {
   for (const value of values)

@@ -2,18 +2,18 @@
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logs/logger.ts'
 
-/** Most loads end before the first line. */
+/** The minimum time between log lines. Most loads finish before the first line is due. */
 const lineGapMs = 2000
 
 export function createLoadProgressLogger(
   clock: Clock,
   logger: Logger,
-): (sentence: string, loaded: number) => void {
+): (message: string, loaded: number) => void {
   let lastMs = clock.monotonic()
-  return (sentence, loaded) => {
+  return (message, loaded) => {
     const now = clock.monotonic()
     if (now - lastMs < lineGapMs) return
     lastMs = now
-    logger.info(sentence, { loaded })
+    logger.info(message, { loaded })
   }
 }

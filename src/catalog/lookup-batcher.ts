@@ -16,18 +16,24 @@ interface Waiter extends PromiseWithResolvers<FoundRows> {
 }
 
 /** The statements of one lookup and one source. */
-interface Lane {
+interface LookupQueue {
   running: number
   /** The batch that further lookups can join. */
   open?: Waiter[] | undefined
   endWait?: () => void
 }
 
-/** Lookups of a lane that are sent at once. Fewer make larger batches, which cost less per lookup. */
-const promptMax = 2
+/**
+ * Up to this many lookups per queue are sent immediately, without batching. Fewer make larger batches, which
+ * cost less per lookup.
+ */
+const immediateMax = 2
 /** A batch waits no longer, so a remote datastore or a hanging connection adds little to a lookup. */
 const gatherMs = 5
-/** Running batches of all lanes. A link carries 16 large results at once, and the local copy needs some. */
+/**
+ * The maximum number of running batches across all queues. A data plane's link to its control plane carries
+ * 16 large results at once, and the local copy needs some of those.
+ */
 const batchesMax = 8
 /** Each key adds a condition to the statement, and its rows to one message. */
 const batchKeysMax = 50
@@ -38,7 +44,7 @@ export const batchedLookupsMax = 2 * batchesMax * batchKeysMax
 export class LookupBatcher {
   readonly #store: Pick<StampedReader, 'find'>
   readonly #clock: Clock
-  readonly #lanes = new Map<string, Lane>()
+  readonly #queues = new Map<string, LookupQueue>()
   readonly #batches = new ConcurrencyLimiter(batchesMax)
 
   constructor(store: Pick<StampedReader, 'find'>, clock: Clock) {
@@ -49,42 +55,42 @@ export class LookupBatcher {
   /** Does the same as `StampedReader.find` for one key. A batch follows the relations of its first lookup. */
   find(query: Query, source: ReadSource, relations: readonly Relation[]): Promise<FoundRows> {
     const name = `${source} ${query.lookup.prefix}`
-    const lane = this.#lanes.get(name) ?? { running: 0 }
-    this.#lanes.set(name, lane)
+    const queue = this.#queues.get(name) ?? { running: 0 }
+    this.#queues.set(name, queue)
     const { entity, lookup, values } = query
-    if (lane.running < promptMax)
-      return this.#count(lane, () => this.#store.find(entity, lookup, [values], source, relations))
+    if (queue.running < immediateMax)
+      return this.#runCounted(queue, () => this.#store.find(entity, lookup, [values], source, relations))
     const waiter = { query, relations, ...Promise.withResolvers<FoundRows>() }
-    if (lane.open && lane.open.length < batchKeysMax) lane.open.push(waiter)
-    else void this.#gather(lane, [waiter], source)
+    if (queue.open && queue.open.length < batchKeysMax) queue.open.push(waiter)
+    else void this.#gather(queue, [waiter], source)
     return waiter.promise
   }
 
-  async #count<T>(lane: Lane, read: () => Promise<T>): Promise<T> {
-    lane.running++
+  async #runCounted<T>(queue: LookupQueue, read: () => Promise<T>): Promise<T> {
+    queue.running++
     try {
       return await read()
     } finally {
-      lane.running--
-      lane.endWait?.()
+      queue.running--
+      queue.endWait?.()
     }
   }
 
-  async #gather(lane: Lane, batch: Waiter[], source: ReadSource): Promise<void> {
+  async #gather(queue: LookupQueue, batch: Waiter[], source: ReadSource): Promise<void> {
     // The previous batch is sent or full, and need not wait any longer.
-    lane.endWait?.()
+    queue.endWait?.()
     const { promise, resolve } = Promise.withResolvers<void>()
-    lane.open = batch
-    lane.endWait = resolve
+    queue.open = batch
+    queue.endWait = resolve
     await waitAtMost(this.#clock, gatherMs, promise)
-    await this.#count(lane, () => this.#send(lane, batch, source))
+    await this.#runCounted(queue, () => this.#send(queue, batch, source))
   }
 
   /** Halves a batch that fails, until the error reaches only the lookups that cause it. */
-  async #send(lane: Lane, batch: readonly Waiter[], source: ReadSource): Promise<void> {
+  async #send(queue: LookupQueue, batch: readonly Waiter[], source: ReadSource): Promise<void> {
     try {
       const found = await this.#batches.run(() => {
-        if (lane.open === batch) lane.open = undefined
+        if (queue.open === batch) queue.open = undefined
         const { query, relations } = batch[0] as Waiter
         const keys = new Map(batch.map(({ query: { values } }) => [cacheKey(query.lookup, values), values]))
         return this.#store.find(query.entity, query.lookup, [...keys.values()], source, relations)
@@ -93,15 +99,15 @@ export class LookupBatcher {
     } catch (error) {
       if (batch.length > 1 && mayDependOnKeys(error)) {
         const halves = [batch.slice(0, batch.length / 2), batch.slice(batch.length / 2)]
-        await Promise.all(halves.map((half) => this.#send(lane, half, source)))
+        await Promise.all(halves.map((half) => this.#send(queue, half, source)))
       } else for (const { reject } of batch) reject(error)
     }
   }
 }
 
-/** Gives each lookup only its own rows, so that a row which cannot be opened fails no other lookup. */
+/** Gives each lookup only its own rows, so that a row which cannot be decrypted fails no other lookup. */
 function distribute({ value, stamp, related = [] }: FoundRows, batch: readonly Waiter[]): void {
-  const byKey = new Map(related.map((one) => [cacheKey(one.lookup, [one.key]), one]))
+  const byKey = new Map(related.map((entry) => [cacheKey(entry.lookup, [entry.key]), entry]))
   const follow = (rows: readonly Row[], relations: readonly Relation[]): RelatedRows[] =>
     rows.flatMap((row) =>
       relations.flatMap(({ column, lookup, next }) => {

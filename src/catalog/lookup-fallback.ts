@@ -1,6 +1,8 @@
-// Answers a lookup from the node's own data if the datastore fails or is late, whatever the reason.
+// Serves a lookup from stale cache entries or the local copy if the datastore fails or is late, whatever the
+// reason.
 //
-// Events keep purged entries and the local copy at the applied position, so these answers are never outdated.
+// Events keep purged entries and the local copy at the applied position, so these results never miss an
+// applied change.
 
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
@@ -11,8 +13,8 @@ import type { Stamp } from '../base/stamp.ts'
 import { type CachedValue, toCachedValue } from './apply.ts'
 import type { Cache, FlightResult } from './cache/cache.ts'
 import type { CatalogCopy } from './catalog-copy.ts'
+import { requireDecrypted } from './decrypted-rows.ts'
 import type { Query } from './keys.ts'
-import { requireOpened } from './opened-rows.ts'
 
 type Result = FlightResult<CachedValue>
 
@@ -49,10 +51,11 @@ export class LookupFallback {
   }
 
   /**
-   * Returns the result of `load`, or the node's own. A late load goes on, and still fills the cache.
+   * Returns the result of `load`, or a result from the node's own data. A late load continues, and still
+   * fills the cache.
    * @throws the error of `load` if the node has no data for the key
    */
-  async answer(key: string, query: Query, load: Promise<Result>): Promise<Result> {
+  async withFallback(key: string, query: Query, load: Promise<Result>): Promise<Result> {
     const substitute = this.#whenLate(load).then(async () => (await this.#findLocally(key, query)) ?? load)
     try {
       return await Promise.race([load, substitute])
@@ -63,14 +66,14 @@ export class LookupFallback {
     }
   }
 
-  /** Logs a failed read, which requests may never show. An outage has log lines of its own. */
+  /** Logs a failed read, since the fallback may hide it from requests. An outage has log lines of its own. */
   report({ lookup }: Query, error: unknown): void {
     if (codeOf(error) === 'datastore-away') return
-    this.#logThrottle.log(lookup.prefix, (keptBack) =>
+    this.#logThrottle.log(lookup.prefix, (suppressed) =>
       this.#deps.logger.warn('lookup not answered by the datastore', {
         family: lookup.prefix,
         error,
-        keptBack,
+        keptBack: suppressed,
       }),
     )
   }
@@ -91,7 +94,7 @@ export class LookupFallback {
     return late.promise
   }
 
-  /** The result counts as purged, so the next lookup asks the datastore again. */
+  /** The result counts as purged, so the next lookup queries the datastore again. */
   async #findLocally(key: string, query: Query): Promise<Result | undefined> {
     const { cache, copy, applied } = this.#deps
     const purged = cache.peekStale(key)
@@ -100,7 +103,7 @@ export class LookupFallback {
     const copied = await copy?.find(query, copyLimitMs)
     if (!copied) return undefined
     const { stamp } = copied
-    requireOpened(this.#deps.keyring, query.entity.name, copied.value)
+    requireDecrypted(this.#deps.keyring, query.entity.name, copied.value)
     const value = toCachedValue(key, query.lookup, copied.value)
     // An event that came during the read may have changed the value.
     if (stamp.digest === applied()?.digest) cache.fill(key, value, stamp.position, stamp, true)

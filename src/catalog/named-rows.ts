@@ -1,6 +1,6 @@
-// Rows that `Table.whole` leaves out, but that every thread needs because of their name: the configurations
-// for single consumers, of plugins that must know all of their configurations. They are projected as a table
-// of their own.
+// Extra rows that every thread preloads, selected by name, although `Table.whole` (the filter for preloaded
+// rows) excludes them. These are the per-consumer configurations of plugins that need all of their
+// configurations. They are kept as a separate projected table.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../base/json.ts'
 import type { Stamped } from '../base/stamp.ts'

@@ -1,5 +1,5 @@
-// Rows of one table as one text, which is written once for all workers. Most rows differ in a few columns
-// only.
+// Packs rows of one table into a single string, which is serialized once for all workers. The format is
+// compact because most rows differ in only a few columns.
 import type { Json, Row } from '../base/json.ts'
 
 export interface PackedRows {

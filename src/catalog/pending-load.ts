@@ -1,12 +1,12 @@
-// The rows of a worker's next snapshot, or of a large change. They are taken in beside the current ones,
-// between requests.
+// The rows of a worker's next snapshot, or of a large change. They are inserted into new tables alongside the
+// current ones, between requests.
 import type { Clock } from '../base/clock.ts'
 import { yieldToEventLoop } from '../base/event-loop.ts'
 import type { ProjectionBuilder } from './catalog.ts'
 import type { PackedRows } from './packed-rows.ts'
 import { ProjectedTables } from './projected-tables.ts'
 
-/** Work per turn of the event loop. A request needs several turns, and waits that long in each. */
+/** Work per event loop iteration. A request needs several iterations, and waits this long in each. */
 const sliceMs = 0.15
 
 export class PendingLoad {
@@ -29,7 +29,7 @@ export class PendingLoad {
   }
 
   /** Inserts the rows in one blocking step, which suits a worker that does not serve yet. */
-  addAtOnce(rows: PackedRows): void {
+  addImmediately(rows: PackedRows): void {
     this.#chunks.push(this.#stepsOf(rows))
     this.#buildNext()
   }
@@ -45,8 +45,8 @@ export class PendingLoad {
   }
 
   /**
-   * Takes in the rest, which exists only if the main thread did not wait for this worker, and commits the
-   * builders.
+   * Inserts the remaining rows, which exist only if the main thread did not wait for this worker, and commits
+   * the builders.
    */
   finish(): ProjectedTables {
     while (this.#chunks.length > 0) this.#buildNext()

@@ -1,11 +1,11 @@
-// Requests in a worker that wait until it has applied a position.
+// Requests in a worker that wait until it has applied a log position.
 import type { Clock } from '../base/clock.ts'
 import type { Position } from '../base/stamp.ts'
 import { Throttle } from '../base/throttle.ts'
 
 /**
- * Minimum time between two pulls that waiting requests cause: clients can name any position. A worker's
- * requests for pulls have the same gap.
+ * Minimum time between two pulls of the event log that waiting requests cause: clients can request any
+ * position. A worker's requests for pulls have the same gap.
  */
 export const pullGapMs = 100
 

@@ -1,4 +1,5 @@
-// The tables that a thread has whole. Projections such as the router follow them.
+// The projected tables: those that a thread keeps preloaded in memory. Projections, such as the router, are
+// built from them.
 import type { Json, Row } from '../base/json.ts'
 import { preloadFilter, type Table } from '../model/tables/define.ts'
 import { idOf } from './apply.ts'
@@ -60,7 +61,7 @@ export class ProjectedTables {
     return { old, next }
   }
 
-  /** Returns the row before, or null. */
+  /** Returns the previous row, or null. */
   replace(entity: string, row: Row): Row | null {
     const table = this.#table(entity)
     const old = table.get(idOf(row)) ?? null

@@ -4,13 +4,13 @@ import type { Position, Stamp } from '../base/stamp.ts'
 import type { CacheOperation } from './apply.ts'
 import { keyPrefix } from './keys.ts'
 
-/** Consecutive changes. The window drops a whole span at a time. */
+/** Consecutive changes. The window drops an entire span at a time. */
 interface Span {
   /** The span has all changes after this position. */
   readonly after: Position
   /** Includes the digest at `after`. */
   readonly digests: Map<Position, string>
-  /** Maps a cache key, or the prefix of a whole lookup, to the log position of its last event. */
+  /** Maps a cache key, or the prefix of an entire lookup, to the log position of its last event. */
   readonly touched: Map<string, Position>
 }
 
@@ -37,7 +37,7 @@ export class RecentChanges {
     this.#newer = spanAfter(stamp)
   }
 
-  /** True if `stamp` lies in the window, and is of this worker's history. */
+  /** True if `stamp` lies in the window, and belongs to this worker's log history. */
   includes({ position, digest }: Stamp): boolean {
     return (this.#newer.digests.get(position) ?? this.#older?.digests.get(position)) === digest
   }

@@ -1,5 +1,5 @@
-// Says which lookups follow from a row, so that one read answers them all. A request that has found a
-// credential goes on to its consumer, and then to that consumer's plugins and groups.
+// Defines which lookups follow from a row, so that one read can serve them all. A request that has found a
+// credential next needs its consumer, and then that consumer's plugins and groups.
 import type { Relation } from '../datastore/rows/store.ts'
 import type { Lookup, Table } from '../model/tables/define.ts'
 
@@ -18,7 +18,7 @@ export class Relations {
 
   /**
    * Lists have no relations: each of their rows would bring further rows.
-   * @param isUsed  false for a table that no request asks for at present
+   * @param isUsed  false for a table that no request currently needs
    */
   of({ prefix }: Lookup, isUsed: IsUsed = () => true): readonly Relation[] {
     return onlyUsed(this.#relations.get(prefix) ?? [], isUsed)
@@ -32,7 +32,7 @@ function onlyUsed(relations: readonly Relation[], isUsed: IsUsed): Relation[] {
   return used.map((relation) => ({ ...relation, next: onlyUsed(relation.next, isUsed) }))
 }
 
-/** @param path  the entities that led here; references can form a circle */
+/** @param path  the entities that led here; references can form a cycle */
 function relationsOf(entity: Table, all: readonly Table[], path: readonly Table[]): Relation[] {
   return [...referredRows(entity, all, path), ...referringLists(entity, all)]
 }

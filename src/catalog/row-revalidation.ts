@@ -1,8 +1,9 @@
-// Compares the projected rows with the datastore after a join, and retries until that has succeeded.
+// Compares the projected (preloaded) rows with the datastore after a node joins, and retries until that has
+// succeeded.
 import type { Timer } from '../base/clock.ts'
 import type { CheckedCatalog, ConsistencyChecker } from './consistency-checker.ts'
 
-/** The retries back off, since each attempt may scan the whole tables. */
+/** The retries back off, since each attempt may scan all projected tables. */
 const retryMs = { first: 1000, most: 60_000 }
 
 export class RowRevalidation {
@@ -20,7 +21,7 @@ export class RowRevalidation {
   async run(attempt = 0): Promise<void> {
     const { history, clock, logger } = this.#catalog
     this.#retry?.cancel()
-    // A load that runs started after the join, and may read newer rows than this check.
+    // A load that is in progress started after the join, and may read newer rows than this check.
     if (history() === undefined) return
     try {
       await this.#checker.repairRows()

@@ -1,4 +1,4 @@
-// Tells listeners in a worker about the changed rows of tables, for Lua's `crud` events.
+// Notifies listeners in a worker about the changed rows of tables, for Lua's `crud` events.
 import type { Table } from '../model/tables/define.ts'
 import type { CacheOperation } from './apply.ts'
 import type { RowListener } from './catalog.ts'
@@ -13,11 +13,14 @@ export class RowWatchers {
     return () => this.#watches.delete(watch)
   }
 
-  /** The agent sends no rows for a very large change, or before it has heard of the watch. */
+  /**
+   * The agent (the main thread) sends no rows for a very large change, or before it has received the watch
+   * request.
+   */
   onChanges({ operations, rows = [] }: Changes): void {
     for (const { table, listener } of this.#watches) {
-      const own = rows.filter(({ entity }) => entity === table.name)
-      if (own.length > 0) listener(own)
+      const tableChanges = rows.filter(({ entity }) => entity === table.name)
+      if (tableChanges.length > 0) listener(tableChanges)
       else if (operations.some((operation) => concerns(keyOf(operation), table))) listener(undefined)
     }
   }

@@ -12,13 +12,13 @@ const valuesMax = 1000
 const lengthMax = 2000
 
 export class SharedValues {
-  readonly #texts = new QuickLRU<string, string>({ maxSize: valuesMax })
+  readonly #strings = new QuickLRU<string, string>({ maxSize: valuesMax })
   /** Lists and objects by their JSON. */
   readonly #values = new QuickLRU<string, Json>({ maxSize: valuesMax })
 
   /** Returns an equal value, which another row may have. */
   share(value: Json): Json {
-    if (typeof value === 'string') return findOrAdd(this.#texts, value, value)
+    if (typeof value === 'string') return findOrAdd(this.#strings, value, value)
     if (typeof value !== 'object' || value === null) return value
     return findOrAdd(this.#values, JSON.stringify(value), value)
   }

@@ -1,4 +1,5 @@
-// The catalog of one worker: its own entries (L1) and projections. The agent sends every change, and the
+// One worker's catalog of configuration rows: its own cache entries (L1) and projections (structures such as
+// the router that are built from preloaded tables). The agent (the main thread) sends every change, and the
 // worker applies all of them before it returns anything.
 
 import type { Clock } from '../base/clock.ts'
@@ -36,7 +37,7 @@ const keptCacheBytes = 2 ** 20
 
 export interface WorkerCatalogOptions {
   readonly end: WorkerEnd
-  /** By the name of the entity whose table they follow. A table without a projection is kept all the same. */
+  /** By the name of the entity whose table they follow. A table without a projection is still kept. */
   readonly projections: Readonly<Record<string, Projection>>
   readonly clock: Clock
   /** See `CacheOptions`. */
@@ -54,7 +55,7 @@ export interface WorkerCatalogOptions {
  */
 interface State {
   readonly position: Position
-  /** Counts snapshots and purges, also those of one key. */
+  /** Counts snapshots and purges, including purges of a single key. */
   readonly epoch: number
 }
 
@@ -70,7 +71,7 @@ export class WorkerCatalog implements Catalog {
   readonly #watchers = new RowWatchers()
   #recent = new RecentChanges({ position: 0, digest: '' })
   readonly #positionWaiters: PositionWaiters
-  /** Lookups without a reply of the agent yet, by id. */
+  /** Lookups that are waiting for the agent's reply, by id. */
   readonly #attempts = new Map<number, LoadAttempt<CachedValue, Query>>()
   readonly #ready = Promise.withResolvers<void>()
   readonly #clock: Clock
@@ -101,7 +102,7 @@ export class WorkerCatalog implements Catalog {
     this.#direct = new DirectReads({
       catchUp: () => this.#stateIfAvailable()?.position,
       recent: () => this.#recent,
-      askAgent: (attempt) => this.#askAgent(attempt),
+      sendToAgent: (attempt) => this.#sendToAgent(attempt),
       requestReader: () => this.#link.send({ kind: 'connect' }),
       defer: options.defer ?? ((call) => void yieldToEventLoop().then(call)),
       clock,
@@ -130,7 +131,7 @@ export class WorkerCatalog implements Catalog {
     )
   }
 
-  /** Frees most of the cache. The next lookups ask the local copy or the agent again. */
+  /** Frees most of the cache. The next lookups query the local copy or the agent again. */
   shrinkCache(): void {
     this.#cache.evictDownTo(keptCacheBytes)
   }
@@ -154,7 +155,7 @@ export class WorkerCatalog implements Catalog {
     return new WorkerView(this.#catchUp(), this.#source, onLookup)
   }
 
-  /** Returns a function that ends the watch. */
+  /** Returns a function that stops watching. */
   watchRows(table: Table, listener: RowListener): () => void {
     this.#link.send({ kind: 'watch', table: table.name })
     return this.#watchers.add(table, listener)
@@ -188,7 +189,7 @@ export class WorkerCatalog implements Catalog {
     this.#catchUp()
     const entry = this.#cache.get(key)
     if (entry) return entry
-    // The key can be made of a slice of a request's head, which the cache would keep in memory with it.
+    // The key can be a slice of a request's head, which the cache would keep in memory with it.
     if (!this.#isAbsent(query)) return this.#flights.load(flatStringCopy(key), query)
     this.#cache.countAbsence()
     return { value: null, position: this.#state.position }
@@ -202,7 +203,7 @@ export class WorkerCatalog implements Catalog {
     return this.#filter?.isAbsent(lookup, values) === true && this.#link.isCaughtUp
   }
 
-  #askAgent(attempt: LoadAttempt<CachedValue, Query>): void {
+  #sendToAgent(attempt: LoadAttempt<CachedValue, Query>): void {
     const { lookup, values } = attempt.query
     const id = ++this.#lastId
     this.#attempts.set(id, attempt)
@@ -219,7 +220,7 @@ export class WorkerCatalog implements Catalog {
         this.#loading = this.#beginLoading(message.isChange)
         break
       case 'rows':
-        if (this.#state.epoch === 0) this.#loading.addAtOnce(message)
+        if (this.#state.epoch === 0) this.#loading.addImmediately(message)
         else this.#loading.addInSlices(message)
         break
       case 'build':
@@ -281,7 +282,7 @@ export class WorkerCatalog implements Catalog {
   /** @param isChange  true for rows that will be added to the current ones */
   #beginLoading(isChange = false): PendingLoad {
     const rebuilt = isChange ? [] : [...this.#projections]
-    const builders = rebuilt.map(([entity, one]) => [entity, one.rebuild()] as const)
+    const builders = rebuilt.map(([entity, projection]) => [entity, projection.rebuild()] as const)
     return new PendingLoad(new Map(builders), this.#clock)
   }
 
@@ -346,7 +347,7 @@ class WorkerView implements View {
   readonly #source: ViewSource
   readonly #opened: State
   readonly #onLookup: (() => void) | undefined
-  /** A key that was read twice is here twice, so the view does not hold if the values differ. */
+  /** A key that was read twice is here twice, so the view is invalid if the values differ. */
   readonly #reads: ViewRead[] = []
 
   constructor(opened: State, source: ViewSource, onLookup: (() => void) | undefined) {

@@ -1,6 +1,6 @@
-// Carries every change from the agent to one worker, and the worker's lookups back. The agent counts its
-// messages in shared memory, and the worker reads all of them before each lookup. So once a node has
-// acknowledged a change, every later lookup on it sees the change.
+// Carries every change from the agent (the main thread) to one worker, and the worker's lookups back. The
+// agent counts its messages in shared memory, and the worker reads all of them before each lookup. So once a
+// node has acknowledged a change, every later lookup on it sees the change.
 
 import { endianness } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
@@ -56,13 +56,13 @@ export type CatalogMessage =
 
 export type CatalogRequest =
   | LookupRequest
-  /** Requests wait for this position. There is no reply but the changes. */
+  /** Requests are waiting for this log position. There is no reply other than the changes themselves. */
   | { readonly kind: 'wait'; readonly position: Position }
-  /** Asks for the changed rows of a table with all later changes. */
+  /** Requests that all later change messages include the changed rows of this table. */
   | { readonly kind: 'watch'; readonly table: string }
-  /** Asks for a `reader` of the local copy. There is no reply unless workers may read it. */
+  /** Requests a `reader` of the local copy. There is no reply unless workers may read it. */
   | { readonly kind: 'connect' }
-  /** Answers `build`, `list` or `inspect`, with the same id. */
+  /** The reply to `build`, `list` or `inspect`, with the same id. */
   | { readonly kind: 'reply'; readonly id: number; readonly reply: Reply }
 
 export type Reply = readonly string[] | readonly KeyHash[]
@@ -84,8 +84,8 @@ const taken = 1
 const postedLow = endianness() === 'LE' ? 0 : 1
 
 /**
- * A worker with more unread messages hangs or can't catch up, and is replaced. At 1,000 changes a second: 100
- * seconds.
+ * A worker with more unread messages hangs or can't catch up, and is replaced. At 1,000 changes a second,
+ * that takes 100 seconds.
  */
 const behindMax = 100_000
 
@@ -109,8 +109,11 @@ export class AgentLink {
   readonly #detach: () => void
   /** Counts snapshots: after each, the worker repeats its open lookups. */
   #snapshots = 0
-  /** Questions without a reply yet, by id. They get undefined if the worker ends. */
-  readonly #questions = new Map<number, (reply: Reply | undefined) => void>()
+  /**
+   * The requests that are waiting for the worker's reply, by id. They resolve to undefined if the worker
+   * exits.
+   */
+  readonly #pendingRequests = new Map<number, (reply: Reply | undefined) => void>()
   #lastId = 0
   #closed = false
 
@@ -125,12 +128,12 @@ export class AgentLink {
         if (message.kind === 'snapshot') this.#snapshots++
         this.#post(message)
       },
-      build: () => this.#ask((id) => ({ kind: 'build', id })),
+      build: () => this.#request((id) => ({ kind: 'build', id })),
       thread: {
         page: (table, isFirst) =>
-          this.#ask<readonly string[]>((id) => ({ kind: 'list', id, table, isFirst })),
+          this.#request<readonly string[]>((id) => ({ kind: 'list', id, table, isFirst })),
         inspect: (table, keys) =>
-          this.#ask<readonly KeyHash[]>((id) => ({ kind: 'inspect', id, table, keys })),
+          this.#request<readonly KeyHash[]>((id) => ({ kind: 'inspect', id, table, keys })),
       },
     })
   }
@@ -145,8 +148,8 @@ export class AgentLink {
     this.#detach()
     Atomics.add(this.#counts, posted, 1n)
     this.#options.end.port.close()
-    for (const resolve of this.#questions.values()) resolve(undefined)
-    this.#questions.clear()
+    for (const resolve of this.#pendingRequests.values()) resolve(undefined)
+    this.#pendingRequests.clear()
   }
 
   #post(message: CatalogMessage): void {
@@ -164,12 +167,12 @@ export class AgentLink {
     this.#options.onLost(reason)
   }
 
-  /** Posts the message in this tick. Resolves with undefined if the worker ends first. */
-  #ask<R extends Reply>(messageOf: (id: number) => CatalogMessage): Promise<R | undefined> {
+  /** Posts the message in this tick. Resolves with undefined if the worker exits first. */
+  #request<R extends Reply>(messageOf: (id: number) => CatalogMessage): Promise<R | undefined> {
     if (this.#closed) return Promise.resolve(undefined)
     const id = ++this.#lastId
     return new Promise((resolve) => {
-      this.#questions.set(id, resolve as (reply: Reply | undefined) => void)
+      this.#pendingRequests.set(id, resolve as (reply: Reply | undefined) => void)
       this.#post(messageOf(id))
     })
   }
@@ -191,8 +194,8 @@ export class AgentLink {
         break
       }
       case 'reply':
-        this.#questions.get(message.id)?.(message.reply)
-        this.#questions.delete(message.id)
+        this.#pendingRequests.get(message.id)?.(message.reply)
+        this.#pendingRequests.delete(message.id)
         break
     }
   }
@@ -243,7 +246,7 @@ export class WorkerLink {
 
   /**
    * Receives all messages that are posted by now.
-   * @throws {LinkLost} if the agent is gone: cached data may be outdated then
+   * @throws {LinkLost} if the agent has disconnected, in which case cached data may be stale
    */
   catchUp(): void {
     if (this.isCaughtUp) return
@@ -280,7 +283,7 @@ export class WorkerLink {
     try {
       this.#receive(message)
     } catch (error) {
-      // The change may be applied in part, so the thread ends and is replaced.
+      // The change may be partially applied, so the thread exits and is replaced.
       this.#lost ??= new LinkLost('a message was not applied')
       queueMicrotask(() => {
         throw error

@@ -13,7 +13,7 @@ import type {
 import { requireVersion } from '../../src/catalog/local-copy/copy-version.ts'
 import { CopyKeyMissing, CopyReplaced } from '../../src/catalog/local-copy/errors.ts'
 import type { Receipt, ReceiptStorage } from '../../src/catalog/local-copy/receipt.ts'
-import { type CopyQuestion, type ReaderPort, toReply } from '../../src/catalog/reader-protocol.ts'
+import { type CopyQuery, type ReaderPort, toReply } from '../../src/catalog/reader-protocol.ts'
 import type { SponsorshipStorage } from '../../src/cluster/membership/sponsorships.ts'
 import type { Disk } from './disk.ts'
 import type { Directory } from './node.ts'
@@ -43,7 +43,7 @@ export interface CopyWatcher {
 }
 
 export class SimulatedCopyStorage implements CopyStorage {
-  readonly former: CopyRows = {
+  readonly previous: CopyRows = {
     commit: (...commit) => this.#inOrder(() => this.#commitCopy(...commit)),
     find: async (...query) => findIn(existing(await this.#read()), ...query),
     page: async (...range) => pageOf(existing(await this.#read()), ...range),
@@ -108,7 +108,7 @@ export class SimulatedCopyStorage implements CopyStorage {
     return worker.link
   }
 
-  beginSuccessor(): Promise<void> {
+  beginNextCopy(): Promise<void> {
     for (const reader of this.#readers.splice(0)) reader.close()
     return this.#inOrder(() => {
       this.#successor = {}
@@ -236,7 +236,7 @@ function existing(file: CopyFile | undefined): CopyFile {
 }
 
 export function replyOf(file: CopyFile, request: string): string {
-  const value = (JSON.parse(request) as CopyQuestion[]).map(
+  const value = (JSON.parse(request) as CopyQuery[]).map(
     ([entity, lookup, keys]) => findIn(file, entity, lookup, keys).value,
   )
   return toReply({ value, stamp: file.state.stamp })

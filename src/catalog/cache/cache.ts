@@ -4,14 +4,14 @@
 // one:
 //
 //   - An event changes only entries below its own position (`invalidate` and `update`).
-//   - A loaded value is stored only if it was read at its flight's floor or above (`fill`; see
-//     single-flight.ts).
+//   - A loaded value is stored only if it was read at or above the minimum position of its flight, the load
+//   in progress for its key (`fill`; see single-flight.ts).
 
 import type { Position } from '../../base/stamp.ts'
 import { SharedCounters } from '../../base/threads/shared-counters.ts'
 import type { Entry } from './entry.ts'
 import { entryBytes } from './entry-size.ts'
-import { type Floor, Floors } from './floor.ts'
+import { type MinPosition, MinPositions } from './min-position.ts'
 import {
   type FlightResult,
   type LoadAttempt,
@@ -29,8 +29,9 @@ export interface CacheOptions {
 }
 
 /**
- * `bytes` and `entries` say what is stored now; the others only rise. `absences` counts the misses that the
- * key filter answered without a load, and `oversized` the values that were too large to store.
+ * `bytes` and `entries` are current totals; the other counters only increase. `absences` counts the misses
+ * that the key filter resolved without a load, `refusedByFloor` the loaded values that were below their
+ * minimum position, and `oversized` the values that were too large to store.
  */
 export const cacheCounterNames = [
   'hits',
@@ -60,14 +61,16 @@ interface StoredEntry<T> extends Entry<T> {
  */
 const evictionTarget = 0.97
 
-/** Below this part of `maxBytes` no eviction is near, and hits need not keep the order of use. */
-const orderedFrom = 0.5
+/** Below this fraction of `maxBytes` no eviction is near, and hits need not keep the order of use. */
+const lruFromFraction = 0.5
 
-/** A larger entry, as a part of `maxBytes`, is not stored: its eviction would leave the cache too empty. */
-const entryPartMax = 0.1
+/**
+ * A larger entry, as a fraction of `maxBytes`, is not stored: its eviction would leave the cache too empty.
+ */
+const entryFractionMax = 0.1
 
 /** Bounds the entries for keys without a value, so that made-up keys cannot evict real ones. */
-const negativePartMax = 0.1
+const negativeFractionMax = 0.1
 
 /**
  * V8's Map throws at 2^24 slots, deleted ones included. With half of that in use it can always compact
@@ -76,7 +79,7 @@ const negativePartMax = 0.1
 const entriesMax = 2 ** 23
 
 export class Cache<T> {
-  readonly floors = new Floors()
+  readonly minPositions = new MinPositions()
   readonly #maxBytes: number
   /** The least recently used entry comes first, approximately: see `#markUsed`. */
   readonly #entries = new Map<string, StoredEntry<T>>()
@@ -89,7 +92,7 @@ export class Cache<T> {
   #staleEntries = 0
   #moves = 0
   readonly #counts: SharedCounters<CacheCounter>
-  /** The cells of these two counters are kept at hand, since every cache hit uses them. */
+  /** The cells of these two counters are cached in fields, since every cache hit uses them. */
   readonly #hits: Float64Array
   readonly #bytes: Float64Array
 
@@ -133,8 +136,8 @@ export class Cache<T> {
   }
 
   /**
-   * Returns a stale entry only. Events keep it correct, but it may be used only if the datastore does not
-   * answer.
+   * Returns a stale entry only. Events keep it correct, but it may be used only if the datastore is
+   * unreachable.
    */
   peekStale(key: string): Entry<T> | undefined {
     const entry = this.#entries.get(key)
@@ -155,10 +158,10 @@ export class Cache<T> {
     key: string,
     value: T | null,
     position: Position,
-    floor: Floor,
+    minPosition: MinPosition,
     isStale = false,
   ): Entry<T> | undefined {
-    if (position < floor.position) {
+    if (position < minPosition.position) {
       this.#counts.add('refusedByFloor')
       return undefined
     }
@@ -170,24 +173,24 @@ export class Cache<T> {
     return { value, position }
   }
 
-  /** Applies an event that does not say what the new value is. */
+  /** Applies an event that does not contain the new value. */
   invalidate(key: string, position: Position): void {
-    this.floors.raise(key, position)
+    this.minPositions.raise(key, position)
     const entry = this.#entries.get(key)
     if (entry && entry.position < position) this.#remove(key, entry)
   }
 
   /** Invalidates all keys that start with `prefix`. It scans the whole cache. */
   invalidateAll(prefix: string, position: Position): void {
-    this.floors.raiseAll(position, prefix)
+    this.minPositions.raiseAll(position, prefix)
     for (const [key, entry] of this.#entries) {
       if (key.startsWith(prefix) && entry.position < position) this.#remove(key, entry)
     }
   }
 
-  /** Applies an event that says how the value changes. A key that is not cached stays so. */
+  /** Applies an event that specifies how the value changes. A key that is not cached stays so. */
   update(key: string, revise: (value: T | null) => T | null, position: Position): void {
-    this.floors.raise(key, position)
+    this.minPositions.raise(key, position)
     const entry = this.#entries.get(key)
     if (entry === undefined || entry.position >= position) return
     const value = revise(entry.value)
@@ -209,12 +212,12 @@ export class Cache<T> {
    * cache.
    */
   updateAll(prefix: string, revise: (value: T | null) => T | null, position: Position): void {
-    this.floors.raiseAll(position, prefix)
+    this.minPositions.raiseAll(position, prefix)
     for (const key of [...this.#keysUnder(prefix)]) this.update(key, revise, position)
   }
 
   /**
-   * Adds a value that an event created and no caller asked for. It is stale, so it is the first to be
+   * Adds a value that an event created and no caller has requested. It is stale, so it is the first to be
    * evicted.
    */
   addStale(key: string, value: T, position: Position): void {
@@ -233,7 +236,7 @@ export class Cache<T> {
     this.#epoch++
     this.#staleEntries = this.#entries.size
     this.#counts.add('purges')
-    this.floors.raiseAll(position)
+    this.minPositions.raiseAll(position)
   }
 
   /** Evicts the oldest entries until at most `bytes` are left. Open flights stay valid. */
@@ -245,12 +248,13 @@ export class Cache<T> {
   }
 
   /**
-   * Deletes everything and refuses open flights: positions of another history cannot be compared with these.
+   * Deletes everything and rejects the results of open flights: positions of another history cannot be
+   * compared with these.
    */
   reset(): void {
     this.#entries.clear()
     this.#clearTotals()
-    this.floors.discardAll()
+    this.minPositions.discardAll()
   }
 
   /**
@@ -258,7 +262,7 @@ export class Cache<T> {
    * full.
    */
   #markUsed(key: string, entry: StoredEntry<T>): void {
-    if ((this.#bytes[0] as number) < this.#maxBytes * orderedFrom) return
+    if ((this.#bytes[0] as number) < this.#maxBytes * lruFromFraction) return
     if (this.#moves - entry.movedAt <= this.#entries.size / 2) return
     entry.movedAt = ++this.#moves
     this.#entries.delete(key)
@@ -314,7 +318,7 @@ export class Cache<T> {
   }
 
   #evict(): void {
-    if (this.#negativeBytes > this.#maxBytes * negativePartMax) this.#evictNegative()
+    if (this.#negativeBytes > this.#maxBytes * negativeFractionMax) this.#evictNegative()
     if (this.#isWithin(1)) return
     if (this.#staleEntries > 0) this.#evictOldest(({ epoch }) => epoch < this.#epoch)
     this.#evictOldest(() => true)
@@ -322,7 +326,7 @@ export class Cache<T> {
 
   #evictNegative(): void {
     for (const key of this.#negativeKeys) {
-      if (this.#negativeBytes <= this.#maxBytes * negativePartMax * evictionTarget) break
+      if (this.#negativeBytes <= this.#maxBytes * negativeFractionMax * evictionTarget) break
       this.#evictOne(key, this.#entries.get(key))
     }
   }
@@ -340,12 +344,14 @@ export class Cache<T> {
   }
 
   #isOversized(bytes: number): boolean {
-    if (bytes <= this.#maxBytes * entryPartMax) return false
+    if (bytes <= this.#maxBytes * entryFractionMax) return false
     this.#counts.add('oversized')
     return true
   }
 
-  #isWithin(part: number): boolean {
-    return this.#counts.get('bytes') <= this.#maxBytes * part && this.#entries.size <= entriesMax * part
+  #isWithin(fraction: number): boolean {
+    return (
+      this.#counts.get('bytes') <= this.#maxBytes * fraction && this.#entries.size <= entriesMax * fraction
+    )
   }
 }

@@ -1,22 +1,28 @@
 // Loads a missing key once, however many callers wait for it, and never lets a late result replace a newer
-// value.
+// value. A load in progress, with its waiting callers, is called a flight.
 //
-// A result can be read before an event and arrive after it. Stored, the old value would stay for good:
-// entries do not expire, and the event does not come again. Positions of the log prevent that:
+// A result can be read before an event and arrive after it. If it were stored, the old value would stay
+// forever: entries do not expire, and the event is not repeated. Log positions prevent that:
 //
-//   - Every result says at which position it was read.
-//   - Every flight has a floor, the lowest position that it accepts. It starts at the position that this
-//     thread has applied, and each event for the key raises it.
-//   - The cache refuses a result below the floor, and the flight loads again.
+//   - Every result includes the position at which it was read.
+//   - Every flight has a minimum position that it accepts. It starts at the position that this thread has
+//   applied, and each event for the key raises it.
+//   - The cache rejects a result below the minimum, and the flight loads again.
 import type { Position } from '../../base/stamp.ts'
 import type { Entry } from './entry.ts'
 import { FloorNotReached, LoadAbandoned, LoadsBusy } from './errors.ts'
-import type { Floor, Floors } from './floor.ts'
+import type { MinPosition, MinPositions } from './min-position.ts'
 
 export interface FlightCache<T> {
-  readonly floors: Floors
-  /** Returns undefined, and stores nothing, if `position` is below the floor. */
-  fill(key: string, value: T | null, position: Position, floor: Floor, isStale: boolean): Entry<T> | undefined
+  readonly minPositions: MinPositions
+  /** Returns undefined, and stores nothing, if `position` is below the minimum position. */
+  fill(
+    key: string,
+    value: T | null,
+    position: Position,
+    minPosition: MinPosition,
+    isStale: boolean,
+  ): Entry<T> | undefined
   peekStale(key: string): Entry<T> | undefined
 }
 
@@ -36,7 +42,7 @@ export interface SingleFlightOptions<T, Q> {
 
 /** The value is correct at `position`. */
 export interface FlightResult<T> extends Entry<T> {
-  /** True if the datastore has not answered, and the value comes from a purged entry or the local copy. */
+  /** True if the datastore did not respond, and the value comes from a purged entry or the local copy. */
   readonly isStale: boolean
 }
 
@@ -59,7 +65,7 @@ interface Flight<T, Q> {
   readonly key: string
   readonly query: Q
   readonly waiters: Waiter<T>[]
-  floor: Floor
+  minPosition: MinPosition
   round: number
   /** This is undefined while the flight queues. */
   attempt: LoadAttempt<T, Q> | undefined
@@ -89,9 +95,10 @@ export class SingleFlight<T, Q> {
   /**
    * Joins the flight of `key`, or starts one. The result is in the cache before any caller has it.
    *
-   * @param isWaiting  asked before each load; a flight without waiting callers ends
+   * @param isWaiting  checked before each load; a flight without waiting callers ends
    * @throws {LoadsBusy} if `waitersMax` callers wait; {FloorNotReached} after `roundsMax` results below the
-   *   floor; else what `attempt.reject` was given, unless a purged entry can be served
+   *   minimum position; otherwise the error that `attempt.reject` was given, unless a purged entry can be
+   *   served
    */
   load(key: string, query: Q, isWaiting: () => boolean = always): Promise<FlightResult<T>> {
     const { waitersMax } = this.#options
@@ -112,7 +119,7 @@ export class SingleFlight<T, Q> {
     const flights = [...this.#flights.values()]
     for (const flight of flights) flight.attempt = undefined
     for (const flight of flights) {
-      flight.floor = this.#cache.floors.open(flight.key, this.#options.position())
+      flight.minPosition = this.#cache.minPositions.open(flight.key, this.#options.position())
       flight.round = 0
       this.#start(flight)
     }
@@ -123,8 +130,8 @@ export class SingleFlight<T, Q> {
   }
 
   #open(key: string, query: Q): Flight<T, Q> {
-    const floor = this.#cache.floors.open(key, this.#options.position())
-    const flight: Flight<T, Q> = { key, query, waiters: [], floor, round: 0, attempt: undefined }
+    const minPosition = this.#cache.minPositions.open(key, this.#options.position())
+    const flight: Flight<T, Q> = { key, query, waiters: [], minPosition, round: 0, attempt: undefined }
     this.#flights.set(key, flight)
     return flight
   }
@@ -158,13 +165,13 @@ export class SingleFlight<T, Q> {
   }
 
   #resolve(flight: Flight<T, Q>, value: T | null, position: Position, isStale: boolean): void {
-    const entry = this.#cache.fill(flight.key, value, position, flight.floor, isStale)
+    const entry = this.#cache.fill(flight.key, value, position, flight.minPosition, isStale)
     if (!entry) {
       this.#retry(flight)
       return
     }
-    // An event for the key would have raised the floor, so the value is still correct at the position applied
-    // by now.
+    // An event for the key would have raised the minimum position, so the value is still correct at the
+    // position applied by now.
     const correctAt = Math.max(entry.position, this.#options.position())
     const result = { value: entry.value, position: correctAt, isStale }
     this.#end(flight, (waiter) => waiter.resolve(result))
@@ -188,7 +195,7 @@ export class SingleFlight<T, Q> {
   }
 
   #end(flight: Flight<T, Q>, settle: (waiter: Waiter<T>) => void): void {
-    this.#cache.floors.close(flight.key, flight.floor)
+    this.#cache.minPositions.close(flight.key, flight.minPosition)
     this.#flights.delete(flight.key)
     this.#queue.delete(flight)
     this.#waiting -= flight.waiters.length

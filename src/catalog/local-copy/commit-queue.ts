@@ -1,7 +1,8 @@
-// Commits to the storage in the background. Changes that come during a commit share the next one.
+// Commits changes to the local copy's storage in the background. Changes that come during a commit share the
+// next one.
 //
-// A commit is sent only after the one before it succeeded. Otherwise a later stamp could cover rows that were
-// lost.
+// A commit is sent only after the one before it succeeded. Otherwise a later stamp (log position) could cover
+// rows that were lost.
 import type { CopyRows, CopyVersion, RowWrite, StoredCopy } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
@@ -11,7 +12,7 @@ export interface CommitQueueOptions {
   readonly stored: CopyVersion | undefined
   /** Returns the state that results from all writes that were added. */
   readonly state: () => StoredCopy
-  /** Bounds the images that are not committed yet. */
+  /** The maximum size of the row images that are not committed yet. */
   readonly bytesMax: number
   readonly onCommit: (state: StoredCopy) => void
   readonly onFailure: (error: unknown) => void
@@ -36,7 +37,7 @@ export class CommitQueue {
     this.#last = prepared.catch((error) => this.#fail(error))
   }
 
-  /** Resolves once all that was added by now is durable, or has failed. It never rejects. */
+  /** Resolves once everything added so far is durable, or has failed. It never rejects. */
   get settled(): Promise<void> {
     return this.#last
   }

@@ -1,4 +1,4 @@
-// Translates entities and their rows into the forms that the storage keeps.
+// Translates entities and their rows into the forms that the local copy stores.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../base/json.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -6,7 +6,10 @@ import { idOf } from '../apply.ts'
 import { keyOfRow } from '../keys.ts'
 import type { CopyStorage, EntityShape, RowWrite, StoredCopy } from './copy-storage.ts'
 
-/** Rows without events can't be kept correct, so they are not copied. */
+/**
+ * Returns the entities whose changes are logged as events. Other rows can't be kept correct, so they are not
+ * copied.
+ */
 export function loggedOf(entities: Iterable<Table>): readonly Table[] {
   return [...entities].filter(({ logged = true }) => logged)
 }
@@ -26,7 +29,8 @@ export function shapeOf({ name, version = 1, fields, lookups }: Table): EntitySh
 }
 
 /**
- * Returns the name of the first logged entity that the copy lacks, has only in part, or has in another shape.
+ * Returns the name of the first logged entity that the copy lacks, has only partially, or has in another
+ * shape.
  */
 export function findMissingEntity(state: StoredCopy, entities: Iterable<Table>): string | undefined {
   return loggedOf(entities).find((entity) => {
@@ -40,8 +44,8 @@ export function findMissingEntity(state: StoredCopy, entities: Iterable<Table>):
 }
 
 /**
- * Returns a column that keys are made of and that the image lacks: it has a schema that this version does not
- * know.
+ * Returns a key column that is missing from the row image. That means that the image has a schema that this
+ * version does not support.
  */
 export function findMissingColumn({ lookups }: Table, row: Row): string | undefined {
   if (!Object.hasOwn(row, 'id')) return 'id'
@@ -52,7 +56,7 @@ export function findMissingColumn({ lookups }: Table, row: Row): string | undefi
 /** A page blocks the thread for a few milliseconds. */
 const pageRows = 1000
 
-/** Yields the rows of a table in the order of their ids, beginning behind `start`. */
+/** Yields the rows of a table in the order of their ids, starting after `start`. */
 export async function* readPages(
   storage: Pick<CopyStorage, 'page'>,
   table: string,

@@ -1,9 +1,9 @@
-// Compares the former copy with its complete successor, page by page, to find the rows that Postgres has
-// lost.
+// Compares the previous local copy with the next copy, which has just been loaded from Postgres, page by
+// page. This finds the rows that Postgres has lost.
 //
-// If the log has the former copy's stamp, a loss is a row that the successor lacks and that no event has
-// deleted. If the log has another history, a loss is any difference between the former copy and the rows that
-// the node has loaded.
+// If the event log contains the previous copy's stamp (position and digest), a loss is a row that the next
+// copy lacks and that no event has deleted. If the log has a different history, a loss is any difference
+// between the previous copy and the rows that the node has loaded.
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../base/json.ts'
 import type { Position } from '../../base/stamp.ts'
@@ -14,28 +14,29 @@ import type { CopyContent } from './copy-content.ts'
 import type { CopiedEntity, CopyReads, StoredCopy, StoredRow } from './copy-storage.ts'
 import { FormerCopyUnreadable } from './errors.ts'
 
-/** The change that would bring a row back to its former state: `old` is the row in Postgres. */
+/** The change that would bring a row back to its previous state: `old` is the row in Postgres. */
 export type Difference = Pick<RowChange, 'entity' | 'operation' | 'old' | 'new' | 'schema'>
 
 export interface Comparison {
-  /** The former copy is at this position. */
+  /** The previous copy is at this position. */
   readonly position: Position
-  /** True if the former copy has no rows. It then had nothing to lose, and is not compared. */
+  /** True if the previous copy has no rows. It then had nothing to lose, and is not compared. */
   readonly isEmpty: boolean
-  /** Whether the log has the former copy's stamp. It is `unknown` if that position was pruned. */
+  /** Whether the log has the previous copy's stamp. It is `unknown` if that position was pruned. */
   readonly history: 'same' | 'other' | 'unknown'
-  /** False if a table of the former copy is incomplete, or unknown to the successor. */
+  /** False if a table of the previous copy is incomplete, or unknown to the next copy. */
   readonly hasAllTables: boolean
   readonly count: number
   /** The tables that have lost rows although the log has the same history. */
   readonly unexplained: readonly string[]
-  /** Reads both copies again, so it works only until the successor replaces the former copy. */
+  /** Reads both copies again, so it works only until the next copy replaces the previous one. */
   differences(): AsyncIterable<Difference>
 }
 
 export interface CopyComparerOptions {
+  /** The previous copy. */
   readonly former: CopyReads
-  readonly successor: CopyContent
+  readonly nextCopy: CopyContent
   readonly eventPages: Pick<EventPages, 'read'>
   readonly pageRows: number
 }
@@ -44,13 +45,13 @@ export interface CopyComparerOptions {
 interface Pair {
   readonly entity: CopiedEntity
   readonly id: string
-  readonly former: string | undefined
+  readonly previous: string | undefined
   readonly loaded: string | undefined
 }
 
 /**
- * Bounds `#loaded`, in case the fill never ends. Further rows that change are compared in their current
- * state, not as they were loaded.
+ * Bounds `#loaded`, in case filling the next copy never finishes. Further rows that change are compared in
+ * their current state, not as they were loaded.
  */
 const changedRowsMax = 50_000
 
@@ -64,7 +65,7 @@ export class CopyComparer {
     this.#options = options
   }
 
-  /** Must see each transaction after the load, whose changes are no losses. */
+  /** Must be called for each transaction after the load, so that its changes do not count as losses. */
   apply(changes: readonly RowChange[]): void {
     for (const { entity, old, new: row } of changes) {
       if (old) this.#remember(entity, idOf(old), old)
@@ -73,12 +74,12 @@ export class CopyComparer {
   }
 
   /** @throws the error of a read of the log or of a copy */
-  async compare(former: StoredCopy): Promise<Comparison> {
-    const { successor, eventPages } = this.#options
-    const { position, digest } = former.stamp
-    const shared = former.entities.filter(({ name, isComplete }) => isComplete && successor.table(name))
-    const hasAllTables = shared.length === former.entities.length
-    const isEmpty = await this.#isEmpty(former)
+  async compare(previous: StoredCopy): Promise<Comparison> {
+    const { nextCopy, eventPages } = this.#options
+    const { position, digest } = previous.stamp
+    const shared = previous.entities.filter(({ name, isComplete }) => isComplete && nextCopy.table(name))
+    const hasAllTables = shared.length === previous.entities.length
+    const isEmpty = await this.#isEmpty(previous)
     const entities = isEmpty ? [] : shared
     const log = await eventPages.read({ after: position, size: 0 })
     if (log.digest !== digest && position >= log.firstKept) {
@@ -111,11 +112,11 @@ export class CopyComparer {
 
   /** Reads the tables, since `StoredCopy.rows` is only an estimate. */
   async #isEmpty({ entities }: StoredCopy): Promise<boolean> {
-    for (const { name } of entities) if ((await this.#readFormer(name, '', 1)).length > 0) return false
+    for (const { name } of entities) if ((await this.#readPrevious(name, '', 1)).length > 0) return false
     return true
   }
 
-  #readFormer(entity: string, after: string, size: number): Promise<readonly StoredRow[]> {
+  #readPrevious(entity: string, after: string, size: number): Promise<readonly StoredRow[]> {
     return this.#options.former.page(entity, after, size).catch((cause) => {
       throw new FormerCopyUnreadable(cause)
     })
@@ -124,7 +125,7 @@ export class CopyComparer {
   async #findMissing(entities: readonly CopiedEntity[]): Promise<Set<string>> {
     const missing = new Set<string>()
     for await (const { entity, id, loaded } of this.#pairs(entities)) {
-      // A former copy that follows the log also has the rows that were created after the load.
+      // A previous copy that follows the log also has the rows that were created after the load.
       if (!loaded && !this.#loaded.get(entity.name)?.has(id)) missing.add(keyOf(entity.name, id))
     }
     return missing
@@ -132,8 +133,8 @@ export class CopyComparer {
 
   /** Removes the rows that events after `position` have deleted. Returns false if events were pruned. */
   async #removeDeleted(missing: Set<string>, position: Position): Promise<boolean> {
-    const { successor, eventPages, pageRows: size } = this.#options
-    const end = successor.stamp.position
+    const { nextCopy, eventPages, pageRows: size } = this.#options
+    const end = nextCopy.stamp.position
     for (let after = position; missing.size > 0 && after < end; ) {
       const { events, until, digest } = await eventPages.read({ after, size, operation: 'delete' })
       if (digest === null || until <= after) return false
@@ -147,9 +148,9 @@ export class CopyComparer {
     entities: readonly CopiedEntity[],
     isWanted: (key: string) => boolean,
   ): AsyncGenerator<Difference> {
-    for await (const { entity, id, former, loaded } of this.#pairs(entities)) {
+    for await (const { entity, id, previous, loaded } of this.#pairs(entities)) {
       if (!isWanted(keyOf(entity.name, id))) continue
-      const [old, row] = [parseImage(loaded), parseImage(former)]
+      const [old, row] = [parseImage(loaded), parseImage(previous)]
       if (old && row && hasSameValues(old, row)) continue
       yield { entity: entity.name, operation: operationOf(old, row), old, new: row, schema: entity.version }
     }
@@ -166,20 +167,20 @@ export class CopyComparer {
   }
 
   /**
-   * The successor is read last, so it has every event that the former page has. `end` is undefined at the
-   * last page.
+   * The next copy is read last, so it has every event that the previous copy's page has. `end` is undefined
+   * at the last page.
    */
   async #readPage(entity: CopiedEntity, after: string): Promise<{ pairs: Pair[]; end: string | undefined }> {
-    const { successor, pageRows } = this.#options
-    const formerRows = await this.#readFormer(entity.name, after, pageRows)
-    const newRows = await successor.read(entity.name, (rows) => rows.page(entity.name, after, pageRows))
-    const [end] = [formerRows, newRows].flatMap((rows) => rows[pageRows - 1]?.id ?? []).sort()
-    const isDue = (id: string) => id > after && (end === undefined || id <= end)
-    const before = new Map(formerRows.map(({ id, image }) => [id, image]))
+    const { nextCopy, pageRows } = this.#options
+    const previousRows = await this.#readPrevious(entity.name, after, pageRows)
+    const newRows = await nextCopy.read(entity.name, (rows) => rows.page(entity.name, after, pageRows))
+    const [end] = [previousRows, newRows].flatMap((rows) => rows[pageRows - 1]?.id ?? []).sort()
+    const isInRange = (id: string) => id > after && (end === undefined || id <= end)
+    const before = new Map(previousRows.map(({ id, image }) => [id, image]))
     const loaded = new Map<string, string | undefined>(newRows.map(({ id, image }) => [id, image]))
-    for (const [id, image] of this.#loaded.get(entity.name) ?? []) if (isDue(id)) loaded.set(id, image)
+    for (const [id, image] of this.#loaded.get(entity.name) ?? []) if (isInRange(id)) loaded.set(id, image)
     const pairs = [...new Set([...before.keys(), ...loaded.keys()])]
-      .filter((id) => isDue(id) && before.get(id) !== loaded.get(id))
+      .filter((id) => isInRange(id) && before.get(id) !== loaded.get(id))
       .map((id) => ({ entity, id, former: before.get(id), loaded: loaded.get(id) }))
     return { pairs, end }
   }
@@ -203,13 +204,13 @@ function operationOf(old: Row | null, row: Row | null): Difference['operation'] 
 }
 
 /**
- * Compares two images of a row, and ignores differences that are no loss: a migration adds and drops columns,
- * and an import sets `updated_at` anew and rounds `expires_at` to the second.
+ * Compares two images of a row, and ignores differences that are not a loss: a migration adds and drops
+ * columns, and an import sets `updated_at` anew and rounds `expires_at` to the second.
  */
-function hasSameValues(loaded: Row, former: Row): boolean {
+function hasSameValues(loaded: Row, previous: Row): boolean {
   return Object.entries(loaded).every(([column, value]) => {
-    if (column === 'updated_at' || !Object.hasOwn(former, column)) return true
-    if (column === 'expires_at' && Math.round(Number(former[column]) / 1000) * 1000 === value) return true
-    return isDeepStrictEqual(value, former[column])
+    if (column === 'updated_at' || !Object.hasOwn(previous, column)) return true
+    if (column === 'expires_at' && Math.round(Number(previous[column]) / 1000) * 1000 === value) return true
+    return isDeepStrictEqual(value, previous[column])
   })
 }

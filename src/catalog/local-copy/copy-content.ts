@@ -1,5 +1,5 @@
-// Manages one local copy until it is discarded. It applies events to the copy's tables, and runs the fill,
-// which reads their rows from Postgres page by page in the background.
+// Manages one local copy (the node's on-disk copy of all rows) until it is discarded. It applies events to
+// the copy's tables, and runs the fill, which reads their rows from Postgres page by page in the background.
 import { isDeepStrictEqual } from 'node:util'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -52,7 +52,7 @@ export interface CopyContentOptions extends Omit<ContentDeps, 'source'> {
   readonly onFailure: (error: unknown) => void
 }
 
-/** Records what is applied while a page is being read. */
+/** Records the events that are applied while a page is being read. */
 interface OpenPage {
   readonly entity: string
   readonly digests: Set<string>
@@ -60,14 +60,14 @@ interface OpenPage {
 }
 
 /**
- * A fill goes on within seconds of Postgres's return. While Postgres is marked down, an attempt costs
- * nothing.
+ * The backoff while Postgres is unreachable. A fill resumes within seconds of its recovery. While Postgres is
+ * marked down, an attempt costs nothing.
  */
-export const awayRetry = { initialMs: 100, maxMs: 5000 }
+export const unreachableRetry = { initialMs: 100, maxMs: 5000 }
 /** Other errors back off for minutes: they need an operator, and each attempt logs a warning. */
-const faultRetry = { initialMs: 1000, maxMs: 300_000 }
+const errorRetry = { initialMs: 1000, maxMs: 300_000 }
 
-/** Joins cause at most one check of the large tables in this time. */
+/** Node joins cause at most one check of the large tables in this time. */
 const largeCheckGapMs = 3_600_000
 
 export class CopyContent {
@@ -92,10 +92,12 @@ export class CopyContent {
   /** Counts the pages of checks in the background. */
   #checkedPages = 0
   readonly #largeCheck: Throttle
-  #fault: unknown
+  #fillError: unknown
   #phase: 'open' | 'stopped' | 'closed' = 'open'
 
-  /** @param state  without entities it begins a new copy; otherwise the storage has it */
+  /**
+   * @param state  a state without entities begins a new copy; any other state must already be in the storage
+   */
   constructor(options: CopyContentOptions, state: StoredCopy) {
     const { storage, source, queueBytesMax: bytesMax } = options
     const isStored = state.entities.length > 0
@@ -142,17 +144,17 @@ export class CopyContent {
     return this.#rows
   }
 
-  /** The error that keeps a table from being copied, unless Postgres is merely away. */
-  get fault(): unknown {
-    return this.#fault
+  /** The error that keeps a table from being copied, unless Postgres is merely unreachable. */
+  get fillError(): unknown {
+    return this.#fillError
   }
 
-  /** Resolves once all that is applied by now is committed, or has failed. */
+  /** Resolves once everything applied so far is committed, or has failed. */
   get committed(): Promise<void> {
     return this.#queue.settled
   }
 
-  /** True if a table that no thread has in memory is large. */
+  /** True if a table that is not preloaded into memory is large. */
   get isLarge(): boolean {
     return this.#tables.values().some(({ entity, isLarge }) => isLarge && !entity.whole)
   }
@@ -178,7 +180,7 @@ export class CopyContent {
     return this.#tables.get(name)
   }
 
-  /** Takes in the entities that the source has added, or whose shape has changed. */
+  /** Starts copying the entities that the source has added, or whose shape has changed. */
   updateEntities(): void {
     for (const entity of loggedOf(this.#options.source.entities())) {
       if (isDeepStrictEqual(this.#tables.get(entity.name)?.shape, shapeOf(entity))) continue
@@ -225,7 +227,10 @@ export class CopyContent {
     this.#reread(({ entity }) => name === undefined || name === entity.name, { isUrgent: true, isAnnounced })
   }
 
-  /** Only this key is looked up in Postgres meanwhile, unless its table is small. */
+  /**
+   * Rereads a table because one key was purged. Meanwhile only this key is looked up in Postgres, unless its
+   * table is small.
+   */
   purgeKey(name: string, key: string): void {
     this.#reread(({ entity }) => name === entity.name, { key })
   }
@@ -237,8 +242,8 @@ export class CopyContent {
   }
 
   /**
-   * Reads after the commit of all that is applied by now. Returns undefined if the entity is incomplete, or
-   * on a failure.
+   * Reads after everything applied so far has been committed. Returns undefined if the entity is incomplete,
+   * or on a failure.
    */
   async find({ entity, lookup, values }: Query): Promise<Stamped<readonly Row[]> | undefined> {
     const table = this.#tables.get(entity.name)
@@ -299,7 +304,7 @@ export class CopyContent {
     void this.#fillTables()
   }
 
-  /** Ends the fill, and resolves once all that is applied is committed. Lookups still work. */
+  /** Stops the fill, and resolves once all that is applied is committed. Lookups still work. */
   stop(): Promise<void> {
     if (this.#phase === 'open') this.#phase = 'stopped'
     this.#retry?.cancel()
@@ -308,7 +313,7 @@ export class CopyContent {
     return this.#queue.settled
   }
 
-  /** Ends all reads. Resolves once all that is applied is committed. */
+  /** Stops all reads. Resolves once all that is applied is committed. */
   close(): Promise<void> {
     this.#phase = 'closed'
     return this.stop()
@@ -347,8 +352,9 @@ export class CopyContent {
   }
 
   /**
-   * Incomplete tables come first, and paced ones last. Those take turns, one page between two pauses, so a
-   * table that is always due does not keep the others unchecked.
+   * Returns the tables to read next: incomplete tables first, and paced (rate-limited) tables last. Paced
+   * tables are read in rotation, one page between two pauses, so that a table that is always due does not
+   * keep the rest unchecked.
    */
   #dueTables(): readonly TableCopy[] {
     const due = [...this.#tables.values()].filter(({ isDue }) => isDue)
@@ -363,10 +369,10 @@ export class CopyContent {
     const errors: unknown[] = []
     for (const table of this.#dueTables()) await this.#fillTable(table).catch((error) => errors.push(error))
     if (this.#phase !== 'open') return
-    const fault = errors.find((error) => !isUnreachable(error))
-    // The attempts of a long outage must not lengthen the first wait after a fault.
-    if (fault && !this.#fault) this.#retries = 0
-    this.#fault = fault
+    const fillError = errors.find((error) => !isUnreachable(error))
+    // The attempts of a long outage must not lengthen the first wait after another kind of error.
+    if (fillError && !this.#fillError) this.#retries = 0
+    this.#fillError = fillError
     if (errors.length > 0) return this.#fillLater()
     this.#retries = 0
     this.#isFilling = false
@@ -375,9 +381,9 @@ export class CopyContent {
 
   #fillLater(): void {
     const { clock, random, logger } = this.#options
-    if (this.#fault) logger.warn('local copy not filled', { error: this.#fault })
+    if (this.#fillError) logger.warn('local copy not filled', { error: this.#fillError })
     this.#retry = clock.after(
-      backoffMs(this.#retries++, this.#fault ? faultRetry : awayRetry, random),
+      backoffMs(this.#retries++, this.#fillError ? errorRetry : unreachableRetry, random),
       () => {
         void this.#fillTables()
       },
@@ -410,8 +416,8 @@ export class CopyContent {
   }
 
   /**
-   * Reads a page on both sides, for every comparison with Postgres. Returns undefined if the content is
-   * closed or the table is replaced meanwhile.
+   * Reads a page from both Postgres and the storage, for every comparison with Postgres. Returns undefined if
+   * the content is closed or the table is replaced meanwhile.
    */
   async #withPage<T>(
     table: TableCopy,
@@ -434,7 +440,7 @@ export class CopyContent {
     }
   }
 
-  /** Returns true if the pass has ended. */
+  /** Returns true if the pass over the table is finished. */
   #takePage(table: TableCopy, pass: Pass, pair: PagePair): boolean {
     const { logger, onDifferences, onRowsMissing, repairs } = this.#options
     const { entity } = table
@@ -442,7 +448,7 @@ export class CopyContent {
     const { writes, added } = table.takePage(pass, pair)
     if (wasComplete && writes.length > 0 && !isAnnounced) repairs?.onDifference(entity.name)
     if (wasComplete && writes.some(({ row }) => row === null)) {
-      // A restart resumes from this copy until its successor is complete.
+      // A restart resumes from this copy until the next copy is complete.
       table.requestReread({ isUrgent: true })
       this.#queue.add([])
       onRowsMissing?.(entity.name, isAnnounced)

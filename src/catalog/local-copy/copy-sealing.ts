@@ -1,11 +1,12 @@
-// The form in which a local copy stores its rows. With a key, each image is sealed whole, and each lookup key
-// is replaced by a keyed hash, so SQLite never sees a secret. Ids stay clear. This is a stored format, which
-// a test vector pins (test/unit/catalog/local-copy/copy-sealing.test.ts).
+// The form in which a local copy stores its rows. With a key, each row image is sealed (encrypted) as a
+// whole, and each lookup key is replaced by a keyed hash, so SQLite never sees a secret. Ids stay in
+// plaintext. This is a stored format, which a test vector pins
+// (test/unit/catalog/local-copy/copy-sealing.test.ts).
 import type { SealingKey } from '../../base/keyring.ts'
 import { CopyKeyMissing, CopyUnusable } from './errors.ts'
 
 export class CopySealing {
-  /** Undefined for a clear copy. */
+  /** Undefined for an unencrypted copy. */
   readonly keyId: string | undefined
   readonly #key: SealingKey | undefined
 
@@ -22,7 +23,7 @@ export class CopySealing {
   }
 
   /** @throws {CopyUnusable} */
-  open(entity: string, stored: string): string {
+  decrypt(entity: string, stored: string): string {
     const image = this.#key ? this.#key.decrypt({ table: entity, column: '$image' }, stored) : stored
     if (image === undefined) throw new CopyUnusable('an entity is corrupted')
     return image

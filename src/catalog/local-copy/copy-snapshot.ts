@@ -1,4 +1,4 @@
-// Reads all rows of a local copy at one position, whether its node runs, has stopped or was killed.
+// Reads all rows of a local copy at one position, whether its node is running, has stopped or was killed.
 //
 // A running node holds an exclusive lock, and SQLite changes a file when it recovers it. So the files are
 // duplicated, and only the duplicate is opened. The main file is duplicated first, and the write-ahead log
@@ -21,7 +21,7 @@ import { rowsFile, SqliteStorage } from './sqlite-storage.ts'
 
 export interface CopySnapshot {
   readonly state: StoredCopy
-  /** Undefined if the folder has no receipt of this copy. */
+  /** Undefined if the folder has no receipt (the record of what the node has acknowledged) for this copy. */
   readonly receipt: Receipt | undefined
 }
 
@@ -43,7 +43,7 @@ export async function readSnapshot(
   take: (table: string, rows: readonly Row[]) => unknown,
 ): Promise<CopySnapshot> {
   // A container may have no other writable folder than the working directory.
-  const scratch = await makeScratch(tmpdir()).catch(() => makeScratch(dirname(folder)))
+  const scratch = await createScratchDirectory(tmpdir()).catch(() => createScratchDirectory(dirname(folder)))
   const storage = new SqliteStorage(scratch, clock, keyring)
   try {
     await duplicate(folder, scratch)
@@ -64,25 +64,25 @@ export async function readSnapshot(
 }
 
 /** Only the owner can enter the folder. */
-function makeScratch(parent: string): Promise<string> {
+function createScratchDirectory(parent: string): Promise<string> {
   return mkdtemp(join(parent, 'troop-snapshot-'))
 }
 
 async function duplicate(folder: string, scratch: string): Promise<void> {
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    const before = await generationOf(folder)
-    // The receipt comes first: a later one could name changes that the node made after the rows were read.
+    const before = await filesVersionOf(folder)
+    // The receipt comes first: a later one could cover changes that the node made after the rows were read.
     for (const name of [receiptFile, rowsFile, walFile]) {
       await rm(join(scratch, name), { force: true })
       await ifExists(copyFile(join(folder, name), join(scratch, name)))
     }
-    if (before === (await generationOf(folder))) return
+    if (before === (await filesVersionOf(folder))) return
   }
   throw new CopyUnusable('it changes faster than it can be read')
 }
 
-/** Returns a text that changes when the main file gets a page that the current WAL does not have. */
-async function generationOf(folder: string): Promise<string> {
+/** Returns a string that changes when the main file gets a page that the current WAL does not have. */
+async function filesVersionOf(folder: string): Promise<string> {
   await using log = await ifExists(open(join(folder, walFile)))
   const header = await log?.read(Buffer.alloc(walHeaderBytes), 0, walHeaderBytes, 0)
   const main = await ifExists(stat(join(folder, rowsFile)))

@@ -1,5 +1,5 @@
-// The disk behind the local copy. It stores texts under keys, and knows nothing of events. Its callers see
-// clear texts, also if the copy is sealed.
+// The storage interface of the local copy, the node's on-disk copy of all rows. It stores strings under keys,
+// and does not deal with events. Its callers see plaintext, even if the copy is sealed (encrypted).
 
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import type { Lookup } from '../../model/tables/define.ts'
@@ -22,14 +22,14 @@ export interface CopiedEntity extends EntityShape {
 export interface StoredCopy {
   /** Random. Every load from Postgres begins a copy with another id. */
   readonly id: string
-  /** The key of the keyring that seals this copy for its whole life. Absent if the copy is clear. */
+  /** The keyring key that seals this copy for its entire lifetime. Absent if the copy is unencrypted. */
   readonly keyId?: string | undefined
   readonly stamp: Stamp
   /** An estimate of the number of rows. */
   readonly rows: number
-  /** The list is far larger than a usual change, so a storage does less if it gets the same array again. */
+  /** The list is far larger than a typical change, so a storage does less if it gets the same array again. */
   readonly entities: readonly CopiedEntity[]
-  /** The tables with an unfinished cache purge. After a restart, Postgres still answers for them. */
+  /** The tables with an unfinished cache purge. After a restart, their lookups still go to Postgres. */
   readonly purged?: readonly string[]
   /** See `RepairAnnouncer.pending`. */
   readonly unannounced?: readonly string[]
@@ -62,22 +62,23 @@ export interface RowWrite {
   readonly row: { readonly image: string; readonly keys: readonly string[] } | null
 }
 
-/** A file that is `replaced` or deleted stays open, and goes on answering correctly. */
+/** A file that is `replaced` or deleted stays open, and keeps returning correct results. */
 export type Tampering = 'replaced' | 'overwritten'
 
 export type CopyReads = Pick<CopyRows, 'find' | 'page'>
 
 /**
- * Holds a copy, and at times a successor beside it. The inherited calls go to the successor while there is
- * one. Calls take effect in the order in which they are made. Each may reject, or take any time.
+ * Holds a copy and, during a rebuild, the next copy that will replace it. The inherited methods use the next
+ * copy while there is one. Calls take effect in the order in which they are made. Each may reject, or take
+ * arbitrarily long.
  */
 export interface CopyStorage extends CopyRows {
-  /** The copy that the successor will replace. */
-  readonly former: CopyRows
+  /** The copy that the next copy will replace. */
+  readonly previous: CopyRows
   /** The copy that is being received from another node. The other calls do not see it. */
   readonly incoming: CopyRows
   /**
-   * Returns the state of the last commit, or undefined if there is no copy. It ignores a successor, and
+   * Returns the state of the last commit, or undefined if there is no copy. It ignores the next copy, and
    * rejects if the copy's key is missing, or its file is damaged.
    * @param only  limits the search for damage to these entities, since it takes seconds for a large file
    */
@@ -86,24 +87,24 @@ export interface CopyStorage extends CopyRows {
   findTampering(): Promise<Tampering | undefined>
   /**
    * Returns a port for one worker. Its reads see the last commit of the copy, and do not wait for other
-   * calls. Must not be called while there is a successor.
+   * calls. Must not be called during a rebuild.
    */
   connect(): ReaderPort
-  /** Begins an empty successor, and deletes an earlier one. It closes all ports of `connect` first. */
-  beginSuccessor(): Promise<void>
+  /** Begins an empty next copy, and deletes any earlier next copy. It closes all ports of `connect` first. */
+  beginNextCopy(): Promise<void>
   /** Deletes `incoming`, whose next commit begins a new copy. */
   clearIncoming(): Promise<void>
   /**
-   * Makes the successor the copy, or `incoming` in its place. After a crash at any moment, the storage has
-   * either that or the former copy.
-   * @returns the place of the former copy, if it was set aside
+   * Replaces the current copy with the next copy, or with `incoming`. After a crash at any moment, the
+   * storage has either the new or the previous copy.
+   * @returns the folder of the previous copy, if it was set aside
    */
   promote(keepsPrevious: boolean, which?: 'successor' | 'incoming'): Promise<string | undefined>
 }
 
 export interface CopyRows {
   /**
-   * Stores the state and the writes, in their order, as a whole or not at all. Resolves once they are
+   * Stores the state and the writes, in their order, atomically. Resolves once they are
    * durable.
    * @param follows  the `CopyVersion` that the storage must be at. Undefined for a copy's first commit.
    */
@@ -114,6 +115,6 @@ export interface CopyRows {
    * @param lookup  an index into the entity's lookups
    */
   find(entity: string, lookup: number, keys: readonly string[]): Promise<Stamped<readonly string[]>>
-  /** Returns up to `size` rows in the order of their ids, beginning behind `after`. */
+  /** Returns up to `size` rows in the order of their ids, starting after `after`. */
   page(entity: string, after: string | null, size: number): Promise<readonly StoredRow[]>
 }

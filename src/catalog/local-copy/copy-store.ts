@@ -1,5 +1,5 @@
-// Answers the reads of the Admin API from the local copy, with the results that Postgres would give. The copy
-// has indexes only for lookups, so other reads go through a whole table, page by page.
+// Serves Admin API reads from the local copy, with the results that Postgres would give. The copy
+// has indexes only for lookups, so other reads scan an entire table, page by page.
 import type { Json, Row } from '../../base/json.ts'
 import type { Stamped } from '../../base/stamp.ts'
 import type {
@@ -34,7 +34,7 @@ interface Window {
   readonly size: number
 }
 
-/** All methods throw {CopyUnusable} for an entity that the copy lacks, or has only in part. */
+/** All methods throw {CopyUnusable} for an entity that the copy lacks, or has only partially. */
 export class CopyStore implements Store, RowSearch {
   readonly #readCopy: ReadCopy
 
@@ -85,7 +85,7 @@ export class CopyStore implements Store, RowSearch {
     })
     const tests = [
       ...choices,
-      ...(await Promise.all(words.map((word) => this.#testOfWord(entity, request, word)))),
+      ...(await Promise.all(words.map((word) => this.#createWordTest(entity, request, word)))),
     ]
     const matches = (row: Row) => hasTags(row, tags) && tests.every((test) => test(row))
     return select(this.#rows(entity, where), matches, { order: orderOf(request), skipped, size })
@@ -110,25 +110,25 @@ export class CopyStore implements Store, RowSearch {
       Object.fromEntries(lookup.by.map((column, i) => [column, key[i] ?? null])),
     )
     const matches = (row: Row) => filters.some((filter) => hasValues(entity, row, filter))
-    const whole = { order: byCreation, skipped: 0, size: Number.POSITIVE_INFINITY }
+    const unlimitedWindow = { order: byCreation, skipped: 0, size: Number.POSITIVE_INFINITY }
     const { stamp } = await this.#readCopy(entity, (storage) => storage.find(entity.name, 0, []))
     if (lookup.by.join() === 'id') {
       const rows = await Promise.all(filters.map((filter) => this.read(entity, filter)))
       return { value: rows.filter((row) => row !== null), stamp }
     }
-    return { value: (await select(this.#rows(entity), matches, whole)).rows, stamp }
+    return { value: (await select(this.#rows(entity), matches, unlimitedWindow)).rows, stamp }
   }
 
-  readonly scan = refuse
-  readonly page = refuse
-  readonly write = refuse
+  readonly scan = rejectUnsupported
+  readonly page = rejectUnsupported
+  readonly write = rejectUnsupported
 
-  async #testOfWord(listed: Table, { columns, related }: SearchRequest, word: string): Promise<RowTest> {
+  async #createWordTest(listed: Table, { columns, related }: SearchRequest, word: string): Promise<RowTest> {
     // Ids are searched only for words of 8 characters or more, since shorter ones occur in many ids.
     const searched = /^[\da-f-]{8,}$/i.test(word) ? [...columns, 'id'] : columns
     const tests = await Promise.all(
       related.map(async ({ own, entity, other, column }): Promise<RowTest> => {
-        // A million consumers can have the word, so only those that the listed rows refer to are kept.
+        // A million consumers can match the word, so only those that the listed rows refer to are kept.
         const referred = await this.#valuesOf(listed, own)
         const isFound = (row: Row) => referred.has(row[other] ?? null) && containsWord(row[column], word)
         const values = referred.size > 0 ? await this.#valuesOf(entity, other, isFound) : referred
@@ -148,7 +148,7 @@ export class CopyStore implements Store, RowSearch {
     return values
   }
 
-  /** Yields the matching rows in the order of their ids, beginning behind `after`. */
+  /** Yields the matching rows in the order of their ids, starting after `after`. */
   async *#rows(
     entity: Table,
     where: Filter = {},
@@ -206,7 +206,7 @@ async function select(
   return { rows: first.slice(skipped), total }
 }
 
-/** A plan or a write must never rest on the copy. */
-async function refuse(): Promise<never> {
+/** A plan or a write must never be based on the copy. */
+async function rejectUnsupported(): Promise<never> {
   throw new CopyUnusable('the local copy can only serve Admin API reads')
 }

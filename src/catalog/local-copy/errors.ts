@@ -14,7 +14,7 @@ export class CopyKeyMissing extends CopyUnusable {
   }
 }
 
-/** The former copy cannot be compared with its successor. */
+/** The previous copy cannot be compared with the next copy. */
 export class FormerCopyUnreadable extends CopyUnusable {
   constructor(cause: unknown) {
     super('the previous local copy cannot be read', cause)

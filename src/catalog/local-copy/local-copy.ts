@@ -1,10 +1,10 @@
-// Keeps a copy of all logged rows on the node's disk. Events keep it current, like a projection, and its
-// reads return a stamp, like those of Postgres.
+// Keeps a copy of all logged rows (those whose changes produce events) on the node's disk. Events keep it
+// current, like a projection, and its reads return a stamp (log position and digest), like those of Postgres.
 //
 // The invariant: in every committed state, the rows of a complete entity equal the rows of Postgres at the
 // state's stamp. Commits lag behind the applied position, so a lookup waits for the commits before it. Each
-// full reload, and each failure of the storage, begins a new copy, the successor. The former copy stays on
-// the disk until the successor is complete.
+// full reload, and each failure of the storage, starts a rebuild, which fills the next copy from Postgres.
+// The previous copy stays on disk until the next copy is complete.
 
 import { isDeepStrictEqual } from 'node:util'
 import { backoffMs } from '../../base/backoff.ts'
@@ -26,20 +26,20 @@ import type { ReaderPort } from '../reader-protocol.ts'
 import { findMissingEntity } from './copied-rows.ts'
 import type { Comparison } from './copy-comparer.ts'
 import { type ContentDeps, CopyContent, type CopyContentOptions } from './copy-content.ts'
+import { CopyRebuild, type CopyRebuildOptions } from './copy-rebuild.ts'
 import type { CopyReads, CopyStorage, CopyVersion, LastChange, StoredCopy } from './copy-storage.ts'
 import { CopyReplaced, CopyUnusable } from './errors.ts'
-import { FormerCopy } from './former-copy.ts'
+import { PreviousCopy } from './previous-copy.ts'
 import type { RowRange } from './row-range.ts'
 import { type CopyOrigin, Seeding } from './seeding.ts'
-import { Succession, type SuccessionOptions } from './succession.ts'
 
 export interface CopyOptions {
   readonly storage: CopyStorage
   /** Rows per page of the fill. More need fewer reads and block this thread longer. Default 1,000. */
   readonly pageRows?: number | undefined
   /**
-   * After a join, tables up to this size are looked up in Postgres until they are checked. Workers get a
-   * reader thread only for a larger table. Default 1,000.
+   * After a node joins, tables up to this size are looked up in Postgres until they are checked. Workers get
+   * a reader thread only for a larger table. Default 1,000.
    */
   readonly smallRowsMax?: number | undefined
   /** With more than this waiting for the disk, the copy is discarded. Default 256 MB. */
@@ -54,7 +54,7 @@ export interface LocalCopyOptions extends CopyOptions {
   /** Returns the number of nodes, which share the pace of checks. Default 1. */
   readonly nodes?: () => number
   readonly repairs?: ContentDeps['repairs']
-  readonly onCompared?: SuccessionOptions['onCompared']
+  readonly onCompared?: CopyRebuildOptions['onCompared']
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -70,7 +70,7 @@ export interface CopyStatus {
   readonly differences: number
 }
 
-/** Each new copy reads all tables, so a disk that stays full must not cause one after the other. */
+/** Each new copy reads all tables, so a disk that stays full must not cause one rebuild after another. */
 const refillDelay = { initialMs: 1000, maxMs: 300_000 }
 
 /**
@@ -82,29 +82,29 @@ const stopLimitMs = 5000
 /** A read of the Admin API waits this long for the disk, as it would for Postgres. */
 const readLimitMs = 5000
 
-/** Setting a large copy aside takes a while on a file system without links. */
+/** Setting a large copy aside takes a while on a file system without hard links. */
 const promotionLimitMs = 60_000
 
 const diskStalls = () => new CopyUnusable('the disk that holds the local copy is not responding')
 
 const smallRowsDefault = 1000
 
-/** Together, all nodes check 5,000 rows a second, which takes about 5 % of a processor of Postgres. */
+/** Together, all nodes check 5,000 rows a second, which takes about 5% of one Postgres CPU. */
 const checkPauseMsPerNode = 200
 
 export class LocalCopy implements CatalogCopy {
   readonly #options: LocalCopyOptions
   readonly #listeners = new Set<(completeId: string | undefined) => void>()
-  /** The lookups that the storage has not answered, the oldest first. */
+  /** The lookups that the storage has not completed, the oldest first. */
   readonly #openReads = new Set<{ readonly sentMs: number }>()
   /** Undefined before the first load, during a reset, and after a failure. */
   #content: CopyContent | undefined
-  /** Defined until `#content` has taken the place of the former copy. */
-  #succession: Succession | undefined
-  #former: FormerCopy | undefined
+  /** Defined until `#content` has replaced the previous copy. */
+  #rebuild: CopyRebuild | undefined
+  #previous: PreviousCopy | undefined
   #completeId: string | undefined
   #readable: ReadableCopy | undefined
-  /** True while the file of the last run is searched for damage. */
+  /** True while the file left by the previous run is checked for damage. */
   #isInspecting = false
   #source: CopySource | undefined
   #failure: { readonly error: unknown; readonly atMs: number; readonly attempt: number } | undefined
@@ -125,9 +125,9 @@ export class LocalCopy implements CatalogCopy {
     return this.#completeId
   }
 
-  /** The position that reads reach. Undefined without a copy. */
+  /** The log position of the data that reads return. Undefined without a copy. */
   get position(): Position | undefined {
-    return (this.#content ?? this.#former?.current)?.stamp.position
+    return (this.#content ?? this.#previous?.current)?.stamp.position
   }
 
   get readable(): ReadableCopy | undefined {
@@ -137,14 +137,14 @@ export class LocalCopy implements CatalogCopy {
   get status(): CopyStatus {
     const counts = { rows: this.rows, differences: this.#differences }
     if (this.#completeId !== undefined) return { state: 'complete', ...counts }
-    const error = this.#content ? this.#content.fault : this.#failure?.error
+    const error = this.#content ? this.#content.fillError : this.#failure?.error
     if (!error) return { state: 'filling', ...counts }
-    const kept = this.#former?.exists ? '; the previous copy is kept until the new one is complete' : ''
+    const kept = this.#previous?.exists ? '; the previous copy is kept until the new one is complete' : ''
     return { state: 'failed', reason: describeError(error) + kept, ...counts }
   }
 
   get rows(): number {
-    return Math.max(0, this.#content?.rows ?? 0, this.#former?.current?.rows ?? 0)
+    return Math.max(0, this.#content?.rows ?? 0, this.#previous?.current?.rows ?? 0)
   }
 
   /** The tables that this node has yet to compare with Postgres before it trusts them. */
@@ -158,18 +158,18 @@ export class LocalCopy implements CatalogCopy {
 
   /** Also true if the size is unknown. */
   isLarge(entity: string): boolean {
-    return this.#holderOf(entity)?.table(entity)?.isLarge ?? true
+    return this.#completeCopyFor(entity)?.table(entity)?.isLarge ?? true
   }
 
-  /** Calls `listener` in the tick in which `completeId` changes. Returns a function that ends this. */
+  /** Calls `listener` in the tick in which `completeId` changes. Returns a function that unsubscribes. */
   onCompleteId(listener: (completeId: string | undefined) => void): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
   }
 
   /**
-   * Returns the state that the last run left, or undefined if it left no copy. `findMissingEntity` tells
-   * whether it fits.
+   * Returns the state that the last run left, or undefined if it left no copy. `findMissingEntity` checks
+   * whether it matches the current entities.
    * @param only  see `CopyStorage.readState`
    * @throws {CopyUnusable}
    */
@@ -183,13 +183,13 @@ export class LocalCopy implements CatalogCopy {
   }
 
   begin(source: CopySource): void {
-    // The load has moved the applied position without events, so the former copy must catch up first.
-    this.#closeFormer()
-    this.#beginSuccessor(source)
+    // The load has moved the applied position without events, so the previous copy must catch up first.
+    this.#closePrevious()
+    this.#beginNextCopy(source)
   }
 
   /** @param isAnnounced  returns true if the differences in a table need no announcement */
-  #beginSuccessor(source: CopySource, isAnnounced?: (table: string) => boolean): void {
+  #beginNextCopy(source: CopySource, isAnnounced?: (table: string) => boolean): void {
     const prepared = this.#startOver(source)
     if (this.#isStopped) return
     const { random, keyring } = this.#options
@@ -200,18 +200,18 @@ export class LocalCopy implements CatalogCopy {
       rows: 0,
       entities: [],
     }
-    this.#succession = new Succession({
+    this.#rebuild = new CopyRebuild({
       ...this.#depsFor(source),
-      successor: this.#open(source, state, { prepared }),
+      nextCopy: this.#open(source, state, { prepared }),
       onCompared: (comparison) => {
         for (const table of comparison?.unexplained ?? [])
           if (!isAnnounced?.(table)) this.#options.repairs?.onDifference(table)
         return this.#onCompared(comparison)
       },
-      closeFormer: () => this.#former?.close(),
+      closePrevious: () => this.#previous?.close(),
       onDone: () => {
-        this.#succession = undefined
-        this.#former = undefined
+        this.#rebuild = undefined
+        this.#previous = undefined
         this.#publishState()
       },
       onFailure: (error) => this.#discard(source, error),
@@ -239,29 +239,29 @@ export class LocalCopy implements CatalogCopy {
   }
 
   dropReceived(): void {
-    // The next transfer reports a disk that fails.
+    // If the disk is failing, the next transfer reports it.
     this.#options.storage.clearIncoming().catch(() => undefined)
   }
 
   /**
    * Replaces the copy on the disk by the received one. The catalog must load from it next.
-   * @param isSameHistory  unless that is certain, the former copy may have changes that the new one lacks,
+   * @param isSameHistory  unless that is certain, the previous copy may have changes that the new one lacks,
    *   and is set aside
    * @throws {CopyUnusable} or the error of the storage
    */
   async adopt(isSameHistory: boolean): Promise<void> {
     const { storage, clock, logger } = this.#options
     this.#closeContent()
-    this.#closeFormer()
+    this.#closePrevious()
     const keepsPrevious = !isSameHistory && !this.#isUnusedSnapshot
     const promoted = this.#released.then(async () => {
-      await storage.beginSuccessor()
+      await storage.beginNextCopy()
       return storage.promote(keepsPrevious, 'incoming')
     })
     this.#released = Promise.allSettled([promoted]).then(() => undefined)
     const folder = await withTimeout(clock, promotionLimitMs, promoted, diskStalls).catch((error) => {
       this.dropReceived()
-      // The former copy answers lookups again, as after any load that has failed.
+      // The previous copy serves lookups again, as after any load that has failed.
       if (this.#source) void this.#startOver(this.#source)
       throw error
     })
@@ -297,18 +297,18 @@ export class LocalCopy implements CatalogCopy {
   }
 
   apply(changes: readonly RowChange[], stamp: Stamp): void {
-    this.#former?.apply(changes, stamp)
-    this.#succession?.apply(changes)
+    this.#previous?.apply(changes, stamp)
+    this.#rebuild?.apply(changes)
     this.#content?.apply(changes, stamp)
   }
 
   /**
-   * Discards a copy that has lost its file. It would go on answering correctly, but the next start would have
-   * no copy, or another one.
+   * Discards a copy that has lost its file. It would keep returning correct results, but the next start would
+   * have no copy, or another one.
    */
   onHeartbeat(): void {
     const [content, source] = [this.#content, this.#source]
-    if (!content || !source || this.#succession || this.#isStopped) return
+    if (!content || !source || this.#rebuild || this.#isStopped) return
     const discard = (error: unknown) => this.#content === content && this.#discard(source, error)
     this.#options.storage.findTampering().then((found) => found && discard(new CopyReplaced()), discard)
   }
@@ -347,15 +347,15 @@ export class LocalCopy implements CatalogCopy {
     const { clock } = this.#options
     const read = { sentMs: clock.monotonic() }
     const [oldest = read] = this.#openReads
-    // Behind a disk that stalls, lookups would pile up, and each would wait in vain.
+    // With a stalled disk, lookups would pile up, and each would wait in vain.
     if (read.sentMs - oldest.sentMs >= limitMs) return undefined
     this.#openReads.add(read)
     let found: Stamped<readonly Row[]> | undefined
-    const answered = this.#find(query).then((result) => {
+    const finished = this.#find(query).then((result) => {
       this.#openReads.delete(read)
       found = result
     })
-    await waitAtMost(clock, limitMs, answered)
+    await waitAtMost(clock, limitMs, finished)
     return found
   }
 
@@ -381,14 +381,14 @@ export class LocalCopy implements CatalogCopy {
    * @throws {CopyUnusable} unless the entity is complete
    */
   async read<T>({ name }: Table, read: (storage: CopyReads) => Promise<T>): Promise<T> {
-    const content = this.#holderOf(name) ?? this.#content
+    const content = this.#completeCopyFor(name) ?? this.#content
     if (!content) throw new CopyUnusable('there is no local copy')
     return withTimeout(this.#options.clock, readLimitMs, content.read(name, read), diskStalls)
   }
 
   /**
-   * Returns the number of rows in the range that differ from Postgres. If there are any, lookups ask Postgres
-   * until their table is repaired.
+   * Returns the number of rows in the range that differ from Postgres. If there are any, lookups go to
+   * Postgres until their table is repaired.
    * @throws {CopyUnusable} or the error of a read from Postgres
    */
   async verify(range: RowRange): Promise<number> {
@@ -402,29 +402,31 @@ export class LocalCopy implements CatalogCopy {
     return rows
   }
 
-  /** Ends the fill, and waits for the commit of all that is applied. Open requests can still look up rows. */
+  /**
+   * Stops the fill, and waits for the commit of all that is applied. Open requests can still look up rows.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#refill?.cancel()
-    this.#succession?.stop()
+    this.#rebuild?.stop()
     this.#release(this.#content?.stop())
-    this.#release(this.#former?.current?.committed ?? this.#former?.close())
+    this.#release(this.#previous?.current?.committed ?? this.#previous?.close())
     await waitAtMost(this.#options.clock, stopLimitMs, this.#released)
   }
 
   /** Returns the newest copy that has all rows of the entity at the applied position. */
-  #holderOf(name: string): CopyContent | undefined {
-    return [this.#content, this.#former?.current].find((content) => content?.table(name)?.isComplete)
+  #completeCopyFor(name: string): CopyContent | undefined {
+    return [this.#content, this.#previous?.current].find((content) => content?.table(name)?.isComplete)
   }
 
   async #find(query: Query): Promise<Stamped<readonly Row[]> | undefined> {
     const { name } = query.entity
-    if (!this.#holderOf(name)) await this.#former?.opening
-    const holder = this.#holderOf(name)
-    const found = await (holder ? holder.find(query) : this.#former?.findUnchanged(query))
-    // The successor may have replaced the former copy during the read, or the reverse. Then the read is
+    if (!this.#completeCopyFor(name)) await this.#previous?.opening
+    const holder = this.#completeCopyFor(name)
+    const found = await (holder ? holder.find(query) : this.#previous?.findUnchanged(query))
+    // The next copy may have replaced the previous copy during the read, or the reverse. Then the read is
     // repeated.
-    return found || holder === this.#holderOf(name) ? found : this.#find(query)
+    return found || holder === this.#completeCopyFor(name) ? found : this.#find(query)
   }
 
   async #scanTable(entity: Table, take: TakeRows): Promise<void> {
@@ -437,7 +439,10 @@ export class LocalCopy implements CatalogCopy {
     }
   }
 
-  /** Runs while the node starts. The agent's reads queue up behind it, and workers must not overtake it. */
+  /**
+   * Checks the rest of the file for damage while the node starts. The main thread's reads queue up behind it,
+   * and workers must not read before it finishes.
+   */
   async #inspectRest(source: CopySource, id: string): Promise<void> {
     this.#isInspecting = true
     await this.inspect().catch((error) => this.#content?.id === id && this.#discard(source, error))
@@ -469,7 +474,7 @@ export class LocalCopy implements CatalogCopy {
         ...this.#depsFor(source),
         ...origin,
         onChange: () => {
-          this.#succession?.start()
+          this.#rebuild?.start()
           this.#publishState()
         },
         onDifferences: (rows) => {
@@ -479,7 +484,7 @@ export class LocalCopy implements CatalogCopy {
         onChecked: () => source.onChecked(),
         // Postgres may have lost these rows, so the copy that has them must be set aside.
         onRowsMissing: (entity, isAnnounced) => {
-          this.#beginSuccessor(source, (table) => isAnnounced || table === entity)
+          this.#beginNextCopy(source, (table) => isAnnounced || table === entity)
           source.onDifference()
         },
         onFailure: (error) => this.#discard(source, error),
@@ -493,31 +498,31 @@ export class LocalCopy implements CatalogCopy {
     return content
   }
 
-  /** Falls back on the copy on the disk. Resolves once an empty successor lies beside it. */
+  /** Falls back on the copy on the disk. Resolves once an empty next copy has been prepared. */
   #startOver(source: CopySource): Promise<void> {
     this.#closeContent()
     if (this.#isStopped) return Promise.resolve()
-    if (!this.#former?.current) this.#closeFormer()
-    const prepared = this.#released.then(() => this.#options.storage.beginSuccessor())
+    if (!this.#previous?.current) this.#closePrevious()
+    const prepared = this.#released.then(() => this.#options.storage.beginNextCopy())
     this.#released = prepared.catch(() => undefined)
     // A report of lost changes must not wait for a comparison that cannot come.
     const onAbsent = () => void this.#onCompared(undefined)
-    this.#former ??= new FormerCopy({ ...this.#depsFor(source), onAbsent }, this.#released)
+    this.#previous ??= new PreviousCopy({ ...this.#depsFor(source), onAbsent }, this.#released)
     return prepared
   }
 
   #closeContent(): void {
     this.#refill?.cancel()
-    this.#succession?.stop()
-    this.#succession = undefined
+    this.#rebuild?.stop()
+    this.#rebuild = undefined
     this.#release(this.#content?.close())
     this.#content = undefined
     this.#publishState()
   }
 
-  #closeFormer(): void {
-    this.#release(this.#former?.close())
-    this.#former = undefined
+  #closePrevious(): void {
+    this.#release(this.#previous?.close())
+    this.#previous = undefined
   }
 
   #release(closed: Promise<void> | undefined): void {
@@ -541,11 +546,11 @@ export class LocalCopy implements CatalogCopy {
       (found) => found === 'overwritten' && source.onDifference(),
       () => undefined,
     )
-    // Deleting the successor frees a full disk. If that fails, the next one fails in the same way, and
-    // reports it.
+    // Deleting the unfinished copy frees a full disk. If that fails, the next attempt fails in the same way,
+    // and reports it.
     void this.#startOver(source)
     if (this.#isStopped) return
-    this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.#beginSuccessor(source))
+    this.#refill = clock.after(backoffMs(attempt, refillDelay, random), () => this.#beginNextCopy(source))
   }
 
   #announce(readable: ReadableCopy | undefined): void {
@@ -555,7 +560,7 @@ export class LocalCopy implements CatalogCopy {
   }
 
   #publishState(): void {
-    const completeId = this.#content?.isComplete && !this.#succession ? this.#content.id : undefined
+    const completeId = this.#content?.isComplete && !this.#rebuild ? this.#content.id : undefined
     const isReadable = completeId !== undefined && !this.#isInspecting && this.#content?.isLarge
     this.#announce(isReadable ? this.#content?.readable : undefined)
     if (completeId === this.#completeId) return

@@ -1,11 +1,11 @@
-// The entry of a thread that reads the local copy for workers. It never waits for a flush of the writer, and
-// a stalled disk blocks no worker.
+// The entry point of a thread that reads the local copy for workers. It never waits for a flush of the
+// writer, and a stalled disk blocks no worker.
 
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { systemClock } from '../../base/clock.ts'
 import type { SealingKey } from '../../base/keyring.ts'
 import { MemoryRelease } from '../../base/threads/memory-release.ts'
-import { type CopyQuestion, toReply } from '../reader-protocol.ts'
+import { type CopyQuery, toReply } from '../reader-protocol.ts'
 import type { ReaderSetup } from './reader-threads.ts'
 import { SqliteFile } from './sqlite-file.ts'
 
@@ -17,11 +17,12 @@ for (const text of keyTexts) {
 }
 const file = new SqliteFile(path, keys, 'reader')
 
-function answer(request: string): string | null {
+function handleRequest(request: string): string | null {
   try {
-    return toReply(file.findAll(JSON.parse(request) as CopyQuestion[]))
+    return toReply(file.findAll(JSON.parse(request) as CopyQuery[]))
   } catch {
-    // The worker then asks the agent, whose own read finds and reports the fault.
+    // The worker then falls back to the agent (the main thread), whose own read detects and reports the
+    // error.
     return null
   }
 }
@@ -31,7 +32,7 @@ parentPort?.on('message', (port: MessagePort | 'close') => {
     file.close()
     process.exit()
   }
-  port.on('message', (request: string) => port.postMessage(answer(request)))
+  port.on('message', (request: string) => port.postMessage(handleRequest(request)))
   port.on('close', () => Atomics.sub(ports, 0, 1))
 })
 new MemoryRelease({ clock: systemClock })

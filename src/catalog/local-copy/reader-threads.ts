@@ -1,10 +1,10 @@
-// Starts the threads that read the local copy for workers, each when the first of its workers asks for it.
+// Starts the threads that read the local copy for workers, each when the first of its workers requests one.
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import type { Keyring } from '../../base/keyring.ts'
 
 export interface ReaderSetup {
   readonly path: string
-  /** A copy has one key for life, so a reader needs no later ones. */
+  /** A copy uses one key for its entire lifetime, so a reader needs no later keys. */
   readonly keyTexts: readonly string[]
   /** Counts the connected workers, in shared memory. */
   readonly ports: Int32Array
@@ -29,8 +29,8 @@ export class ReaderThreads {
   }
 
   connect(): MessagePort {
-    const hasRoom = ({ ports }: Reader) => Atomics.load(ports, 0) < workersPerReader
-    const { thread, ports } = this.#readers.values().find(hasRoom) ?? this.#start()
+    const hasCapacity = ({ ports }: Reader) => Atomics.load(ports, 0) < workersPerReader
+    const { thread, ports } = this.#readers.values().find(hasCapacity) ?? this.#start()
     const { port1, port2 } = new MessageChannel()
     Atomics.add(ports, 0, 1)
     thread.postMessage(port1, [port1])
@@ -51,7 +51,7 @@ export class ReaderThreads {
       keyTexts,
       ports,
     } satisfies ReaderSetup)
-    // An error ends the thread and closes its ports. Workers then ask the agent for another reader.
+    // An error ends the thread and closes its ports. Workers then request another reader from the agent.
     thread.on('error', () => {}).unref()
     const reader = { thread, ports, ended: new Promise((resolve) => thread.once('exit', resolve)) }
     this.#readers.add(reader)
@@ -65,7 +65,7 @@ export function startCopyThread(entry: 'sqlite-thread' | 'reader-thread', worker
   return new Worker(new URL(`./${entry}.${extension}`, import.meta.url), {
     workerData,
     name: 'troop local copy',
-    // Node 24.9 calls its SQLite experimental.
+    // Node 24.9 marks node:sqlite as experimental.
     execArgv: ['--disable-warning=ExperimentalWarning'],
     // The thread keeps little between calls, so a larger heap would hold only garbage. This applies only
     // under a memory limit of 512 MB or less. Other nodes run with `--max-semi-space-size`, which overrides

@@ -1,5 +1,6 @@
-// The receipt on a disk: one line with a checksum, overwritten in place, so that a flush writes a single
-// block. With an active key, the cluster's secret in it is sealed.
+// Stores the receipt, the record of the highest log position that this node may have acknowledged (see
+// receipt.ts). The file is one line with a checksum, overwritten in place, so that a flush writes a single
+// block. With an active keyring key, the cluster secret in it is sealed (encrypted).
 import { hash } from 'node:crypto'
 import { constants, type FileHandle, open, readFile, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -13,7 +14,7 @@ import { type Receipt, type ReceiptStorage, receiptSchema } from './receipt.ts'
  * Stores the copy's id a second time, outside the receipt, which is valid only if both ids match. Older
  * versions, which acknowledge without writing receipts, delete this id when they start.
  */
-export interface Seal {
+export interface CopyIdStore {
   readonly copyId: string | undefined
   /** Resolves once the id is durable. */
   setCopyId(id: string | undefined): Promise<void>
@@ -22,31 +23,31 @@ export interface Seal {
 /** The file keeps its size, since a new size costs the file system a second write. */
 const blockBytes = 4096
 
-const secretPlace = { table: '$receipt', column: 'secret' }
+const secretLocation = { table: '$receipt', column: 'secret' }
 
 export class ReceiptFile implements ReceiptStorage {
   readonly #path: string
-  readonly #seal: Seal
+  readonly #copyIdStore: CopyIdStore
   readonly #keyring: Keyring
   #file: FileHandle | undefined
 
-  constructor(path: string, seal: Seal, keyring: Keyring) {
+  constructor(path: string, copyIdStore: CopyIdStore, keyring: Keyring) {
     this.#path = path
-    this.#seal = seal
+    this.#copyIdStore = copyIdStore
     this.#keyring = keyring
   }
 
   read(): Promise<Receipt | undefined> {
-    return readReceipt(this.#path, this.#seal.copyId, this.#keyring)
+    return readReceipt(this.#path, this.#copyIdStore.copyId, this.#keyring)
   }
 
   async write(receipt: Receipt | undefined): Promise<void> {
-    if (!receipt) return this.#remove().catch(() => this.#seal.setCopyId(undefined))
+    if (!receipt) return this.#remove().catch(() => this.#copyIdStore.setCopyId(undefined))
     this.#file ??= await this.#create()
     const bytes = encode(sealSecret(receipt, this.#keyring))
     const { bytesWritten } = await this.#file.write(bytes, 0, bytes.length, 0)
     if (bytesWritten < bytes.length) throw new Error(`${this.#path} was only partially written`)
-    if (this.#seal.copyId !== receipt.copyId) await this.#seal.setCopyId(receipt.copyId)
+    if (this.#copyIdStore.copyId !== receipt.copyId) await this.#copyIdStore.setCopyId(receipt.copyId)
   }
 
   /** Does not wait, since a write may hang on a stalled disk. */
@@ -58,7 +59,7 @@ export class ReceiptFile implements ReceiptStorage {
   async #create(): Promise<FileHandle> {
     const { O_CREAT, O_WRONLY, O_DSYNC } = constants
     const file = await open(this.#path, O_CREAT | O_WRONLY | O_DSYNC, 0o600)
-    // If the file is lost with the power, the receipt is void, which is safe.
+    // If a power failure loses the file, there is no valid receipt, which is safe.
     await syncFolder(dirname(this.#path)).catch(() => undefined)
     return file
   }
@@ -72,32 +73,34 @@ export class ReceiptFile implements ReceiptStorage {
   }
 }
 
-/** Returns undefined if the receipt is missing, damaged, or not of the copy that the seal names. */
+/** Returns undefined if the receipt is missing, damaged, or belongs to a copy other than `expectedCopyId`. */
 export async function readReceipt(
   path: string,
-  sealedId: string | undefined,
+  expectedCopyId: string | undefined,
   keyring: Keyring,
 ): Promise<Receipt | undefined> {
   const [line = ''] = (await ifExists(readFile(path, 'utf8')))?.split('\n') ?? []
   const text = line.slice(line.indexOf(' ') + 1)
   if (line !== withChecksum(text)) return undefined
   const { data } = receiptSchema.safeParse(JSON.parse(text))
-  return data && data.copyId === sealedId ? openSecret(data, keyring) : undefined
+  return data && data.copyId === expectedCopyId ? decryptSecret(data, keyring) : undefined
 }
 
-/** A receipt that could not be opened is written back as it is. */
+/** A receipt that could not be decrypted is written back as it is. */
 function sealSecret(receipt: Receipt, { active }: Keyring): Receipt {
   const { secret } = receipt.registration.credentials
-  return active && !keyIdOf(secret) ? withSecret(receipt, active.seal(secretPlace, secret)) : receipt
+  return active && !keyIdOf(secret) ? withSecret(receipt, active.seal(secretLocation, secret)) : receipt
 }
 
-/** Without its key, a receipt still says which cluster and which changes the node has had. */
-function openSecret(receipt: Receipt, keyring: Keyring): Receipt | undefined {
+/**
+ * Even without its key, a receipt still shows the node's cluster and the changes that it has acknowledged.
+ */
+function decryptSecret(receipt: Receipt, keyring: Keyring): Receipt | undefined {
   const { secret } = receipt.registration.credentials
   const key = keyring.find(keyIdOf(secret))
   if (!key) return receipt
-  const opened = key.decrypt(secretPlace, secret)
-  return opened === undefined ? undefined : withSecret(receipt, opened)
+  const decrypted = key.decrypt(secretLocation, secret)
+  return decrypted === undefined ? undefined : withSecret(receipt, decrypted)
 }
 
 function withSecret(receipt: Receipt, secret: string): Receipt {

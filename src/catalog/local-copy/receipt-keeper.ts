@@ -1,6 +1,9 @@
-// Writes the receipt, and tells when it allows an acknowledgement or a leave.
+// Writes the receipt, and reports when it is safe to acknowledge a change or to leave the cluster. The
+// receipt is the on-disk record of the highest log position that this node may have acknowledged. Its lease
+// is the period in which writers still wait for this node, and in which it may therefore start from its local
+// copy (see receipt.ts).
 //
-// Invariant: each receipt that a later run could read is void, or covers everything that this node has
+// Invariant: each receipt that a later run could read is invalid, or covers everything that this node has
 // acknowledged. That includes the receipt that is being written, and receipts whose write has failed.
 import { ageMs, type Clock, type ClockReading, type Timer, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
@@ -39,34 +42,37 @@ const diskLimitMs = 2000
  * rows.
  */
 const readLimitMs = 10_000
-/** The keeper waits this long before it retries, if it could neither write the receipt nor void it. */
+/** The keeper waits this long before it retries, if it could neither write the receipt nor invalidate it. */
 const retryMs = 1000
 
 export class ReceiptKeeper {
   readonly #deps: ReceiptKeeperDeps
-  /** Undefined if the receipt is certainly void. */
+  /** Undefined if the receipt is certainly invalid. */
   #permit: Permit | undefined = unknownPermit
   #state: 'new' | 'keeping' | 'stopped' = 'new'
-  #former: Promise<Receipt | undefined> | undefined
+  #previous: Promise<Receipt | undefined> | undefined
   /** Set while the receipt of the last run is written back. */
   #reverted: Receipt | undefined
   /**
-   * Describes the copy that the node has started with, or is replacing. It stands in while there is no new
+   * Describes the copy that the node has started with, or is replacing. Receipts use it while there is no new
    * copy, until the node acknowledges a change.
    */
-  #standing: Pick<Receipt, 'copyId' | 'stamp' | 'isEmpty' | 'circumstances'> | undefined
+  #interimCopy: Pick<Receipt, 'copyId' | 'stamp' | 'isEmpty' | 'circumstances'> | undefined
   #lease: ClockReading | undefined
-  /** The lease of an earlier registration, which also holds before the position of the present one. */
-  #carried: ClockReading | undefined
+  /**
+   * The lease inherited from an earlier registration. It is valid even before the node has applied its
+   * current registration.
+   */
+  #inheritedLease: ClockReading | undefined
   #isLeaseOver = false
   /** True if the newest receipt lacks this run's lease because its position is before the registration. */
   #isBeforeRegistration = false
-  #isOutdated = false
+  #needsWrite = false
   #isWriting = false
   /** Describes the receipt that is being written. */
   #flushing: Permit | undefined
   /** The copy in the last receipt that was written or inherited. */
-  #namedCopyId: string | undefined
+  #recordedCopyId: string | undefined
   #retry: Timer | undefined
   #failure: unknown
   readonly #waiters = new Set<() => void>()
@@ -75,7 +81,7 @@ export class ReceiptKeeper {
     this.#deps = deps
   }
 
-  /** True until this run touches the receipt of the last one. */
+  /** True until this run changes the previous run's receipt. */
   get isUntouched(): boolean {
     return this.#state === 'new'
   }
@@ -86,8 +92,8 @@ export class ReceiptKeeper {
   }
 
   /** True while the first receipt of a complete copy is written. A run that ends now loses that copy. */
-  get isCopyUnnamed(): boolean {
-    return this.#isWriting && this.#namedCopyId !== this.#deps.copyId()
+  get isCopyUnrecorded(): boolean {
+    return this.#isWriting && this.#recordedCopyId !== this.#deps.copyId()
   }
 
   /** True if the receipt lets this node start from its copy now. */
@@ -100,18 +106,18 @@ export class ReceiptKeeper {
     return Math.max(0, (this.#compose()?.leaseEndsAt ?? 0) - this.#deps.clock.now())
   }
 
-  /** Returns the receipt that the last run left, also after `begin`; undefined if the disk does not tell. */
-  former(): Promise<Receipt | undefined> {
-    this.#former ??= this.#readFormer()
-    return this.#former
+  /** Returns the receipt that the last run left, also after `begin`; undefined if it cannot be read. */
+  previous(): Promise<Receipt | undefined> {
+    this.#previous ??= this.#readPrevious()
+    return this.#previous
   }
 
   /**
-   * Voids the receipt of the last run before the node registers. If the disk is slow, the start goes on, and
-   * only acknowledgements wait.
+   * Invalidates the previous run's receipt before the node registers. If the disk is slow, startup continues,
+   * and only acknowledgements wait.
    */
   async begin(): Promise<void> {
-    await this.former()
+    await this.previous()
     this.#reverted = undefined
     if (this.#state === 'new') this.#state = 'keeping'
     await this.#until(() => this.#permit === undefined, diskLimitMs)
@@ -119,7 +125,7 @@ export class ReceiptKeeper {
 
   /** Undoes `begin`. The node must not have registered or acknowledged anything since. */
   async revert(): Promise<void> {
-    this.#reverted = await this.former()
+    this.#reverted = await this.previous()
     if (!this.#reverted) return
     this.update()
     if (this.#isWriting && !(await this.#wait(() => !this.#isWriting, diskLimitMs))) return
@@ -135,32 +141,32 @@ export class ReceiptKeeper {
   adopt(receipt: Receipt): void {
     if (this.#state === 'new') this.#state = 'keeping'
     this.inherit(receipt)
-    if (isBeforeRegistration(receipt)) this.#carried = this.#lease
+    if (isBeforeRegistration(receipt)) this.#inheritedLease = this.#lease
   }
 
-  /** Takes note of the last run's lease, and leaves its receipt alone until `carryOver`. */
+  /** Records the last run's lease, and leaves its receipt alone until `carryOver`. */
   inherit({ copyId, leaseEndsAt }: Receipt): void {
     const { clock } = this.#deps
-    this.#namedCopyId = copyId
+    this.#recordedCopyId = copyId
     if (leaseEndsAt === null) return
     this.#lease = { wall: leaseEndsAt, monotonic: clock.monotonic() + leaseEndsAt - clock.now() }
   }
 
   /**
    * Replaces the last run's receipt by one with the new registration.
-   * @param until  bounds the inherited lease; undefined ends it
+   * @param until  bounds the inherited lease; undefined ends the lease
    */
   carryOver(until: ClockReading | undefined): void {
     if (this.#state === 'new') this.#state = 'keeping'
     if (!until || (this.#lease && until.monotonic < this.#lease.monotonic)) this.#lease = until
-    this.#carried = this.#lease
+    this.#inheritedLease = this.#lease
     this.keepUntilNextCopy()
     this.update()
   }
 
-  /** Keeps the receipt from becoming void while the present copy is replaced. */
+  /** Keeps the receipt from becoming invalid while the present copy is replaced. */
   keepUntilNextCopy(): void {
-    this.#standing = this.#compose()
+    this.#interimCopy = this.#compose()
   }
 
   /**
@@ -169,20 +175,20 @@ export class ReceiptKeeper {
    */
   cover(position: Position, limitMs: number): true | Promise<boolean> {
     const { copyId } = this.#deps
-    this.#standing = undefined
+    this.#interimCopy = undefined
     const covers = (permit: Permit | undefined) => {
       if (permit === undefined) return true
       return permit.copyId !== undefined && permit.copyId === copyId() && permit.position >= position
     }
     const isDurable = () => covers(this.#permit)
-    // If the running flush fails, the keeper voids the receipt or retries, which ends the wait too.
+    // If the running flush fails, the keeper invalidates the receipt or retries, which ends the wait too.
     const isUnderWay = this.#flushing && covers(this.#flushing) && !isDurable()
     return isUnderWay ? this.#wait(isDurable, limitMs) : this.#until(isDurable, limitMs)
   }
 
-  /** @param until  undefined if the life has ended or is uncertain */
+  /** @param until  undefined if the node's registration has ended or is uncertain */
   setLease(until: ClockReading | undefined): void {
-    if (!until) this.#carried = undefined
+    if (!until) this.#inheritedLease = undefined
     if (this.#isLeaseOver || until === this.#lease) return
     this.#lease = until
     this.update()
@@ -205,7 +211,7 @@ export class ReceiptKeeper {
 
   /** Writes the present state in the background. */
   update(): void {
-    this.#isOutdated = true
+    this.#needsWrite = true
     if (!this.#isWriting && !this.#retry && this.#state === 'keeping') void this.#writeAll()
   }
 
@@ -216,7 +222,7 @@ export class ReceiptKeeper {
     this.#retry?.cancel()
   }
 
-  async #readFormer(): Promise<Receipt | undefined> {
+  async #readPrevious(): Promise<Receipt | undefined> {
     const { storage, clock } = this.#deps
     const late = () => new Error('the disk is not responding')
     return withTimeout(clock, readLimitMs, storage.read(), late).catch(() => undefined)
@@ -244,8 +250,8 @@ export class ReceiptKeeper {
 
   async #writeAll(): Promise<void> {
     this.#isWriting = true
-    while (this.#isOutdated && !this.#retry && this.#state === 'keeping') {
-      this.#isOutdated = false
+    while (this.#needsWrite && !this.#retry && this.#state === 'keeping') {
+      this.#needsWrite = false
       const receipt = this.#reverted ?? this.#compose()
       this.#isBeforeRegistration = receipt !== undefined && isBeforeRegistration(receipt)
       const isWritten = (await this.#write(receipt)) || (receipt && (await this.#write(undefined)))
@@ -272,7 +278,7 @@ export class ReceiptKeeper {
       this.#flushing = undefined
     }
     this.#permit = permit
-    this.#namedCopyId = receipt?.copyId
+    this.#recordedCopyId = receipt?.copyId
     if (receipt) this.#failure = undefined
     return true
   }
@@ -287,14 +293,16 @@ export class ReceiptKeeper {
   #compose(): Receipt | undefined {
     const copyId = this.#deps.copyId()
     // A new copy has replaced the one that the node has started with.
-    if (copyId !== undefined && copyId !== this.#standing?.copyId) this.#standing = undefined
-    const contents = (copyId !== undefined || this.#standing) && this.#deps.contents()
+    if (copyId !== undefined && copyId !== this.#interimCopy?.copyId) this.#interimCopy = undefined
+    const contents = (copyId !== undefined || this.#interimCopy) && this.#deps.contents()
     if (!contents) return undefined
     if (copyId === undefined) {
       const { registration } = contents
-      return this.#standing && { ...this.#standing, registration, ...this.#timesOf(this.#carried) }
+      return (
+        this.#interimCopy && { ...this.#interimCopy, registration, ...this.#timesOf(this.#inheritedLease) }
+      )
     }
-    const lease = isBeforeRegistration(contents) ? this.#carried : this.#lease
+    const lease = isBeforeRegistration(contents) ? this.#inheritedLease : this.#lease
     return { ...contents, copyId, ...this.#timesOf(lease) }
   }
 

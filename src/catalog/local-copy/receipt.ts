@@ -1,5 +1,8 @@
-// The receipt says what a node has acknowledged, and under which registration. A node starts from its copy
-// only if the copy has everything that the receipt names. cluster/DESIGN.md has the rules.
+// The receipt is an on-disk record of what a node has acknowledged, and under which registration. A node
+// starts from its local copy only if the copy has every change that the receipt covers.
+// docs/internals/architecture.md has the rules.
+//
+// The field `life` is a registration's generation: the log position at which the node registered.
 import { z } from 'zod'
 import { keyIdOf } from '../../base/keyring.ts'
 import { CopyKeyMissing } from './errors.ts'
@@ -16,9 +19,9 @@ const savedRegistration = z.object({
    * that was read is still sealed if its key is missing.
    */
   credentials: z.object({ id: z.string(), secret: z.string() }),
-  /** Some members, which introduce the others. */
+  /** Some cluster members, through which the node can find the rest. */
   peers: savedNodes,
-  /** Some registered nodes that are no members. */
+  /** Some registered nodes that are not members. */
   unmet: savedNodes.exactOptional(),
 })
 
@@ -33,11 +36,13 @@ export const receiptSchema = z.object({
   registration: savedRegistration,
   /** In ms since 1970. */
   writtenAt: z.number(),
-  /** Writers count the node at least until then, in ms since 1970. Null without a lease. */
+  /**
+   * Writers wait for this node's acknowledgement at least until then, in ms since 1970. Null without a lease.
+   */
   leaseEndsAt: z.number().nullable(),
   /**
-   * A start from the copy must find these values unchanged. Each key is the phrase that names its value in an
-   * error message.
+   * A fingerprint of the node's environment. These values must be unchanged for the node to start from the
+   * copy. Each key is the phrase that names its value in an error message.
    */
   circumstances: z.record(z.string(), z.string()),
 })
@@ -45,22 +50,22 @@ export const receiptSchema = z.object({
 export type Receipt = z.infer<typeof receiptSchema>
 
 /**
- * Keeps one receipt across restarts and power loss. Undefined stands for the void receipt, which permits no
- * start.
+ * Keeps one receipt across restarts and power loss. Undefined stands for an invalidated receipt, which
+ * permits no start.
  */
 export interface ReceiptStorage {
-  /** Returns undefined also for a missing or damaged receipt. Rejects if the disk cannot tell. */
+  /** Returns undefined also for a missing or damaged receipt. Rejects if the disk cannot be read. */
   read(): Promise<Receipt | undefined>
   /**
    * Replaces the receipt, and resolves once that is durable. Until then, and after a rejection, a later run
-   * may read the old receipt, the new one or the void one. Calls never overlap.
+   * may read the old receipt, the new one or an invalidated one. Calls never overlap.
    */
   write(receipt: Receipt | undefined): Promise<void>
 }
 
 /** Describes the node that wants to start from its local copy, for comparison with the receipt. */
-export interface Applicant {
-  /** Undefined if the working directory has no name that was made on this machine. */
+export interface StartingNode {
+  /** Undefined if the working directory has no name that was generated on this machine. */
   readonly name: string | undefined
   /** Undefined for a data plane, which no node dials. */
   readonly address: string | undefined
@@ -72,23 +77,23 @@ export interface Applicant {
   /** See the setting `cluster.start_without_postgres`. */
   readonly mode: 'counted' | 'always'
   /** True with `cluster.on_stale: refuse`. */
-  readonly refusesStale: boolean
+  readonly rejectsStale: boolean
 }
 
-/** Names the circumstances that tell where a node runs. They do not affect how its copy stores rows. */
+/** The fingerprint keys that describe where a node runs. They do not affect how its copy stores rows. */
 export const locations = {
   host: 'the host name',
   postgres: 'the address, database, schema or user of Postgres',
   controlPlane: 'cluster_control_plane',
 }
 
-export const noReceipt = 'the last run did not leave a complete copy'
+export const noReceiptReason = 'the last run did not leave a complete copy'
 
 /**
  * Returns the reason why the receipt does not permit a start at `now`, in ms since 1970; undefined if it
  * does.
  */
-export function findObstacle(receipt: Receipt, applicant: Applicant, now: number): string | undefined {
+export function findStartBlocker(receipt: Receipt, node: StartingNode, now: number): string | undefined {
   const { name, address, credentials } = receipt.registration
   const missingKey = keyIdOf(credentials.secret)
   if (missingKey) return new CopyKeyMissing(missingKey).message
@@ -99,13 +104,13 @@ export function findObstacle(receipt: Receipt, applicant: Applicant, now: number
   }
   const [changed] =
     Object.entries({
-      ...applicant.circumstances,
-      'the advertised address': applicant.address ?? address,
-      'the node name': applicant.name,
+      ...node.circumstances,
+      'the advertised address': node.address ?? address,
+      'the node name': node.name,
     }).find(([subject, value]) => before[subject] !== value) ?? []
   if (changed) return `${changed} has changed since the copy was created`
-  if (applicant.refusesStale) return 'cluster.on_stale is refuse'
-  if (applicant.mode === 'always') return undefined
+  if (node.rejectsStale) return 'cluster.on_stale is refuse'
+  if (node.mode === 'always') return undefined
   const problem = findLeaseProblem(receipt, now)
   return (
     problem &&
@@ -113,8 +118,11 @@ export function findObstacle(receipt: Receipt, applicant: Applicant, now: number
   )
 }
 
-/** Returns the first of `own` by which a copy made under `other` has another version or schema. */
-export function findOtherFormat(
+/**
+ * Returns the first key of `own` that shows that a copy with the fingerprint `other` has a different version
+ * or schema.
+ */
+export function findFormatMismatch(
   other: Receipt['circumstances'],
   own: Receipt['circumstances'],
 ): string | undefined {

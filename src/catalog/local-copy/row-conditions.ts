@@ -20,9 +20,9 @@ export function tagsOf({ tags }: Row): readonly string[] | undefined {
 /** A row without a list of tags matches no condition on them, not even an empty one. */
 export function hasTags(row: Row, wanted: IdPage['tags']): boolean {
   if (!wanted) return true
-  const own = tagsOf(row)
-  if (!own) return false
-  const has = (tag: string) => own.includes(tag)
+  const rowTags = tagsOf(row)
+  if (!rowTags) return false
+  const has = (tag: string) => rowTags.includes(tag)
   return 'some' in wanted ? wanted.some.some(has) : wanted.every.every(has)
 }
 

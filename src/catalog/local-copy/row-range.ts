@@ -1,4 +1,4 @@
-// Digests of ranges of rows, by which a copy is compared with a page that another node has read.
+// Digests of ranges of rows, by which a local copy is compared with a page that another node has read.
 //
 // The two need not be at the same position. A row that no event has changed in between is the same at both,
 // and any other row gets its value from that event. So equal digests prove that the copy is right once it has
@@ -36,7 +36,7 @@ export async function hasRange(
   storage: CopyReads,
   { entity, after, end, rows, digest }: RowRange,
 ): Promise<boolean> {
-  // The further row shows whether the copy has more in this range.
+  // One extra row shows whether the copy has more in this range.
   const stored = await storage.page(entity, after, rows + 1)
   return digestOf(stored.filter(({ id }) => end === null || id <= end).map(({ image }) => image)) === digest
 }

@@ -1,6 +1,6 @@
-// Fills a new copy from the copy of another node, while this node's own copy stays in use. That node may
-// apply changes meanwhile, so its events keep the pages that have arrived current, as the follower does in
-// any other fill.
+// Fills a new local copy from the copy of another node, while this node's own copy stays in use. The other
+// node may apply changes meanwhile, so its events are used to keep the received pages current, just as log
+// events are in a fill from Postgres.
 import { waitAtMost, withTimeout } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import type { Row } from '../../base/json.ts'
@@ -16,12 +16,12 @@ import {
   transactionsOf,
 } from '../../event-log/event.ts'
 import type { Table } from '../../model/tables/define.ts'
-import { requireOpened } from '../opened-rows.ts'
+import { requireDecrypted } from '../decrypted-rows.ts'
 import { type ContentDeps, CopyContent } from './copy-content.ts'
 import type { CopyRows } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 
-/** The other node. */
+/** The node that provides the copy. */
 export interface CopyOrigin {
   readonly entities: readonly Table[]
   /** No page is older. */
@@ -39,7 +39,7 @@ export interface SeedingDeps extends Omit<ContentDeps, 'source'> {
   readonly keyring: Keyring
 }
 
-/** A disk or a link that stalls must not keep the node from asking Postgres again. */
+/** A disk or a link that stalls must not keep the node from trying Postgres again. */
 const stallLimitMs = 30_000
 const checkIntervalMs = 100
 const logIntervalMs = 5000
@@ -82,7 +82,7 @@ export class Seeding {
     let loggedAtMs = clock.monotonic()
     content.fill()
     while (!content.isComplete) {
-      if (this.#failure ?? content.fault) throw this.#failure ?? content.fault
+      if (this.#failure ?? content.fillError) throw this.#failure ?? content.fillError
       if (clock.monotonic() - loggedAtMs >= logIntervalMs) {
         loggedAtMs = clock.monotonic()
         logger.info('transfer in progress', { rows: content.rows })
@@ -90,14 +90,17 @@ export class Seeding {
       if (clock.monotonic() - this.#progressMs > stallLimitMs) throw stalled()
       await waitAtMost(clock, checkIntervalMs, this.#ended.promise)
     }
-    // Only Postgres can answer a purge, so the fill ends first.
+    // Only Postgres can provide the rows for a purge, so the fill is stopped first.
     void content.stop()
     for (const table of this.#purged) content.purge(table)
     await withTimeout(clock, stallLimitMs, content.committed, stalled)
     if (this.#failure) throw this.#failure
   }
 
-  /** Every failure is a fault, since a fill would wait for the end of an outage. */
+  /**
+   * Wraps every failure in `CopyUnusable`. Otherwise the fill would treat it as an outage and wait for it to
+   * end.
+   */
   async #read(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]>> {
     try {
       const rows = await this.#origin.page(entity, page)
@@ -119,7 +122,7 @@ export class Seeding {
       for (const transaction of transactionsOf(events)) {
         const changes = transaction.map((event) => parseChange(event, keyring))
         if (changes.some(isActivation) || !content.staysCompleteAfter(changes)) throw overtaken()
-        for (const change of changes) requireOpened(keyring, change.entity, [change.old, change.new])
+        for (const change of changes) requireDecrypted(keyring, change.entity, [change.old, change.new])
         const { position, digest } = transaction.at(-1) as LogEvent
         for (const table of changes.flatMap((change) => checkedTableOf(change) ?? [])) this.#purged.add(table)
         content.apply(changes, { position, digest })

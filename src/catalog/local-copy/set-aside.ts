@@ -1,12 +1,12 @@
-// Keeps a copy that the node gives up although it has changes that Postgres lacks. It may be their last
-// backup.
+// Keeps a local copy that the node is replacing although it has changes that Postgres lacks. It may be their
+// last backup.
 import { copyFileSync, existsSync, linkSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { flushSync } from '../../base/os/sync-folder.ts'
 
 /**
- * Bounds the copies that are set aside. Each has the full size, and a datastore that is restored every night
- * adds one each time.
+ * The maximum number of copies that are kept. Each has the full size, and a datastore that is restored every
+ * night adds one each time.
  */
 const copiesKept = 10
 
@@ -23,9 +23,9 @@ export function setAside(path: string, nowMs: number): string {
   const folder = join(parent, new Date(nowMs).toISOString().replaceAll(':', ''))
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   try {
-    // The main file comes last: without its write-ahead log it could look whole, and lack commits.
+    // The main file comes last: without its write-ahead log it could look intact while lacking commits.
     for (const file of [`${path}-wal`, path].filter(existsSync)) duplicate(file, join(folder, basename(file)))
-    for (const made of [folder, parent]) flushSync(made)
+    for (const created of [folder, parent]) flushSync(created)
   } catch (error) {
     rmSync(folder, { recursive: true, force: true })
     throw error
@@ -35,7 +35,7 @@ export function setAside(path: string, nowMs: number): string {
   return folder
 }
 
-/** A link needs no room, but not every file system has links. */
+/** A hard link needs no disk space, but not every file system supports it. */
 function duplicate(from: string, to: string): void {
   try {
     linkSync(from, to)

@@ -1,5 +1,5 @@
-// The local copy as a file of SQLite, with one table per entity. All calls block, so only the copy's
-// threads import this.
+// The local copy (the node's on-disk copy of all rows) as a SQLite file, with one table per entity. All calls
+// block, so only the copy's threads import this.
 //
 // SQLite has no checksums: it returns a damaged row, and a damaged index lets it miss rows without an error.
 // So each row has a checksum, and each search checks the rows on both sides of its result. A binary search
@@ -15,7 +15,7 @@ import { crc32 } from 'node:zlib'
 import type { SealingKey } from '../../base/keyring.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
-import type { CopyQuestion } from '../reader-protocol.ts'
+import type { CopyQuery } from '../reader-protocol.ts'
 import { CopySealing } from './copy-sealing.ts'
 import type { CopiedEntity, CopyVersion, RowWrite, StoredCopy, StoredRow, Tampering } from './copy-storage.ts'
 import { requireVersion } from './copy-version.ts'
@@ -41,7 +41,10 @@ const busyMs = 2000
 /** SQLite usually restarts the write-ahead log at 4 MB. */
 const walBytesMax = 16 * 2 ** 20
 
-/** A checkpoint keeps waiting even if the reader has moved to the last commit. Only a new one notices. */
+/**
+ * A checkpoint keeps waiting even if the reader has moved to the last commit. Only a new checkpoint notices
+ * that, so each attempt is short.
+ */
 const checkpointWaitMs = 10
 
 /** The cache holds the inner pages of the indexes for a million consumers. */
@@ -53,10 +56,15 @@ const settings = `
   pragma journal_size_limit = ${walBytesMax};
   create table if not exists state (id integer primary key, stamp text not null, state text not null);`
 
-/** In place of a table, `quick_check` takes the number of errors at which it stops. */
-const wholeFile = '1'
+/**
+ * To check the entire file: instead of a table name, `quick_check` takes the number of errors at which it
+ * stops.
+ */
+const entireFile = '1'
 
-/** Unlike `replace`, an update writes only the pages that change. The list of entities fills several. */
+/**
+ * Unlike `replace`, an update writes only the pages that change. The list of entities fills several pages.
+ */
 const storeState = `
   insert into state values (0, ?, ?)
   on conflict do update set stamp = excluded.stamp, state = excluded.state`
@@ -77,9 +85,9 @@ export class SqliteFile {
   readonly #role: 'writer' | 'reader'
   #database: DatabaseSync | undefined
   /** The inode and modification time of the SQLite file after this connection's last commit. */
-  #known: BigIntStats | undefined
-  /** Belongs to the open file. */
-  #knownSealing: CopySealing | undefined
+  #knownStats: BigIntStats | undefined
+  /** Cached for the open file. */
+  #cachedSealing: CopySealing | undefined
   readonly #statements = new Map<string, StatementSync>()
   /** By entity and column. */
   readonly #searches = new Map<string, Search[]>()
@@ -110,14 +118,14 @@ export class SqliteFile {
   findTampering(): Tampering | undefined {
     if (!this.#database) return undefined
     const found = statOf(this.path)
-    if (found?.ino !== this.#known?.ino) return 'replaced'
-    return found?.mtimeNs === this.#known?.mtimeNs ? undefined : 'overwritten'
+    if (found?.ino !== this.#knownStats?.ino) return 'replaced'
+    return found?.mtimeNs === this.#knownStats?.mtimeNs ? undefined : 'overwritten'
   }
 
   readState(only?: readonly string[]): StoredCopy | undefined {
     if (!existsSync(this.path)) return undefined
     if (!this.#database || this.#isUnchecked) {
-      for (const part of only?.map(nameOf) ?? [wholeFile]) this.#checkPages(part)
+      for (const part of only?.map(nameOf) ?? [entireFile]) this.#checkPages(part)
       this.#isUnchecked = only !== undefined
     }
     const state = this.#storedState()
@@ -127,7 +135,7 @@ export class SqliteFile {
   }
 
   /**
-   * Deletes the files, the main file first: without its write-ahead log it could look whole, and lack
+   * Deletes the files, the main file first: without its write-ahead log it could look intact while lacking
    * commits.
    */
   clear(): void {
@@ -163,18 +171,18 @@ export class SqliteFile {
     }
     this.#limitWal(database)
     const written = statOf(this.path)
-    if (written?.ino === this.#known?.ino) this.#known = written
+    if (written?.ino === this.#knownStats?.ino) this.#knownStats = written
   }
 
-  find(...question: CopyQuestion): Stamped<readonly string[]> {
-    return { value: this.#imagesFor(question), stamp: this.#stamp() }
+  find(...query: CopyQuery): Stamped<readonly string[]> {
+    return { value: this.#imagesFor(query), stamp: this.#stamp() }
   }
 
-  /** Answers all questions from one commit. */
-  findAll(questions: readonly CopyQuestion[]): Stamped<readonly (readonly string[])[]> {
+  /** Runs all queries against the same commit. */
+  findAll(queries: readonly CopyQuery[]): Stamped<readonly (readonly string[])[]> {
     this.#prepare('begin').run()
     try {
-      return { stamp: this.#stamp(), value: questions.map((question) => this.#imagesFor(question)) }
+      return { stamp: this.#stamp(), value: queries.map((query) => this.#imagesFor(query)) }
     } finally {
       if (this.#database?.isTransaction) this.#prepare('rollback').run()
     }
@@ -183,12 +191,12 @@ export class SqliteFile {
   page(entity: string, after: string | null, size: number): readonly StoredRow[] {
     const sealing = this.#sealing()
     const { before, from } = this.#searchOf(entity, idColumn)
-    this.#checked(before.get(after ?? ''))
+    this.#verifyChecksum(before.get(after ?? ''))
     const rows = from
       .iterate(after ?? '')
-      .map((found) => this.#checked(found) as FileRow)
+      .map((found) => this.#verifyChecksum(found) as FileRow)
       .filter(([, id]) => id !== after)
-    return Array.from(rows.take(size), ([, id, image]) => ({ id, image: sealing.open(entity, image) }))
+    return Array.from(rows.take(size), ([, id, image]) => ({ id, image: sealing.decrypt(entity, image) }))
   }
 
   /** Other calls open the file when they need it. It must exist. */
@@ -199,7 +207,7 @@ export class SqliteFile {
       // Keys are sorted in temporary files, which belong on the same disk.
       const temporary = `pragma temp_store_directory = '${dirname(this.path).replaceAll("'", "''")}'`
       database.exec(this.#role === 'writer' ? `${temporary}; ${settings}` : readerSettings)
-      this.#known = statOf(this.path)
+      this.#knownStats = statOf(this.path)
     } catch (error) {
       database.close()
       throw error
@@ -211,7 +219,7 @@ export class SqliteFile {
   close(): void {
     const database = this.#database
     this.#database = undefined
-    this.#knownSealing = undefined
+    this.#cachedSealing = undefined
     this.#statements.clear()
     this.#searches.clear()
     this.#defined.clear()
@@ -235,13 +243,13 @@ export class SqliteFile {
     database.exec(`pragma busy_timeout = ${busyMs}`)
   }
 
-  #imagesFor([entity, lookup, keys, isUnique]: CopyQuestion): readonly string[] {
+  #imagesFor([entity, lookup, keys, isUnique]: CopyQuery): readonly string[] {
     const sealing = this.#sealing()
     const images: string[] = []
     for (const key of keys) {
       const hash = sealing.hash(entity, lookup, key)
       for (const [, , image] of this.#rowsWith(entity, firstKeyColumn + lookup, hash, isUnique))
-        images.push(sealing.open(entity, image))
+        images.push(sealing.decrypt(entity, image))
     }
     return images
   }
@@ -260,20 +268,20 @@ export class SqliteFile {
     return row && (JSON.parse(row.state as string) as StoredCopy)
   }
 
-  /** @param first  decides if the file has no commit yet */
+  /** @param first  the state whose key is used if the file has no commit yet */
   #sealing(first?: StoredCopy): CopySealing {
-    if (this.#knownSealing) return this.#knownSealing
+    if (this.#cachedSealing) return this.#cachedSealing
     const state = this.#storedState() ?? first
     if (!state) throw new CopyUnusable('the file is empty')
-    this.#knownSealing = new CopySealing(state.keyId, this.#keys)
-    return this.#knownSealing
+    this.#cachedSealing = new CopySealing(state.keyId, this.#keys)
+    return this.#cachedSealing
   }
 
   /** Reads all pages of a table or of the file. It finds lost rows, which no checksum of a row can show. */
   #checkPages(part: string): void {
     try {
-      const { quick_check: verdict } = this.#prepare(`pragma quick_check(${part})`).get() ?? {}
-      if (verdict !== 'ok') throw new CopyUnusable('the file is corrupted')
+      const { quick_check: result } = this.#prepare(`pragma quick_check(${part})`).get() ?? {}
+      if (result !== 'ok') throw new CopyUnusable('the file is corrupted')
     } catch (error) {
       this.close()
       throw error
@@ -283,13 +291,13 @@ export class SqliteFile {
   /** SQLite takes the searched column from its index, so the checksums cover the index. */
   #rowsWith(entity: string, column: number, value: string, isUnique = false): readonly FileRow[] {
     const { before, from } = this.#searchOf(entity, column)
-    const first = this.#checked(from.get(value))
+    const first = this.#verifyChecksum(from.get(value))
     const isFound = first?.[column] === value
     if (isFound && isUnique) return [first]
-    this.#checked(before.get(value))
+    this.#verifyChecksum(before.get(value))
     const rows: FileRow[] = []
     for (const found of isFound ? from.iterate(value) : []) {
-      const row = this.#checked(found)
+      const row = this.#verifyChecksum(found)
       if (row?.[column] !== value) break
       rows.push(row)
     }
@@ -309,7 +317,7 @@ export class SqliteFile {
     return searches[column]
   }
 
-  #checked(found: unknown): FileRow | undefined {
+  #verifyChecksum(found: unknown): FileRow | undefined {
     const row = found as FileRow | undefined
     if (row && row[0] !== checksumOf(row.slice(1), this.#sealing().keyId))
       throw new CopyUnusable('an entity is corrupted')
@@ -330,8 +338,8 @@ export class SqliteFile {
     }
     const sealing = this.#sealing()
     const hashes = row.keys.map((key, lookup) => sealing.hash(entity, lookup, key))
-    const texts = [id, sealing.seal(entity, row.image), ...hashes]
-    const values = [checksumOf(texts, sealing.keyId), ...texts]
+    const fields = [id, sealing.seal(entity, row.image), ...hashes]
+    const values = [checksumOf(fields, sealing.keyId), ...fields]
     this.#prepare(`replace into ${nameOf(entity)} values (${values.map(() => '?')})`).run(...values)
   }
 
@@ -360,18 +368,18 @@ function statOf(path: string): BigIntStats | undefined {
 
 /**
  * `unix-excl` locks other processes out, so the connections of this one share the index of the write-ahead
- * log on the heap. A mapped file on a full disk would end the process with SIGBUS.
+ * log on the heap. A mapped file on a full disk would kill the process with SIGBUS.
  */
 function uriOf(path: string): string {
   return `${pathToFileURL(path)}?mode=rw${process.platform === 'win32' ? '' : '&vfs=unix-excl'}`
 }
 
 /**
- * The checksum covers the id of the key. So a version without a keyring takes a sealed copy for damaged, and
+ * The checksum covers the id of the key. So a version without a keyring treats a sealed copy as damaged, and
  * sets it aside. It would otherwise find no row by its key.
  */
-function checksumOf(texts: readonly unknown[], keyId = ''): number {
-  return crc32(keyId + texts.join('\n'))
+function checksumOf(fields: readonly unknown[], keyId = ''): number {
+  return crc32(keyId + fields.join('\n'))
 }
 
 function tableOf({ name, lookups }: CopiedEntity): string {

@@ -1,7 +1,8 @@
-// The files of the local copy and of its successor. All calls block, so only sqlite-thread.ts imports this.
+// The files of the local copy and of the next copy, which is being built to replace it. All calls block, so
+// only sqlite-thread.ts imports this.
 //
-// The copy always has the same name, which exports and older versions read. The successor gets that name by
-// one rename.
+// The copy always has the same file name, which exports and older versions read. The next copy gets that name
+// with a single rename.
 import { existsSync, renameSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { SealingKey } from '../../base/keyring.ts'
@@ -12,8 +13,11 @@ import { CopyReplaced, CopyUnusable } from './errors.ts'
 import { setAside } from './set-aside.ts'
 import { SqliteFile } from './sqlite-file.ts'
 
-/** `former` and `newest` mean the same file while there is no successor. */
-export type Generation = 'former' | 'newest' | 'incoming'
+/**
+ * Selects a file. 'former' (the previous copy) and 'newest' are the same file unless a next copy is being
+ * built.
+ */
+export type CopySelector = 'former' | 'newest' | 'incoming'
 
 /** A state without `entities` keeps the entity list of the previous commit, to any SQLite file. */
 type SentState = Omit<StoredCopy, 'entities'> & { readonly entities: StoredCopy['entities'] | undefined }
@@ -21,20 +25,20 @@ type SentState = Omit<StoredCopy, 'entities'> & { readonly entities: StoredCopy[
 export class SqliteFolder {
   readonly #keys = new Map<string, SealingKey>()
   readonly #copy: SqliteFile
-  readonly #successor: SqliteFile
+  readonly #nextCopy: SqliteFile
   readonly #incoming: SqliteFile
   #newest: SqliteFile
   #entities: readonly CopiedEntity[] = []
   /**
-   * True if another file has taken the place of the copy. It is never read, since SQLite would combine it
-   * with the write-ahead log of ours. It is set aside like a damaged one.
+   * True if another file has replaced the copy's file. It is never read, since SQLite would combine it
+   * with our write-ahead log. It is set aside like a damaged one.
    */
-  #isForeign = false
+  #isReplacedExternally = false
 
   /** @param path  of the copy's main file */
   constructor(path: string) {
     this.#copy = new SqliteFile(path, this.#keys)
-    this.#successor = new SqliteFile(join(dirname(path), 'next.db'), this.#keys)
+    this.#nextCopy = new SqliteFile(join(dirname(path), 'next.db'), this.#keys)
     this.#incoming = new SqliteFile(join(dirname(path), 'next.db.incoming'), this.#keys)
     this.#newest = this.#copy
     try {
@@ -45,7 +49,7 @@ export class SqliteFolder {
     }
   }
 
-  /** A key is never removed: a copy must stay readable until its successor is compared with it. */
+  /** A key is never removed: a copy must stay readable until the next copy has been compared with it. */
   async addKey(text: string): Promise<void> {
     // Ciphers cost this thread a megabyte, which a node without keys saves.
     const { SealingKey } = await import('../../base/keyring.ts')
@@ -54,7 +58,7 @@ export class SqliteFolder {
   }
 
   readState(only?: readonly string[]): StoredCopy | undefined {
-    if (this.#isForeign && existsSync(this.#copy.path)) throw new CopyReplaced()
+    if (this.#isReplacedExternally && existsSync(this.#copy.path)) throw new CopyReplaced()
     return this.#copy.readState(only)
   }
 
@@ -62,10 +66,11 @@ export class SqliteFolder {
     return this.#copy.findTampering()
   }
 
+  /** Starts an empty next copy. */
   beginSuccessor(): void {
-    this.#newest = this.#successor
-    this.#successor.clear()
-    this.#isForeign ||= this.#copy.findTampering() !== undefined
+    this.#newest = this.#nextCopy
+    this.#nextCopy.clear()
+    this.#isReplacedExternally ||= this.#copy.findTampering() !== undefined
     // Closing frees the disk space of the write-ahead log.
     this.#copy.close()
   }
@@ -75,54 +80,54 @@ export class SqliteFolder {
   }
 
   /**
-   * Renames the successor over the copy. Both write-ahead logs must be gone first, or SQLite would apply that
-   * of the former copy to the successor.
+   * Renames the next copy over the current one. Both write-ahead logs must be removed first, or SQLite would
+   * apply the previous copy's log to the next copy.
    */
   promote(keepsPrevious: boolean, nowMs: number, which = 'successor'): string | undefined {
     const { path } = this.#copy
-    const successor = which === 'incoming' ? this.#incoming : this.#successor
-    const hasFormer = existsSync(path)
+    const nextCopy = which === 'incoming' ? this.#incoming : this.#nextCopy
+    const hasPrevious = existsSync(path)
     this.#copy.close()
-    successor.close()
-    if (successor.hasWal || (hasFormer && !keepsPrevious && this.#copy.hasWal))
+    nextCopy.close()
+    if (nextCopy.hasWal || (hasPrevious && !keepsPrevious && this.#copy.hasWal))
       throw new CopyUnusable('the latest commits cannot be checkpointed to the file; the disk may be full')
-    const folder = hasFormer && keepsPrevious ? setAside(path, nowMs) : undefined
+    const folder = hasPrevious && keepsPrevious ? setAside(path, nowMs) : undefined
     if (this.#copy.hasWal) this.#copy.clear()
     flushSync(dirname(path))
-    renameSync(successor.path, path)
+    renameSync(nextCopy.path, path)
     this.#newest = this.#copy
-    this.#isForeign = false
-    // From now on, reads and commits reach this file, even if it loses its name.
+    this.#isReplacedExternally = false
+    // From now on, reads and commits reach this file, even if it is deleted or replaced.
     this.#copy.open()
     flushSync(dirname(path))
     return folder
   }
 
-  commit(generation: Generation, state: SentState, writes: readonly RowWrite[], follows?: CopyVersion): void {
+  commit(which: CopySelector, state: SentState, writes: readonly RowWrite[], follows?: CopyVersion): void {
     this.#entities = state.entities ?? this.#entities
-    this.#file(generation).commit({ ...state, entities: this.#entities }, writes, follows)
+    this.#file(which).commit({ ...state, entities: this.#entities }, writes, follows)
   }
 
   find(
-    generation: Generation,
+    which: CopySelector,
     entity: string,
     lookup: number,
     keys: readonly string[],
   ): Stamped<readonly string[]> {
-    return this.#file(generation).find(entity, lookup, keys)
+    return this.#file(which).find(entity, lookup, keys)
   }
 
-  page(generation: Generation, entity: string, after: string | null, size: number): readonly StoredRow[] {
-    return this.#file(generation).page(entity, after, size)
+  page(which: CopySelector, entity: string, after: string | null, size: number): readonly StoredRow[] {
+    return this.#file(which).page(entity, after, size)
   }
 
   close(): void {
     this.#copy.close()
-    this.#successor.close()
+    this.#nextCopy.close()
     this.#incoming.close()
   }
 
-  #file(generation: Generation): SqliteFile {
-    return { former: this.#copy, newest: this.#newest, incoming: this.#incoming }[generation]
+  #file(which: CopySelector): SqliteFile {
+    return { former: this.#copy, newest: this.#newest, incoming: this.#incoming }[which]
   }
 }

@@ -1,5 +1,5 @@
 // The storage of the local copy in SQLite, on a thread that starts with the first call. That thread also
-// seals and opens the rows.
+// encrypts and decrypts the rows.
 
 import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
@@ -11,7 +11,7 @@ import type { ReaderPort } from '../reader-protocol.ts'
 import type { CopyRows, CopyStorage, StoredCopy, StoredRow, Tampering } from './copy-storage.ts'
 import { CopyUnusable } from './errors.ts'
 import { ReaderThreads, startCopyThread } from './reader-threads.ts'
-import type { Generation, SqliteFolder } from './sqlite-folder.ts'
+import type { CopySelector, SqliteFolder } from './sqlite-folder.ts'
 
 interface Thread {
   readonly worker: Worker
@@ -31,7 +31,7 @@ export const rowsFile = 'rows.db'
 const closeLimitMs = 2000
 
 export class SqliteStorage implements CopyStorage {
-  readonly former = this.#rowsOf('former')
+  readonly previous = this.#rowsOf('former')
   readonly incoming = this.#rowsOf('incoming')
   readonly #path: string
   readonly #clock: Clock
@@ -39,7 +39,7 @@ export class SqliteStorage implements CopyStorage {
   readonly #readers: ReaderThreads
   #thread: Thread | undefined
   #isStopped = false
-  /** A new thread would not know of the successor, and commit its rows to the former copy. */
+  /** A new thread would be unaware of the next copy, and would commit its rows to the previous copy. */
   #hasLostThread = false
 
   /**
@@ -64,7 +64,7 @@ export class SqliteStorage implements CopyStorage {
     return this.#readers.connect()
   }
 
-  async beginSuccessor(): Promise<void> {
+  async beginNextCopy(): Promise<void> {
     this.#hasLostThread = false
     return (await this.#afterReaders(this.#runningThread())).call('beginSuccessor')
   }
@@ -89,7 +89,7 @@ export class SqliteStorage implements CopyStorage {
     return (await this.#rpc()).call('page', 'newest', entity, after, size)
   }
 
-  /** Closes the file after the calls that were made, and ends the thread. Later calls reject. */
+  /** Closes the file after the calls that were made, and terminates the thread. Later calls reject. */
   async stop(): Promise<void> {
     this.#isStopped = true
     if (!this.#thread) return
@@ -98,24 +98,24 @@ export class SqliteStorage implements CopyStorage {
       .then((ready) => ready.call('close'))
       .catch(() => undefined)
     await waitAtMost(this.#clock, closeLimitMs, closed)
-    // A thread that waits for the disk can't be ended, and must not hold up the stop.
+    // A thread that waits for the disk can't be terminated, and must not hold up the stop.
     worker.unref()
     void worker.terminate()
   }
 
-  #rowsOf(generation: Generation): CopyRows {
+  #rowsOf(which: CopySelector): CopyRows {
     return {
-      commit: (...commit) => this.#commit(generation, ...commit),
-      find: async (...query) => (await this.#rpc()).call('find', generation, ...query),
-      page: async (...range) => (await this.#rpc()).call('page', generation, ...range),
+      commit: (...commit) => this.#commit(which, ...commit),
+      find: async (...query) => (await this.#rpc()).call('find', which, ...query),
+      page: async (...range) => (await this.#rpc()).call('page', which, ...range),
     }
   }
 
-  async #commit(generation: Generation, ...[state, writes, follows]: Commit): Promise<void> {
+  async #commit(which: CopySelector, ...[state, writes, follows]: Commit): Promise<void> {
     const thread = this.#runningThread()
     const entities = state.entities === thread.entities ? undefined : state.entities
     thread.entities = state.entities
-    return (await thread.rpc).call('commit', generation, { ...state, entities }, writes, follows)
+    return (await thread.rpc).call('commit', which, { ...state, entities }, writes, follows)
   }
 
   /** Only the last connection can remove the write-ahead log, so readers close before any later call. */

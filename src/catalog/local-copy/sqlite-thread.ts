@@ -1,4 +1,5 @@
-// The entry of the thread that owns the files of the local copy, so that a slow disk never blocks the agent.
+// The entry point of the thread that owns the files of the local copy, so that a slow disk never blocks the
+// main thread.
 import { parentPort, workerData } from 'node:worker_threads'
 import { systemClock } from '../../base/clock.ts'
 import { MemoryRelease } from '../../base/threads/memory-release.ts'

@@ -1,8 +1,9 @@
-// The progress of one entity in the copy, and the comparison of its pages with the pages of Postgres.
+// Tracks how much of one table the local copy has, and the comparison of its pages with the pages of
+// Postgres.
 //
-// Every event is written to the copy, whether the fill has reached its row or not. So a row that an event
-// changed while its page was read is correct already, and the page must leave it alone. All other rows are
-// the same at the page's stamp and now.
+// Every event is written to the copy, whether the fill (the background read from Postgres) has reached its
+// row or not. So a row that an event changed while its page was read is correct already, and the page must
+// leave it alone. All other rows are the same at the page's stamp and now.
 import type { Row } from '../../base/json.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -26,7 +27,7 @@ export interface PagePair {
 }
 
 export interface PageDifference {
-  /** They make the copy equal to the page, if they are queued in the same tick. */
+  /** These writes make the copy equal to the page, if they are queued in the same tick. */
   readonly writes: readonly RowWrite[]
   /** The number of rows that the writes add. */
   readonly added: number
@@ -36,7 +37,7 @@ export interface PageDifference {
   readonly end: string | null
 }
 
-/** One reading of the whole table. */
+/** One pass over the entire table. */
 export interface Pass {
   /** Rows up to this id are read. Null before the first page. */
   after: string | null
@@ -47,10 +48,10 @@ export interface Pass {
 
 /** The reasons to compare a complete table with Postgres again. */
 interface Reread {
-  /** True if no row may be used before that, as after `DELETE /cache`. */
+  /** True if no row may be used until the reread is done, as after `DELETE /cache`. */
   isUrgent: boolean
   isAnnounced: boolean
-  /** The cache keys whose rows may not be used before that. */
+  /** The cache keys whose rows may not be used until the reread is done. */
   readonly keys: Set<string>
 }
 
@@ -73,7 +74,7 @@ export class TableCopy {
   #state: CopiedEntity
   /** An estimate. */
   #rows: number
-  /** What the next pass is for. */
+  /** The reasons for the next pass. */
   #requested: Reread | undefined
   #pass: Pass | undefined
 
@@ -99,7 +100,10 @@ export class TableCopy {
     return !this.isComplete || this.#requested !== undefined || this.#pass !== undefined
   }
 
-  /** True if lookups ask this table before Postgres. Only a large table stays so while it is checked. */
+  /**
+   * True if lookups query this table before Postgres. Only a large table stays trusted while it is being
+   * checked.
+   */
   get isTrusted(): boolean {
     const allows = (reread: Reread | undefined) => !reread || (this.isLarge && !reread.isUrgent)
     return this.isComplete && !this.isWriting && allows(this.#requested) && allows(this.#pass?.reread)
@@ -115,7 +119,7 @@ export class TableCopy {
     return [this.#requested, this.#pass?.reread].some((reread) => reread?.isUrgent || reread?.keys.size)
   }
 
-  /** True if all nodes have been told to compare this table, and this one has not finished. */
+  /** True if all nodes have been notified to compare this table, and this node has not finished. */
   get isAnnounced(): boolean {
     return this.#requested?.isAnnounced === true || this.#pass?.reread?.isAnnounced === true
   }
@@ -135,7 +139,7 @@ export class TableCopy {
   }
 
   /**
-   * Asks for another pass. One that is running goes on, so that frequent purges can't keep the table
+   * Requests another pass. A running pass continues, so that frequent purges can't keep the table
    * incomplete.
    */
   requestReread({ isUrgent = false, key, isAnnounced = false }: RereadReason = {}): void {

@@ -9,7 +9,7 @@ import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
 import type { Random } from '../../base/random.ts'
 import { rejectIfSealed } from '../../base/sealed-row.ts'
-import { opened, requireOpened } from '../../catalog/opened-rows.ts'
+import { checkedDecrypted, requireDecrypted } from '../../catalog/decrypted-rows.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import type { StoreTransaction } from '../../datastore/rows/store.ts'
 import type { RowChange } from '../../event-log/event.ts'
@@ -197,7 +197,7 @@ export class PluginJobs {
     for (;;) {
       const after = (rows.at(-1)?.id ?? null) as string | null
       const page = await this.#deps.agent.store.listById(table, { after, size: pageSize })
-      requireOpened(this.#deps.database.keyring, table.name, page)
+      requireDecrypted(this.#deps.database.keyring, table.name, page)
       rows.push(...page)
       if (page.length < pageSize) return rows
     }
@@ -245,10 +245,10 @@ export class PluginJobs {
 /** A job can delete a damaged row, and cannot read it. */
 function openedRows(keyring: Keyring, rows: JobRows): JobRows {
   return {
-    read: async (table, where) => opened(keyring, table.name, await rows.read(table, where)),
+    read: async (table, where) => checkedDecrypted(keyring, table.name, await rows.read(table, where)),
     insert: (table, row) => rows.insert(table, row),
     update: (table, where, revise) =>
-      rows.update(table, where, (row) => revise(opened(keyring, table.name, row))),
+      rows.update(table, where, (row) => revise(checkedDecrypted(keyring, table.name, row))),
     remove: (table, where) => rows.remove(table, where),
   }
 }

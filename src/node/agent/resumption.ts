@@ -8,12 +8,12 @@ import type { AgentCatalog } from '../../catalog/agent-catalog.ts'
 import { CopyUnusable } from '../../catalog/local-copy/errors.ts'
 import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
 import {
-  type Applicant,
-  findObstacle,
-  findOtherFormat,
-  noReceipt,
+  findFormatMismatch,
+  findStartBlocker,
+  noReceiptReason,
   type Receipt,
   type ReceiptStorage,
+  type StartingNode,
 } from '../../catalog/local-copy/receipt.ts'
 import { type ReceiptContents, ReceiptKeeper } from '../../catalog/local-copy/receipt-keeper.ts'
 import type { SavedRegistration } from '../../cluster/delivery/receipts.ts'
@@ -26,10 +26,10 @@ import type { SponsoredStart } from './sponsored-start.ts'
 
 export interface ResumptionOptions {
   readonly receipts: ReceiptStorage
-  readonly mode: Applicant['mode']
+  readonly mode: StartingNode['mode']
   /** Called for each receipt, since a reload can bring plugins. */
   readonly circumstances: () => Receipt['circumstances']
-  readonly self: () => Promise<Pick<Applicant, 'name' | 'address'>>
+  readonly self: () => Promise<Pick<StartingNode, 'name' | 'address'>>
   readonly isDataPlane: boolean
 }
 
@@ -131,9 +131,9 @@ export class Resumption {
     const { copy, circumstances, isDataPlane } = this.#deps
     // The registration that follows gives the node a name.
     if (isDataPlane) await this.#hasRunBefore()
-    const receipt = await this.receipts.former()
+    const receipt = await this.receipts.previous()
     if (!receipt || !this.receipts.isUntouched || this.#loadFailure) return undefined
-    if (findOtherFormat(receipt.circumstances, circumstances())) return undefined
+    if (findFormatMismatch(receipt.circumstances, circumstances())) return undefined
     const state = await this.#withinLimit(inspectionLimitMs, copy.inspect([])).catch(() => undefined)
     if (state?.id !== receipt.copyId) return undefined
     // Such a data plane needs its copy if the link fails, whatever the log has.
@@ -211,7 +211,7 @@ export class Resumption {
     const { sponsoredStart, refusesStale } = this.#deps
     if (!sponsoredStart || this.#loaded) return obstacle
     if (refusesStale) return 'cluster.on_stale is refuse'
-    const former = await this.receipts.former()
+    const former = await this.receipts.previous()
     // Without a receipt, nothing shows that the sponsor has every change that the last run has acknowledged.
     if (!former && (await this.#hasRunBefore()))
       return `${obstacle}, and a control plane sponsors it only with an empty working_dir`
@@ -228,18 +228,20 @@ export class Resumption {
     const { receipts, copy, mode } = this.#deps
     // This run has begun to register, which may have ended the last run's life.
     if (!this.receipts.isUntouched)
-      return (await this.receipts.former()) ? 'the database failed while this node registered' : noReceipt
+      return (await this.receipts.previous())
+        ? 'the database failed while this node registered'
+        : noReceiptReason
     const receipt = await receipts.read()
-    if (!receipt) return noReceipt
+    if (!receipt) return noReceiptReason
     const obstacle = await this.#findObstacle(receipt, mode)
     if (obstacle) return obstacle
-    return (await copy.inspect())?.id === receipt.copyId ? receipt : noReceipt
+    return (await copy.inspect())?.id === receipt.copyId ? receipt : noReceiptReason
   }
 
-  async #findObstacle(receipt: Receipt, mode: Applicant['mode']): Promise<string | undefined> {
+  async #findObstacle(receipt: Receipt, mode: StartingNode['mode']): Promise<string | undefined> {
     const { self, circumstances, refusesStale, clock } = this.#deps
     const applicant = { ...(await self()), circumstances: circumstances(), mode, refusesStale }
-    return findObstacle(receipt, applicant, clock.now())
+    return findStartBlocker(receipt, applicant, clock.now())
   }
 
   /** If the log lacks the acknowledged stamp, a load from the datastore reports the lost changes. */

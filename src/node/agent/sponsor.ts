@@ -7,7 +7,7 @@ import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Stamp, Stamped } from '../../base/stamp.ts'
 import type { LocalCopy } from '../../catalog/local-copy/local-copy.ts'
-import { findOtherFormat, type Receipt } from '../../catalog/local-copy/receipt.ts'
+import { findFormatMismatch, type Receipt } from '../../catalog/local-copy/receipt.ts'
 import type { ReceiptKeeper } from '../../catalog/local-copy/receipt-keeper.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { NodeIdentity } from '../../cluster/membership/registry.ts'
@@ -92,7 +92,7 @@ export class Sponsor implements Sponsoring {
     if (copy.completeId === undefined) return 'its local copy is incomplete'
     if (mode === 'counted' && receipts.leaseMs === 0)
       return 'writes may no longer count it (cluster.start_without_postgres: always accepts that)'
-    const other = findOtherFormat(this.#deps.circumstances(), circumstances)
+    const other = findFormatMismatch(this.#deps.circumstances(), circumstances)
     if (other) return `${other} differs`
     const isSameCluster = held?.cluster === cluster.id
     if (held && !isSameCluster && !held.isEmpty)

@@ -137,7 +137,7 @@ export class Startup {
    */
   async #checkBeforeVoiding(): Promise<void> {
     const { resumption, registry, requireLoadable, lostChanges } = this.#deps
-    const receipt = await resumption?.receipts.former()
+    const receipt = await resumption?.receipts.previous()
     if (!receipt) return
     await registry.requireWritable()
     await requireLoadable()

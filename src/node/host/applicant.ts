@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
 import { formatAddress } from '../../base/net/address.ts'
 import { packageVersion } from '../../base/os/version.ts'
-import { type Applicant, locations, type Receipt } from '../../catalog/local-copy/receipt.ts'
+import { locations, type Receipt, type StartingNode } from '../../catalog/local-copy/receipt.ts'
 import type { MigrationModule } from '../../datastore/postgres/migrate.ts'
 import { kong08Plugins } from '../../kong08/plugins/plugins.ts'
 import type { Table } from '../../model/tables/define.ts'
@@ -18,16 +18,16 @@ export function keepsCopy(config: Config): boolean {
   return !runsEmbedded(config) && config['cluster.start_without_postgres'] !== 'never'
 }
 
-export function modeOf(config: Config): Applicant['mode'] {
+export function modeOf(config: Config): StartingNode['mode'] {
   return config['cluster.start_without_postgres'] === 'always' ? 'always' : 'counted'
 }
 
-export async function applicantOf(config: Config): Promise<Omit<Applicant, 'circumstances'>> {
+export async function applicantOf(config: Config): Promise<Omit<StartingNode, 'circumstances'>> {
   return {
     name: await readOwnName(config),
     address: config.role === 'data_plane' ? undefined : formatAddress(findAdvertised(config).address),
     mode: modeOf(config),
-    refusesStale: config['cluster.on_stale'] === 'refuse',
+    rejectsStale: config['cluster.on_stale'] === 'refuse',
   }
 }
 

@@ -8,7 +8,7 @@ import type { Keyring } from '../../base/keyring.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { CopyStorage } from '../../catalog/local-copy/copy-storage.ts'
 import type { ReceiptStorage } from '../../catalog/local-copy/receipt.ts'
-import { ReceiptFile, type Seal } from '../../catalog/local-copy/receipt-file.ts'
+import { type CopyIdStore, ReceiptFile } from '../../catalog/local-copy/receipt-file.ts'
 import { setAside } from '../../catalog/local-copy/set-aside.ts'
 import { SqliteStorage } from '../../catalog/local-copy/sqlite-storage.ts'
 import type { Config } from '../../settings/config.ts'
@@ -26,7 +26,7 @@ export interface CopyFolder {
  */
 export async function openCopyFolder(
   config: Config,
-  seal: Seal,
+  seal: CopyIdStore,
   keyring: Keyring,
   { clock, logger }: SystemServices,
   resources: CleanupStack,

@@ -8,7 +8,7 @@ import { type ContainerLock, isAbandoned } from '../../base/os/container-lock.ts
 import type { PidLockFile } from '../../base/os/pid-lock-file.ts'
 import { syncFolder } from '../../base/os/sync-folder.ts'
 import type { Random } from '../../base/random.ts'
-import type { Seal } from '../../catalog/local-copy/receipt-file.ts'
+import type { CopyIdStore } from '../../catalog/local-copy/receipt-file.ts'
 import { type ControlAccess, readCopyId, writeControlAccess } from '../control/token.ts'
 import { acquirePidFile, lockWorkingDir, removeStalePidFile, type WorkingDir } from './working-dir.ts'
 
@@ -20,7 +20,7 @@ interface Services {
   readonly logger: Logger
 }
 
-export class NodeFiles implements Seal {
+export class NodeFiles implements CopyIdStore {
   readonly #dir: WorkingDir
   readonly #random: Random
   #lock: ContainerLock

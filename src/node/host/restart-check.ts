@@ -5,7 +5,12 @@ import { codeOf } from '../../base/errors.ts'
 import { Keyring } from '../../base/keyring.ts'
 import { silentLogger } from '../../base/logs/logger.ts'
 import { systemRandom } from '../../base/random.ts'
-import { clusterOf, findObstacle, noReceipt, type Receipt } from '../../catalog/local-copy/receipt.ts'
+import {
+  clusterOf,
+  findStartBlocker,
+  noReceiptReason,
+  type Receipt,
+} from '../../catalog/local-copy/receipt.ts'
 import { readReceipt } from '../../catalog/local-copy/receipt-file.ts'
 import { Database } from '../../datastore/postgres/database.ts'
 import { asWriteOutage, type GateUser } from '../../datastore/postgres/gate.ts'
@@ -72,7 +77,7 @@ export async function requireRestartable(
     if (codeOf(error) !== 'datastore-away' || !keepsCopy(config)) throw error
     const obstacle = receipt
       ? await findRestartObstacle(loaded, trial.description, receipt, await wouldPause())
-      : noReceipt
+      : noReceiptReason
     if (obstacle) throw withObstacle(error, obstacle)
   } finally {
     await resources.release()
@@ -122,7 +127,7 @@ async function findRestartObstacle(
     ...(await applicantOf(config)),
     circumstances: circumstancesOf(config, datastore, plugins),
   }
-  const obstacle = findObstacle(receipt, applicant, systemClock.now())
+  const obstacle = findStartBlocker(receipt, applicant, systemClock.now())
   if (obstacle || keepsLease || applicant.mode === 'always') return obstacle
   const reached = config.role === 'data_plane' ? 'a control plane' : 'Postgres'
   return `the running node can reach ${reached}, so it would leave the cluster`

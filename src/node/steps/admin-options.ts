@@ -30,7 +30,7 @@ export function adminOptionsOf(node: WithAdminParts, plugins = node.setup.plugin
     config,
     name: agent.cluster.name,
     store: agent.store,
-    wholeTables: (table) => agent.catalog.wholeTable(table),
+    wholeTables: (table) => agent.catalog.preloadedTable(table),
     plugins,
     streamListeners: config.stream_listen ?? [],
     zones: () => ({ ranges: config.zones, ofNodes: agent.cluster.query.servingZones() }),

@@ -34,11 +34,11 @@ describe('the storage of the local copy', () => {
   it('keeps the entities of a copy and of its successor apart while their commits alternate', async () => {
     const [former, successor] = [statesWith('keys'), statesWith('tokens')]
     await storage.commit(former(1), [])
-    await storage.beginSuccessor()
+    await storage.beginNextCopy()
     await Promise.all([
       storage.commit(successor(2), []),
-      storage.former.commit(former(2), [], former(1)),
-      storage.former.commit(former(3), [], former(2)),
+      storage.previous.commit(former(2), [], former(1)),
+      storage.previous.commit(former(3), [], former(2)),
       storage.commit(successor(3), [], successor(2)),
       storage.commit(successor(4), [], successor(3)),
     ])

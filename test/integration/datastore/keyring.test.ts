@@ -7,7 +7,7 @@ import { keyIdOf } from '../../../src/base/keyring.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { rejectIfSealed } from '../../../src/base/sealed-row.ts'
-import { opened } from '../../../src/catalog/opened-rows.ts'
+import { checkedDecrypted } from '../../../src/catalog/decrypted-rows.ts'
 import { PostgresRegistry } from '../../../src/cluster/membership/postgres-registry.ts'
 import {
   type ActivationProgress,
@@ -216,7 +216,7 @@ describe('a store with a keyring', () => {
     await addConsumer(username)
     await activate(first.id)
     const row = await store.read(gatewayTables.consumers, { username })
-    expect(opened(database.keyring, 'consumers', row)).to.include({ username })
+    expect(checkedDecrypted(database.keyring, 'consumers', row)).to.include({ username })
     expect(() => rejectIfSealed('consumers', row ?? {})).not.to.throw()
   })
 

@@ -60,9 +60,9 @@ function measure(kind: string, made: HeapUse['made']): HeapUse {
   for (let n = 0; n < count; n++) {
     const [key, value] = make(n)
     const parsed = JSON.parse(JSON.stringify(value))
-    const floor = cache.floors.open(key, n)
+    const floor = cache.minPositions.open(key, n)
     cache.fill(key, made === 'parsed' ? parsed : structuredClone(parsed), n, floor)
-    cache.floors.close(key, floor)
+    cache.minPositions.close(key, floor)
   }
   const real = usedBytes() - before
   return { kind, made, real: real / count, estimated: cache.counters.bytes / count }

@@ -26,7 +26,7 @@ describe('LookupFallback', () => {
     })
     const ask = () => {
       const load = Promise.withResolvers<FlightResult<CachedValue>>()
-      const answer = fallback.answer('key', {} as Query, load.promise)
+      const answer = fallback.withFallback('key', {} as Query, load.promise)
       return { load, outcome: () => Promise.race([answer, yieldToEventLoop().then(() => 'waits')]) }
     }
     return { clock, ask }

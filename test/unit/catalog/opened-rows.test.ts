@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { Keyring, SealingKey } from '../../../src/base/keyring.ts'
-import { opened, requireOpened } from '../../../src/catalog/opened-rows.ts'
+import { checkedDecrypted, requireDecrypted } from '../../../src/catalog/decrypted-rows.ts'
 import { testKey } from '../../support/node/keyring.ts'
 import { noKeys } from '../../support/unguarded.ts'
 
@@ -13,12 +13,14 @@ describe('the rows for caches and plugins', () => {
   }
 
   it('have no value that is still sealed', () => {
-    expect(() => requireOpened(keyring, 'keys', [null, clear, sealed])).to.throw('not in keyring_keys')
-    expect(() => opened(keyring, 'keys', sealed)).to.throw('not in keyring_keys')
-    expect([opened(keyring, 'keys', clear), opened(keyring, 'keys', null)]).to.deep.equal([clear, null])
+    expect(() => requireDecrypted(keyring, 'keys', [null, clear, sealed])).to.throw('not in keyring_keys')
+    expect(() => checkedDecrypted(keyring, 'keys', sealed)).to.throw('not in keyring_keys')
+    expect([checkedDecrypted(keyring, 'keys', clear), checkedDecrypted(keyring, 'keys', null)]).to.deep.equal(
+      [clear, null],
+    )
   })
 
   it('are not searched for one on a node without keys', () => {
-    expect(opened(noKeys(), 'keys', sealed)).to.equal(sealed)
+    expect(checkedDecrypted(noKeys(), 'keys', sealed)).to.equal(sealed)
   })
 })

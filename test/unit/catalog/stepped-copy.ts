@@ -29,7 +29,7 @@ export class SteppedCopy implements CopyStorage {
   #copy: CopyFile | undefined
   #successor: { file?: CopyFile } | undefined
 
-  readonly former: CopyRows = {
+  readonly previous: CopyRows = {
     commit: (...commit) =>
       this.#call(() => {
         this.#copy = this.#committed(this.#copy, ...commit)
@@ -52,7 +52,7 @@ export class SteppedCopy implements CopyStorage {
     })
 
   /** Leaves the readers open, so that their replies can come from a copy that was replaced. */
-  beginSuccessor(): Promise<void> {
+  beginNextCopy(): Promise<void> {
     return this.#call(() => {
       this.#successor = {}
     })

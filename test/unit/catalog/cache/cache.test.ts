@@ -8,7 +8,7 @@ const roomy = { maxBytes: 1_000_000 }
 
 /** Fills as a flight that started at `position` would. */
 function put<T>(cache: Cache<T>, key: string, value: T | null, position: number): void {
-  cache.fill(key, value, position, cache.floors.open(key, position))
+  cache.fill(key, value, position, cache.minPositions.open(key, position))
 }
 
 describe('Cache', () => {
@@ -66,7 +66,7 @@ describe('Cache', () => {
   it('rejects a load that started before an event for its key', () => {
     const cache = new Cache<string>(roomy)
     for (const event of ['drop', 'replace', 'drop-all', 'replace-all', 'purge']) {
-      const floor = cache.floors.open('a', 3)
+      const floor = cache.minPositions.open('a', 3)
       if (event === 'drop') cache.invalidate('a', 4)
       if (event === 'replace') cache.update('a', () => 'x', 4)
       if (event === 'drop-all') cache.invalidateAll('a', 4)
@@ -80,14 +80,14 @@ describe('Cache', () => {
 
   it('stores a load that started before an event for another key', () => {
     const cache = new Cache<string>(roomy)
-    const floor = cache.floors.open('a', 3)
+    const floor = cache.minPositions.open('a', 3)
     cache.invalidate('b', 4)
     expect(cache.fill('a', 'value', 3, floor)?.value).to.equal('value')
   })
 
   it('returns the newer entry for an older load', () => {
     const cache = new Cache<string>(roomy)
-    const floor = cache.floors.open('a', 1)
+    const floor = cache.minPositions.open('a', 1)
     put(cache, 'a', 'newer', 5)
     expect(cache.fill('a', 'older', 3, floor)).to.include({ value: 'newer', position: 5 })
     expect(cache.get('a')?.value).to.equal('newer')
@@ -135,7 +135,7 @@ describe('Cache', () => {
   it('deletes everything at a reset and rejects open loads of any position', () => {
     const cache = new Cache<string>(roomy)
     put(cache, 'a', 'x', 9)
-    const floor = cache.floors.open('b', 1)
+    const floor = cache.minPositions.open('b', 1)
     cache.reset()
     expect(cache.counters).to.include({ bytes: 0, entries: 0 })
     expect(cache.peek('a')).to.equal(undefined)
@@ -194,7 +194,10 @@ describe('Cache', () => {
   it('keeps the newest entries when it shrinks, and still tells a current load from an outdated one', () => {
     const cache = new Cache<string>({ maxBytes: 100_000 })
     for (let n = 10; n < 60; n++) put(cache, `key:${n}`, 'x', 1)
-    const [current, outdated] = [cache.floors.open('current', 1), cache.floors.open('outdated', 1)]
+    const [current, outdated] = [
+      cache.minPositions.open('current', 1),
+      cache.minPositions.open('outdated', 1),
+    ]
     cache.invalidate('outdated', 2)
     cache.evictDownTo(2 * entryBytes('key:10', 'x'))
     cache.fill('current', 'x', 1, current)
@@ -235,7 +238,7 @@ describe('Cache', () => {
   it('evicts a stale entry before an older one that is not stale', () => {
     const cache = new Cache<string>({ maxBytes: 40_000 })
     put(cache, 'proven', 'x', 1)
-    cache.fill('stand-in', 'x', 1, cache.floors.open('stand-in', 1), true)
+    cache.fill('stand-in', 'x', 1, cache.minPositions.open('stand-in', 1), true)
     for (let n = 0; cache.counters.evictions === 0; n++) put(cache, `filler:${n}`, 'x', 1)
     expect(cache.peekStale('stand-in')).to.equal(undefined)
   })

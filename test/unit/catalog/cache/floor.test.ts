@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { Floors } from '../../../../src/catalog/cache/floor.ts'
+import { MinPositions } from '../../../../src/catalog/cache/min-position.ts'
 
 describe('the floor of a load', () => {
   it('rises with the events for its key or its table, and never falls', () => {
-    const floors = new Floors()
+    const floors = new MinPositions()
     const open = [floors.open('consumers:a', 5), floors.open('consumers:b', 5), floors.open('routes:a', 5)]
     const positions = () => open.map(({ position }) => position)
     floors.raise('consumers:a', 8)
@@ -16,7 +16,7 @@ describe('the floor of a load', () => {
   })
 
   it('still rises after a load from before a reset has ended', () => {
-    const floors = new Floors()
+    const floors = new MinPositions()
     const discarded = floors.open('a', 5)
     floors.discardAll()
     const current = floors.open('a', 1)

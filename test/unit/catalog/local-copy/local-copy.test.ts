@@ -69,7 +69,7 @@ class Disk implements CopyStorage {
   readState: CopyStorage['readState'] = async () => this.file.readState()
   findTampering: CopyStorage['findTampering'] = async () => this.file.findTampering()
   connect: CopyStorage['connect'] = () => expect.fail('these tests have no worker')
-  beginSuccessor: CopyStorage['beginSuccessor'] = async () => this.file.beginSuccessor()
+  beginNextCopy: CopyStorage['beginNextCopy'] = async () => this.file.beginSuccessor()
   promote: CopyStorage['promote'] = async (keepsPrevious, which) => this.file.promote(keepsPrevious, 0, which)
   clearIncoming: CopyStorage['clearIncoming'] = async () => this.file.clearIncoming()
   incoming: CopyStorage['incoming'] = {
@@ -77,7 +77,7 @@ class Disk implements CopyStorage {
     find: async (...query) => this.file.find('incoming', ...query),
     page: async (...query) => this.file.page('incoming', ...query),
   }
-  former: CopyStorage['former'] = {
+  previous: CopyStorage['previous'] = {
     commit: async (...commit) => this.file.commit('former', ...commit),
     find: async (...query) => this.file.find('former', ...query),
     page: async (...query) => this.file.page('former', ...query),

@@ -38,7 +38,7 @@ describe('the readers of the local copy', () => {
   const connect = () => storage.connect() as MessagePort
 
   async function replaceCopy(position: number, ...numbers: number[]): Promise<void> {
-    await storage.beginSuccessor()
+    await storage.beginNextCopy()
     last = undefined
     await commit(
       position,

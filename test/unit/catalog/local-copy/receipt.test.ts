@@ -6,7 +6,11 @@ import { expect } from 'chai'
 import { addMs, readClocks } from '../../../../src/base/clock.ts'
 import { Keyring } from '../../../../src/base/keyring.ts'
 import { silentLogger } from '../../../../src/base/logs/logger.ts'
-import { type Applicant, findObstacle, type Receipt } from '../../../../src/catalog/local-copy/receipt.ts'
+import {
+  findStartBlocker,
+  type Receipt,
+  type StartingNode,
+} from '../../../../src/catalog/local-copy/receipt.ts'
 import { ReceiptFile, readReceipt } from '../../../../src/catalog/local-copy/receipt-file.ts'
 import { ReceiptKeeper } from '../../../../src/catalog/local-copy/receipt-keeper.ts'
 import { prepareDeparture } from '../../../../src/cluster/membership/departure.ts'
@@ -31,23 +35,23 @@ const receipt: Receipt = {
 describe('the conditions of a start from the copy', () => {
   const { name, address } = receipt.registration
   const { circumstances } = receipt
-  const same: Applicant = { name, address, circumstances, mode: 'counted', refusesStale: false }
+  const same: StartingNode = { name, address, circumstances, mode: 'counted', rejectsStale: false }
 
   it('permits an unchanged node within its lease, also without one of its plugins', () => {
-    expect(findObstacle(receipt, same, 60_999)).to.equal(undefined)
-    expect(findObstacle(receipt, { ...same, circumstances: { 'the version': '1' } }, 1000)).to.equal(
+    expect(findStartBlocker(receipt, same, 60_999)).to.equal(undefined)
+    expect(findStartBlocker(receipt, { ...same, circumstances: { 'the version': '1' } }, 1000)).to.equal(
       undefined,
     )
   })
 
   it('names what has changed, also with `always`', () => {
-    const obstacle = (change: Partial<Applicant>) =>
-      findObstacle(receipt, { ...same, mode: 'always', ...change }, 1000)
+    const obstacle = (change: Partial<StartingNode>) =>
+      findStartBlocker(receipt, { ...same, mode: 'always', ...change }, 1000)
     expect(obstacle({ circumstances: { 'the version': '2' } })).to.match(/^the version has changed/)
     expect(obstacle({ circumstances: { 'a new plugin': 'y' } })).to.match(/^a new plugin has changed/)
     expect(obstacle({ address: '10.0.0.2:7946' })).to.match(/^the advertised address/)
     expect(obstacle({ name: undefined })).to.match(/^the node name/)
-    expect(obstacle({ refusesStale: true })).to.equal('cluster.on_stale is refuse')
+    expect(obstacle({ rejectsStale: true })).to.equal('cluster.on_stale is refuse')
   })
 
   for (const [words, leaseEndsAt, now] of [
@@ -56,8 +60,10 @@ describe('the conditions of a start from the copy', () => {
     ['has left', null, 1000],
   ] as const) {
     it(`refuses with "${words}", except with \`always\``, () => {
-      expect(findObstacle({ ...receipt, leaseEndsAt }, same, now)).to.include(words)
-      expect(findObstacle({ ...receipt, leaseEndsAt }, { ...same, mode: 'always' }, now)).to.equal(undefined)
+      expect(findStartBlocker({ ...receipt, leaseEndsAt }, same, now)).to.include(words)
+      expect(findStartBlocker({ ...receipt, leaseEndsAt }, { ...same, mode: 'always' }, now)).to.equal(
+        undefined,
+      )
     })
   }
 })
@@ -126,10 +132,10 @@ describe('ReceiptKeeper', () => {
   it('tells that no receipt names a new copy, until the first one is on the disk', async () => {
     copyId = 'second'
     keeper.update()
-    expect(keeper.isCopyUnnamed).to.equal(true)
+    expect(keeper.isCopyUnrecorded).to.equal(true)
     await flush()
     keeper.update()
-    expect(keeper.isCopyUnnamed).to.equal(false)
+    expect(keeper.isCopyUnrecorded).to.equal(false)
   })
 
   it('carries the lease over to a new registration, never extends it, and ends it in doubt', async () => {
@@ -305,7 +311,7 @@ describe('ReceiptFile', () => {
     it('names the missing key, and survives being written back without it', async () => {
       const unopened = (await file.read()) as Receipt
       const applicant = { ...registration, circumstances: {}, mode: 'always', refusesStale: false } as const
-      expect(findObstacle(unopened, applicant, 0)).to.include('sealed with the key 40ea3131233fbb1d')
+      expect(findStartBlocker(unopened, applicant, 0)).to.include('sealed with the key 40ea3131233fbb1d')
       await file.write(unopened)
       expect(await readReceipt(path, seal.copyId, keyring)).to.deep.equal(withSecret)
     })

@@ -1,9 +1,9 @@
-// Keeps the previous local copy usable after a full reload, until its successor is complete. If the log has
-// all events from the copy's stamp to the reload, the copy applies them and all later ones, and answers
-// lookups. Otherwise it stays as it is, and answers nothing.
+// Keeps the previous local copy usable after a full reload, until the next copy is complete. If the log has
+// all events from the previous copy's stamp (position and digest) to the reload, the copy applies them and
+// all later events, and serves lookups. Otherwise it stays as it is, and serves nothing.
 //
-// From an activation of the keyring on, the copy takes no change, so that no later secret reaches a file that
-// is clear or has a former key. It still answers the lookups that no later change concerns.
+// Once a keyring key is activated, the copy applies no more changes, so that no later secret reaches a file
+// that is unencrypted or uses an old key. It still serves the lookups that no later change affects.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Row } from '../../base/json.ts'
 import type { Keyring } from '../../base/keyring.ts'
@@ -14,10 +14,10 @@ import type { EventLog } from '../../event-log/event-log.ts'
 import { cacheOperations } from '../apply.ts'
 import { cacheKey, keyPrefix, type Query } from '../keys.ts'
 import { findMissingEntity, loggedOf } from './copied-rows.ts'
-import { awayRetry, type ContentDeps, CopyContent } from './copy-content.ts'
+import { type ContentDeps, CopyContent, unreachableRetry } from './copy-content.ts'
 import type { CopyStorage, StoredCopy } from './copy-storage.ts'
 
-export interface FormerCopyOptions extends ContentDeps {
+export interface PreviousCopyOptions extends ContentDeps {
   readonly storage: CopyStorage
   readonly log: Pick<EventLog, 'read'>
   readonly keyring: Keyring
@@ -31,21 +31,21 @@ interface Backlog {
   readonly changes: RowChange[]
 }
 
-/** The cache keys, and the whole lookups, that have changed between the copy's stamp and `stamp`. */
+/** The cache keys, and the entire lookups, that have changed between the copy's stamp and `stamp`. */
 interface Skipped {
   readonly keys: Set<string>
   readonly prefixes: Set<string>
   readonly stamp: Stamp
 }
 
-/** They take some 10 MB. */
+/** This many keys take about 10 MB. */
 const skippedKeysMax = 100_000
 
 /** Bounds the changes that wait in memory while the log is read. More are read from the log, too. */
 const backlogMax = 20_000
 
-export class FormerCopy {
-  readonly #options: FormerCopyOptions
+export class PreviousCopy {
+  readonly #options: PreviousCopyOptions
   readonly #closing = new AbortController()
   #content: CopyContent | undefined
   /** Undefined once the copy is current or closed. */
@@ -55,7 +55,7 @@ export class FormerCopy {
   #skipped: Skipped | undefined
 
   /** @param prepared  resolves when the storage has no other writer */
-  constructor(options: FormerCopyOptions, prepared: Promise<unknown>) {
+  constructor(options: PreviousCopyOptions, prepared: Promise<unknown>) {
     this.#options = options
     this.#backlog = { base: options.source.applied(), changes: [] }
     this.#open(prepared).catch((error) => this.#fail(error))
@@ -80,7 +80,7 @@ export class FormerCopy {
     return !this.#backlog && !this.#closing.signal.aborted
   }
 
-  /** Answers after an activation. Returns undefined if a change since then concerns the query. */
+  /** Serves a lookup after a key activation. Returns undefined if a change since then affects the query. */
   async findUnchanged(query: Query): Promise<Stamped<readonly Row[]> | undefined> {
     if (!this.#skipped) return undefined
     const found = await this.#content?.find(query)
@@ -97,7 +97,7 @@ export class FormerCopy {
     else waiting.push(...changes)
   }
 
-  /** Takes no more changes. Resolves after the last commit. */
+  /** Stops applying changes. Resolves after the last commit. */
   async close(): Promise<void> {
     this.#closing.abort()
     this.#backlog = undefined
@@ -113,9 +113,9 @@ export class FormerCopy {
     if (!state) onAbsent()
     if (!state || !this.#backlog || !this.#fits(state)) return this.close()
     const onFailure = (error: unknown) => this.#fail(error)
-    const content = new CopyContent({ ...this.#options, storage: storage.former, onFailure }, state)
+    const content = new CopyContent({ ...this.#options, storage: storage.previous, onFailure }, state)
     this.#content = content
-    // This turns the fill off: only events may change the former copy, never rows read from Postgres.
+    // This turns the fill off: only events may change the previous copy, never rows read from Postgres.
     await content.stop()
     for (let retries = 0; this.#backlog; ) {
       try {
@@ -123,13 +123,16 @@ export class FormerCopy {
       } catch (error) {
         logger.debug('log not read for the former local copy', { error })
         this.#endOpening()
-        await clock.sleep(backoffMs(retries++, awayRetry, random), this.#closing.signal)
+        await clock.sleep(backoffMs(retries++, unreachableRetry, random), this.#closing.signal)
       }
     }
     this.#endOpening()
   }
 
-  /** Events keep only those tables correct that this node knows in the same shape. */
+  /**
+   * True if the stored tables match this node's table definitions. Otherwise events could not keep them
+   * correct.
+   */
   #fits(state: StoredCopy): boolean {
     const entities = loggedOf(this.#options.source.entities())
     return entities.length === state.entities.length && !findMissingEntity(state, entities)
@@ -173,7 +176,7 @@ export class FormerCopy {
         else prefixes.add(keyPrefix(operation.prefix))
       }
     }
-    // An image that stays sealed does not tell its keys.
+    // The cache keys of an undecryptable row image are unknown.
     if (keys.size > skippedKeysMax || changes.some(({ old }) => old && findSealed(old))) void this.close()
   }
 

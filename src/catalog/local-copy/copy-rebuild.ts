@@ -1,21 +1,22 @@
-// Puts a new copy in the place of the former one, once it is complete and their differences are reported. A
-// node that is killed before that still has the former copy, and its next run finds the same differences.
+// Finishes a rebuild of the local copy: replaces the previous copy with the next copy, once that is complete
+// and their differences are reported. A node that is killed before then still has the previous copy, and its
+// next run finds the same differences.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logs/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { RowChange } from '../../event-log/event.ts'
 import { type Comparison, CopyComparer, type CopyComparerOptions } from './copy-comparer.ts'
-import { awayRetry } from './copy-content.ts'
+import { unreachableRetry } from './copy-content.ts'
 import type { CopyStorage } from './copy-storage.ts'
 import { CopyUnusable, FormerCopyUnreadable } from './errors.ts'
 
-export interface SuccessionOptions extends Omit<CopyComparerOptions, 'former'> {
+export interface CopyRebuildOptions extends Omit<CopyComparerOptions, 'former'> {
   readonly storage: CopyStorage
-  /** Gets undefined if there is no former copy that can be read. Must not reject. */
+  /** Gets undefined if there is no previous copy that can be read. Must not reject. */
   readonly onCompared: (comparison: Comparison | undefined) => Promise<void>
-  /** Resolves after the last commit of the former copy. */
-  readonly closeFormer: () => Promise<void> | undefined
+  /** Resolves after the last commit of the previous copy. */
+  readonly closePrevious: () => Promise<void> | undefined
   readonly onDone: () => void
   /** Called if the storage fails. */
   readonly onFailure: (error: unknown) => void
@@ -24,25 +25,25 @@ export interface SuccessionOptions extends Omit<CopyComparerOptions, 'former'> {
   readonly logger: Logger
 }
 
-export class Succession {
-  readonly #options: SuccessionOptions
+export class CopyRebuild {
+  readonly #options: CopyRebuildOptions
   readonly #comparer: CopyComparer
   readonly #stopping = new AbortController()
   #isStarted = false
 
-  constructor(options: SuccessionOptions) {
+  constructor(options: CopyRebuildOptions) {
     this.#options = options
-    this.#comparer = new CopyComparer({ ...options, former: options.storage.former })
+    this.#comparer = new CopyComparer({ ...options, former: options.storage.previous })
   }
 
   apply(changes: readonly RowChange[]): void {
     this.#comparer.apply(changes)
   }
 
-  /** Does nothing before the successor is complete, and after the first time. */
+  /** Does nothing before the next copy is complete, and after the first time. */
   start(): void {
-    const { successor, onDone, onFailure } = this.#options
-    if (this.#isStarted || !successor.isComplete) return
+    const { nextCopy, onDone, onFailure } = this.#options
+    if (this.#isStarted || !nextCopy.isComplete) return
     this.#isStarted = true
     const { signal } = this.#stopping
     this.#run().then(
@@ -56,23 +57,23 @@ export class Succession {
   }
 
   async #run(): Promise<void> {
-    const { storage, successor, onCompared, closeFormer, logger } = this.#options
+    const { storage, nextCopy, onCompared, closePrevious, logger } = this.#options
     const { signal } = this.#stopping
     const found = await this.#compare()
     const comparison = typeof found === 'object' ? found : undefined
     signal.throwIfAborted()
     await onCompared(comparison)
     signal.throwIfAborted()
-    await closeFormer()
-    await successor.committed
+    await closePrevious()
+    await nextCopy.committed
     signal.throwIfAborted()
-    if (!successor.isComplete) throw new CopyUnusable('the tables changed while the copy was being filled')
+    if (!nextCopy.isComplete) throw new CopyUnusable('the tables changed while the copy was being filled')
     const folder = await storage.promote(comparison ? mayBeLastBackup(comparison) : found === 'unreadable')
     if (folder) logger.warn('local copy set aside', { folder, position: comparison?.position })
   }
 
   /**
-   * Compares both copies, and retries while the event log cannot be read. The successor answers lookups
+   * Compares both copies, and retries while the event log cannot be read. The next copy serves lookups
    * meanwhile.
    */
   async #compare(): Promise<Comparison | 'none' | 'unreadable'> {
@@ -88,7 +89,7 @@ export class Succession {
         if (error instanceof FormerCopyUnreadable) return 'unreadable'
         if (error instanceof CopyUnusable) throw error
         logger.debug('local copies not compared', { error })
-        await clock.sleep(backoffMs(retries, awayRetry, random), signal)
+        await clock.sleep(backoffMs(retries, unreachableRetry, random), signal)
       }
     }
   }

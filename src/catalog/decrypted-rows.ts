@@ -1,12 +1,12 @@
-// Keeps rows with a value that could not be opened away from caches and plugins. A plugin would take the
-// sealed text for the secret, and everybody with a dump knows that text.
+// Keeps rows with an undecryptable value away from caches and plugins. A plugin would use the ciphertext as
+// the secret, and anyone with a database dump has that ciphertext.
 import { RowUnopened } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Keyring } from '../base/keyring.ts'
 import { findSealed, whyUndecryptable } from '../base/sealed-row.ts'
 
 /** @throws {RowUnopened} */
-export function requireOpened(keyring: Keyring, table: string, rows: readonly (Row | null)[]): void {
+export function requireDecrypted(keyring: Keyring, table: string, rows: readonly (Row | null)[]): void {
   if (keyring.isEmpty) return
   for (const row of rows) {
     const sealed = row && findSealed(row)
@@ -15,7 +15,11 @@ export function requireOpened(keyring: Keyring, table: string, rows: readonly (R
 }
 
 /** @throws {RowUnopened} */
-export function opened<Found extends Row | null>(keyring: Keyring, table: string, row: Found): Found {
-  requireOpened(keyring, table, [row])
+export function checkedDecrypted<Found extends Row | null>(
+  keyring: Keyring,
+  table: string,
+  row: Found,
+): Found {
+  requireDecrypted(keyring, table, [row])
   return row
 }
