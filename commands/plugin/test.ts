@@ -5,7 +5,7 @@ import { basename, dirname, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
 import { NothingToTest } from '../../src/cli/errors.ts'
 import { TroopCommand } from '../../src/cli/troop-command.ts'
-import { offeringModule } from '../../src/plugins/api/module-hooks.ts'
+import { registrationModuleUrl } from '../../src/plugins/api/module-hooks.ts'
 
 export class PluginTest extends TroopCommand {
   static override summary = 'Run the plugin tests in a directory tree or a single file'
@@ -25,7 +25,13 @@ export class PluginTest extends TroopCommand {
     const found = await stat(path).catch(() => undefined)
     if (!found) throw new NothingToTest(path)
     const [folder, files] = found.isDirectory() ? [path, []] : [dirname(path), [basename(path)]]
-    const words = ['--import', offeringModule(), '--test', ...(flags.watch ? ['--watch'] : []), ...files]
+    const words = [
+      '--import',
+      registrationModuleUrl(),
+      '--test',
+      ...(flags.watch ? ['--watch'] : []),
+      ...files,
+    ]
     const runner = spawn(process.execPath, [...process.execArgv, ...words], { cwd: folder, stdio: 'inherit' })
     const [code] = await once(runner, 'exit')
     process.exitCode = code ?? 1

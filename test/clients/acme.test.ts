@@ -10,7 +10,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import type { JsonObject } from '../../src/base/json.ts'
 import type { AcmeConfig } from '../../src/plugins/shipped/acme/acme-fields.ts'
 import { Issuer, jsonOf } from '../../src/plugins/shipped/acme/issuer.ts'
-import { makeKey } from '../../src/plugins/shipped/acme/signing.ts'
+import { generateKey } from '../../src/plugins/shipped/acme/signing.ts'
 import { Upstream } from '../../src/testing/upstream.ts'
 import { certificate, certificateKey } from '../support/network/certificate.ts'
 import { ForwardProxy } from '../support/network/forward-proxy.ts'
@@ -240,7 +240,7 @@ describe('acme with pebble', function () {
 
   /** Leaves the table as 0.3.0 does after an order with `kid-1`. */
   async function storeAsReleased(): Promise<string> {
-    const key = await makeKey()
+    const key = await generateKey()
     await signedIn(key)
     await group.database.query('delete from gateway_acme_accounts where api_uri ^@ $1', [other.directory])
     await group.database.query('insert into gateway_acme_accounts (api_uri, key) values ($1, $2)', [

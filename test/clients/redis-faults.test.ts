@@ -131,7 +131,7 @@ function workerOf(redis: FaultyRedis, shape: Shape, clock: ManualClock, buffer: 
     plugin: 'quota',
     keyPrefix: 'quota',
     prelude: shape === 'sizes' ? preludes.hashes : preludes.strings,
-    makeCount: () => redis.withFaults(count),
+    createCount: () => redis.withFaults(count),
   })
   const settings = { host: '127.0.0.1', port: redis.link.port, username: 'troop', password: 'secret' }
   const store = servers.of({ redis: { ...settings, timeout: 1e9 } as never })

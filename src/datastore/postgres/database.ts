@@ -256,7 +256,7 @@ export class Database {
     const { hasSkippedStandbys, ...committed } = await (options.seals
       ? this.sealing.use(attempt)
       : attempt(noSealing))
-    if (hasSkippedStandbys && !options.isUpkeep)
+    if (hasSkippedStandbys && !options.isBackground)
       await this.#transact((trx) => touch.execute(trx), { actor: null }, noSealing)
     return committed
   }

@@ -63,7 +63,7 @@ export class ServerSet {
   }
 
   #findUnchanged(server: PluginServer): Supervisor | undefined {
-    if (server.start && server.codeStamp === undefined) return undefined
+    if (server.start && server.codeVersion === undefined) return undefined
     return this.running.find((one) => !one.failure && isDeepStrictEqual(one.server, server))
   }
 }

@@ -8,7 +8,7 @@ import type { Logger } from '../../base/logs/logger.ts'
 import { every, type Loop } from '../../base/loop.ts'
 import { type ServerCommand, startCommand } from '../../node/host/server-command.ts'
 import type { PluginServer } from '../../plugins/api/plugin-server.ts'
-import { ServerLink, ServerSilent, socketStamp } from '../../plugins/servers/server-link.ts'
+import { ServerLink, ServerSilent, socketFileId } from '../../plugins/servers/server-link.ts'
 import { readServerLines } from './server-output.ts'
 
 export interface SupervisorOptions {
@@ -137,7 +137,7 @@ export class Supervisor {
     }
     this.#launchedAt = now
     this.#changeFiles(() => mkdirSync(dirname(this.server.socket), { recursive: true, mode: 0o700 }))
-    const formerStamp = socketStamp(this.server)
+    const formerStamp = socketFileId(this.server)
     const command = startCommand(words, this.#options.cwd)
     this.#process = { ...command, formerStamp, hasAnswered: false }
     for (const stream of [command.stdout, command.stderr])
@@ -153,7 +153,7 @@ export class Supervisor {
   async #probe(): Promise<void> {
     const probed = this.#process
     const { clock } = this.#options
-    if (probed?.hasAnswered === false && [undefined, probed.formerStamp].includes(socketStamp(this.server)))
+    if (probed?.hasAnswered === false && [undefined, probed.formerStamp].includes(socketFileId(this.server)))
       return this.#awaitSocket(probed)
     const begunAt = clock.monotonic()
     const link = await ServerLink.open(this.server, clock)

@@ -61,7 +61,7 @@ export class Sweeper {
     const { database } = this.#deps
     if (entity.logged === false) return Number((await query.execute(database.primary)).numAffectedRows)
     // Like any write, this holds the lock of the log briefly and notifies the nodes.
-    const { value } = await database.transaction((trx) => query.execute(trx), { actor, isUpkeep: true })
+    const { value } = await database.transaction((trx) => query.execute(trx), { actor, isBackground: true })
     return Number(value.numAffectedRows)
   }
 }

@@ -1,7 +1,7 @@
 // correlation-id as in Kong 0.8 (kong/plugins/correlation-id): it runs last, so refused requests have no ID.
 
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
-import { passIds } from '../../plugins/shipped/correlation-id/correlation-id.ts'
+import { createIdPhases } from '../../plugins/shipped/correlation-id/correlation-id.ts'
 import { checkHeaderName } from './shared-fields.ts'
 
 export const correlationId = defineShippedPlugin({
@@ -23,5 +23,5 @@ export const correlationId = defineShippedPlugin({
     },
     echo_downstream: { type: 'boolean', default: false, help: 'send the ID to the client as well' },
   },
-  open: passIds,
+  open: createIdPhases,
 })

@@ -13,7 +13,7 @@ import {
   chooseOrigin,
   hasWildcard,
   type OriginChoice,
-  warnOfOrigin,
+  originWarning,
 } from '../../plugins/shipped/cors/origins.ts'
 
 const methods = ['HEAD', 'GET', 'POST', 'PUT', 'PATCH', 'DELETE'] as const
@@ -105,7 +105,7 @@ const originChoice = memoize(({ origin }: OriginConfig): OriginChoice => {
 
 /** To name each origin in place of `*` would let every page act with the cookies of its visitors. */
 function warnOfConfig({ origin, credentials }: JsonObject): string | undefined {
-  if (typeof origin === 'string' && origin !== '*') return warnOfOrigin(origin)
+  if (typeof origin === 'string' && origin !== '*') return originWarning(origin)
   return credentials
     ? 'browsers block requests with credentials unless config.origin specifies an origin'
     : undefined

@@ -6,7 +6,7 @@ import { andThen, Refusal } from '../../plugins/api/plugin.ts'
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
 import { findCredential } from '../../plugins/kit/auth/authorization.ts'
 import { identifyByCredential } from '../../plugins/kit/auth/identity.ts'
-import { isAttributeType, isName } from '../../plugins/shipped/ldap-auth/distinguished-name.ts'
+import { isAttributeType, isDistinguishedName } from '../../plugins/shipped/ldap-auth/distinguished-name.ts'
 import { LdapAuthenticator } from '../../plugins/shipped/ldap-auth/ldap-authenticator.ts'
 import { challengeOf, unauthorized } from './challenge.ts'
 import { connectionFields, hostField, portField, warnOfHost } from './receiver-fields.ts'
@@ -85,7 +85,7 @@ export const ldapAuth = defineShippedPlugin({
 })
 
 function warnOfBase(value: Json): string | undefined {
-  if (isName(String(value))) return undefined
+  if (isDistinguishedName(String(value))) return undefined
   return `expected a name like ou=people,dc=example,dc=com, got "${value}"`
 }
 

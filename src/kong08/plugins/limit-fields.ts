@@ -4,7 +4,7 @@ import type { JsonObject } from '../../base/json.ts'
 import type { TableFields } from '../../model/tables/define.ts'
 import type { Counters } from '../../plugins/api/host.ts'
 import type { PluginRequest } from '../../plugins/api/request.ts'
-import { addressOr, type Subject, subjects } from '../../plugins/kit/limits/limit-key.ts'
+import { type Subject, subjectIdOrAddress, subjects } from '../../plugins/kit/limits/limit-key.ts'
 import { findContradiction, limitsOf } from '../../plugins/kit/limits/limits.ts'
 
 export const limitFields: TableFields = Object.fromEntries(
@@ -43,5 +43,5 @@ export function policyOf(config: JsonObject): keyof Counters {
 }
 
 export function identifierOf(request: PluginRequest, config: JsonObject): string {
-  return addressOr(request, (config.limit_by ?? 'consumer') as Subject)
+  return subjectIdOrAddress(request, (config.limit_by ?? 'consumer') as Subject)
 }

@@ -14,7 +14,7 @@ import { EndpointServer } from '../../plugins/shipped/oauth2/endpoint-server.ts'
 import type { Endpoint } from '../../plugins/shipped/oauth2/endpoints.ts'
 import type { OAuthModel } from '../../plugins/shipped/oauth2/model.ts'
 import { type PresentedToken, takeToken } from '../../plugins/shipped/oauth2/presented-token.ts'
-import { fault } from '../../plugins/shipped/oauth2/responses.ts'
+import { oauthError } from '../../plugins/shipped/oauth2/responses.ts'
 import { unauthorized } from './challenge.ts'
 import { oauth2AuthorizationCode } from './oauth2-code.ts'
 import { oauth2Credential } from './oauth2-credential.ts'
@@ -83,7 +83,7 @@ export const oauth2 = defineShippedPlugin({
     return {
       access(request, config, { catalog, once, plugin }) {
         const endpoint = endpointOf(request)
-        if (endpoint) return server.answer(endpoint, { request, plugin, config, catalog, once })
+        if (endpoint) return server.handle(endpoint, { request, plugin, config, catalog, once })
         const token = takeToken(request, config.hide_credentials === true)
         return andThen(token, (token) => identifyBearer(request, token, catalog, host.clock.now()))
       },
@@ -100,7 +100,7 @@ const model: OAuthModel = {
   tokens: oauth2Token,
   columns: { client: 'credential_id', place: 'api_id' },
   placeOf: ({ api }) => String(api.id),
-  mayTake({ request, config }, grant) {
+  mayExchange({ request, config }, grant) {
     if ('code' in grant) return grant.api_id === (config.global_credentials === true ? null : request.api.id)
     return grant.api_id === null || grant.api_id === request.api.id
   },
@@ -110,9 +110,9 @@ const model: OAuthModel = {
   hasPkce: false,
   grantError: 'invalid_request',
   bindsDefaultUri: true,
-  wrongProvisionKey: fault('invalid_provision_key', 'Invalid Kong provision_key'),
+  wrongProvisionKey: oauthError('invalid_provision_key', 'Invalid Kong provision_key'),
   wrongRedirect: () =>
-    fault(
+    oauthError(
       'invalid_request',
       'Invalid redirect_uri that does not match with the one created with the application',
     ),
@@ -169,11 +169,11 @@ function checkMandatory(value: Json, { scopes }: JsonObject): FieldVerdict {
 }
 
 function tokenMissing(): Refusal {
-  return unauthorized(fault('invalid_request', 'The access token is missing'), 'Bearer realm="service"')
+  return unauthorized(oauthError('invalid_request', 'The access token is missing'), 'Bearer realm="service"')
 }
 
 function tokenInvalid(): Refusal {
-  const invalid = fault('invalid_token', 'The access token is invalid or has expired')
+  const invalid = oauthError('invalid_token', 'The access token is invalid or has expired')
   const { error, error_description } = invalid
   const challenge = `Bearer realm="service" error="${error}" error_description="${error_description}"`
   return unauthorized(invalid, challenge)

@@ -34,7 +34,7 @@ export const rateLimiting = defineShippedPlugin({
   open: (host) =>
     limitRequests(host, {
       countingOf: (config) => host.counters[policyOf(config)],
-      askOf: (request, config) => ({
+      counterOf: (request, config) => ({
         table: countsTable.entity.name,
         api: String(request.api.id),
         identifier: identifierOf(request, config),
@@ -42,7 +42,7 @@ export const rateLimiting = defineShippedPlugin({
         ahead: config.async === true,
         failsClosed: config.continue_on_error !== true,
       }),
-      refusal: () => new Refusal(429, 'API rate limit exceeded'),
+      rejection: () => new Refusal(429, 'API rate limit exceeded'),
       onFailure(error, config) {
         if (config.continue_on_error !== true) throw error
       },

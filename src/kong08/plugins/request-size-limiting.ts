@@ -1,12 +1,15 @@
 // request-size-limiting for APIs: the limit is in MiB alone. Kong 0.8 counts 100,000 bytes for each
 // (kong/plugins/request-size-limiting/handler.lua).
 import { defineShippedPlugin } from '../../plugins/api/shipped.ts'
-import { limitBody, sizeRefusal } from '../../plugins/shipped/request-size-limiting/request-size-limiting.ts'
+import {
+  limitBody,
+  sizeRejection,
+} from '../../plugins/shipped/request-size-limiting/request-size-limiting.ts'
 
 const bytesPerMebibyte = 1024 * 1024
 
 /** Kong answers 417 to clients that wait for permission to send the body. */
-const expectationFailed = sizeRefusal(417)
+const expectationFailed = sizeRejection(417)
 
 export const requestSizeLimiting = defineShippedPlugin({
   name: 'request-size-limiting',

@@ -1,5 +1,5 @@
 // The permits of limit-conn as a worker asks the agent for them.
-import type { PermitAsk, PermitOutcome, Permits, RequestPermit } from '../../plugins/api/shipped.ts'
+import type { PermitOptions, PermitOutcome, Permits, RequestPermit } from '../../plugins/api/shipped.ts'
 import { batcher } from './batcher.ts'
 import type { ClaimAsk } from './permit-state.ts'
 
@@ -23,7 +23,7 @@ export class PermitClient implements Permits {
     this.#order = batcher(send)
   }
 
-  claim(ask: PermitAsk): RequestPermit {
+  claim(ask: PermitOptions): RequestPermit {
     const id = ++this.#lastId
     const outcome = new Promise<PermitOutcome>((resolve) => this.#waiting.set(id, resolve))
     this.#order({ id, ask })

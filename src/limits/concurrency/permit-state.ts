@@ -1,5 +1,5 @@
 // All decisions of one node about permits, without sockets and timers. DESIGN.md has the invariant.
-import type { PermitAsk } from '../../plugins/api/shipped.ts'
+import type { PermitOptions } from '../../plugins/api/shipped.ts'
 import { type Claim, Ledger, type Verdict } from './ledger.ts'
 import type { PermitMessage } from './message.ts'
 import { PermitHolder } from './permit-holder.ts'
@@ -14,7 +14,7 @@ export interface PermitEffects {
   onVerdict(id: number, verdict: Verdict, isFromShare: boolean): void
 }
 
-export interface ClaimAsk extends PermitAsk {
+export interface ClaimAsk extends PermitOptions {
   /** True for a permit that a data plane holds already. The claim takes no turn, and gets no verdict. */
   readonly isHeld?: boolean
 }

@@ -18,7 +18,12 @@ import {
 } from '../../base/window-count.ts'
 import type { Correcting, Correction } from '../../plugins/api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../plugins/api/host.ts'
-import type { KnownRecord, LocalWindowCounting, WindowAsk, WindowTally } from '../../plugins/api/shipped.ts'
+import type {
+  KnownRecord,
+  LocalWindowCounting,
+  WindowRequest,
+  WindowResult,
+} from '../../plugins/api/shipped.ts'
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 
 /**
@@ -149,7 +154,7 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
    * Each size has an entry and a lock of its own. So the call is counted in one after the other, and taken
    * back if a later one refuses it. No limit is ever exceeded.
    */
-  takeWindows(ask: WindowAsk): WindowTally {
+  takeWindows(ask: WindowRequest): WindowResult {
     const { cost = 1 } = ask
     const takenAt: number[] = []
     let counted = true
@@ -167,12 +172,12 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
     return { counted, counts }
   }
 
-  addWindows(ask: WindowAsk, times: number, at = Number.POSITIVE_INFINITY): void {
+  addWindows(ask: WindowRequest, times: number, at = Number.POSITIVE_INFINITY): void {
     for (const { seconds } of ask.windows)
       this.#withWindow(ask, seconds, (count, nowMs) => withEarlier(count, times, Math.max(0, nowMs - at)))
   }
 
-  readWindows(ask: WindowAsk): readonly WindowCount[] {
+  readWindows(ask: WindowRequest): readonly WindowCount[] {
     return ask.windows.map(({ seconds }) => this.#withWindow(ask, seconds))
   }
 
@@ -186,7 +191,7 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
     if (!isCorrected) throw lockTimeout()
   }
 
-  correctWindows(ask: WindowAsk, correction: Correction): void {
+  correctWindows(ask: WindowRequest, correction: Correction): void {
     const counts = correction(this.readWindows(ask).map(usedOf))
     for (const [i, { seconds }] of ask.windows.entries())
       this.#withWindow(ask, seconds, (count) => ({
@@ -266,7 +271,7 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
    * @throws {CountersAway}
    */
   #withWindow(
-    { key, slides }: WindowAsk,
+    { key, slides }: WindowRequest,
     seconds: number,
     change?: (count: WindowCount, nowMs: number) => WindowCount,
   ): WindowCount {

@@ -4,7 +4,7 @@ import { type Kysely, sql } from 'kysely'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreAway, DatastoreUnusable, OutcomeUnknown } from '../../datastore/postgres/errors.ts'
 import type { Tables } from '../../datastore/postgres/tables.ts'
-import { type CountRequest, type CountResult, floorFor } from '../../plugins/kit/limits/batch.ts'
+import { type CountRequest, type CountResult, lowerBoundFor } from '../../plugins/kit/limits/batch.ts'
 import { windowsTable } from '../../plugins/kit/limits/window-batch.ts'
 import type { CountAll } from './counter-queue.ts'
 import { correctionMarkerOf, restoreCounts } from './postgres-floors.ts'
@@ -34,7 +34,7 @@ export function postgresCounters(database: Database): CountAll {
     for (let attempts = 0; attempts < attemptsMax; attempts++) {
       const epoch = marker.epoch ?? (await marker.readEpoch(connection))
       const requests = attempts === 0 ? withoutCopies(asked) : await withoutRepeats(connection, asked)
-      const lost = requests.filter((request) => floorFor(request, epoch))
+      const lost = requests.filter((request) => lowerBoundFor(request, epoch))
       await restoreCounts(connection, lost)
       const results = await count(connection, requests, marker, epoch).catch((error) => {
         const isLost = error instanceof DatastoreAway && !(error instanceof DatastoreUnusable)

@@ -49,8 +49,8 @@ async function describeServer(setting: ServerSetting, cwd: string): Promise<Plug
     throw new Error(`the path ${socket} is longer than ${socketBytesMax} bytes`)
   // A plugin in Go has the name of its program, and that file has all of its code.
   const program = protocol === 'ProtoBuf:1' && start?.find((word) => basename(word) === plugins[0]?.name)
-  const codeStamp = program ? await stampOf(resolve(cwd, program)) : undefined
-  return { name, start, socket, timeoutMs, protocol, plugins, loadErrors, codeStamp }
+  const codeVersion = program ? await stampOf(resolve(cwd, program)) : undefined
+  return { name, start, socket, timeoutMs, protocol, plugins, loadErrors, codeVersion }
 }
 
 async function runQuery(words: readonly string[], cwd: string) {

@@ -4,7 +4,7 @@ import { countLines } from '../../base/logs/line-sink.ts'
 import type { PluginHost } from '../../plugins/api/host.ts'
 import { FailureLog } from '../../plugins/kit/failure-log.ts'
 import { waitingBytesMax } from '../../plugins/kit/logging/log-writer.ts'
-import { droppedSentence } from '../../plugins/kit/logging/record-queue.ts'
+import { droppedMessage } from '../../plugins/kit/logging/record-queue.ts'
 import type { AgentClient } from './agent-client.ts'
 
 /** The agent confirms lines only after so many bytes, since each reply wakes the worker. */
@@ -17,7 +17,7 @@ export function lineRelay(
   agent: Pick<AgentClient, 'postLines' | 'sendLines'>,
   services: Pick<PluginHost, 'clock' | 'logger'>,
 ): WriteLines {
-  const dropped = new FailureLog(services, droppedSentence, (dropped) => ({ dropped }))
+  const dropped = new FailureLog(services, droppedMessage, (dropped) => ({ dropped }))
   let sentBytes = 0
   let askedBytes = 0
   let confirmedBytes = 0

@@ -4,18 +4,18 @@ import { isObject } from '../../base/json.ts'
 
 const methods: readonly unknown[] = ['get', 'post', 'put', 'patch', 'delete']
 
-/** Leaves out wildcards and all else that has a meaning for the router. */
+/** Leaves out wildcards and everything else that has a meaning for the router. */
 const pathPattern = /^\/[\w-]+(\/([\w-]+|:[a-zA-Z]\w*))*$/
 
 /** Returns the first error in the members `adminRoutes` and `answers` of a plugin. */
 export function validateAdminParts(routes: readonly unknown[], answers: unknown = {}): string | undefined {
-  // Only the handlers of routes ask questions.
+  // `answers` is reached only through `askAll` in route handlers, so it is not checked without routes.
   if (routes.length === 0) return undefined
   if (!isObject(answers) || Object.values(answers).some((answer) => typeof answer !== 'function'))
     return 'its answers must be a table of functions'
   for (const [i, route] of routes.entries()) {
-    const fault = isObject(route) ? validateRoute(route) : 'it must be an object'
-    if (fault) return `adminRoutes[${i}]: ${fault}`
+    const error = isObject(route) ? validateRoute(route) : 'it must be an object'
+    if (error) return `adminRoutes[${i}]: ${error}`
   }
   return undefined
 }

@@ -12,7 +12,7 @@ import type { Writer } from './host.ts'
  */
 export interface AdminRoute {
   readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete'
-  /** Parameters have a colon, as in `/badges/:code/revocation`. The first segment is no parameter. */
+  /** Parameters have a colon, as in `/badges/:code/revocation`. The first segment cannot be a parameter. */
   readonly path: string
   /** One line for `/openapi.json`. */
   readonly summary: string
@@ -36,7 +36,7 @@ export interface AdminResponse {
 export interface AdminRequest {
   /** The parameters of the path, decoded. */
   readonly params: Readonly<Record<string, string>>
-  /** Has the first value of a repeated name. */
+  /** The query parameters. A repeated name has its first value. */
   readonly query: Readonly<Record<string, string | undefined>>
   /** Parsed from JSON or a form, but not validated. It is empty for `get` and `delete`. */
   readonly body: JsonObject
@@ -65,17 +65,22 @@ export interface AdminHost {
   readonly responseCache: SharedCache
   /**
    * Calls one of this plugin's `answers` on all nodes, this one included, and waits for them as long as
-   * `cluster.ack_timeout`, at least a second. A node that misses the question is not asked again.
+   * `cluster.ack_timeout`, at least a second. The call is not retried for a node that misses it.
    */
   askAll(question: string, params?: JsonObject): Promise<NodeAnswers>
 }
 
 export interface NodeAnswers {
-  /** By the name of the node. */
+  /** Each node's reply, by node name. */
   readonly answers: Readonly<Record<string, Json>>
-  /** The names of nodes that can't be reached, lack the plugin or the answer, or whose answer has thrown. */
+  /**
+   * The names of nodes that can't be reached, lack the plugin or the handler, or whose handler has thrown.
+   */
   readonly unanswered: readonly string[]
 }
 
-/** Answers `askAll`. The asking node can run another version of the plugin. Undefined arrives as null. */
+/**
+ * Handles an `askAll` query. The calling node can run another version of the plugin. Undefined arrives as
+ * null.
+ */
 export type Answer = (params: JsonObject, host: AdminHost) => Json | undefined | Promise<Json | undefined>

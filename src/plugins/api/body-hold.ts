@@ -1,34 +1,35 @@
-// The memory of a body, counted against the worker's budget (docs/reference/overload.md, "Bodies in memory").
+// A hold reserves memory for a body in the worker's budget (docs/reference/overload.md, "Bodies in memory").
 // For shipped plugins only.
 import { TroopError } from '../../base/errors.ts'
 
 /**
- * A hold of this size is not counted, and always has room, unless it is for an upload that is still arriving.
- * One read from a socket takes as much.
+ * A hold of up to this size is not counted, and always succeeds, unless it is for an upload that is still
+ * arriving. One read from a socket takes as much.
  */
 export const smallBodyBytes = 64 * 1024
 
 /**
- * Each method sets the whole size of the hold, and replaces the size before. The hold ends with its request
- * at the latest.
+ * Each method sets the total size of the hold, replacing the previous size. The hold is released when its
+ * request ends, at the latest.
  */
 export interface BodyHold {
   /**
-   * For a body that the request can do without. Returns false, and keeps the size before, if there is no
-   * room.
+   * For a body that the request can do without. Returns false, and keeps the previous size, if the budget is
+   * exhausted.
    */
   keep(bytes: number): boolean
   /**
    * For a body that the request needs.
-   * @returns  undefined if there is room; otherwise a promise that resolves when there is, or rejects with
-   *   {BodyBudgetSpent}
+   * @returns  undefined if the bytes fit the budget; otherwise a promise that resolves once they do, or
+   *   rejects with {BodyBudgetSpent}
    */
   need(bytes: number): Promise<void> | undefined
   /**
-   * Like `need`, but returns false rather than wait: for a body that would take its memory during the wait.
+   * Like `need`, but returns false rather than wait: for a body that would already occupy its memory during
+   * the wait.
    */
   needNow(bytes: number): boolean
-  /** For a copy that exists already. It counts whether there is room or not. */
+  /** For a copy that exists already. It counts even if it exceeds the budget. */
   count(bytes: number): void
   /** Returns the bytes to the budget, and fails a wait. The hold can be used again. */
   release(): void
@@ -44,8 +45,8 @@ export const uncountedHold: BodyHold = {
 }
 
 /**
- * This is no `Refusal`: plugins take that for a body that is too large to search, and may let the request
- * pass.
+ * This is not a `Refusal`: plugins treat a `Refusal` as a body that is too large to search, and may let the
+ * request pass.
  */
 export class BodyBudgetSpent extends TroopError {
   readonly lack: 'memory' | 'disk space'
@@ -62,7 +63,7 @@ export class BodyBudgetSpent extends TroopError {
 }
 
 /**
- * Reads `chunks` no faster than `hold` gets room for them.
+ * Reads `chunks` no faster than `hold` can reserve memory for them.
  * @throws {RangeError} beyond `bytesMax`, {BodyBudgetSpent}, and the errors of `chunks`
  */
 export async function collectChunks(
@@ -82,7 +83,7 @@ export async function collectChunks(
 }
 
 /**
- * Adds `chunk` to `chunks`, and joins them if they are many and small. Each chunk takes some 200 bytes
+ * Adds `chunk` to `chunks`, and joins them if they are many and small. Each chunk takes about 200 bytes
  * besides its content, so a body that is sent byte by byte would otherwise take far more memory than its hold
  * counts.
  * @param bytes  length of all chunks

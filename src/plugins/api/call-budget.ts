@@ -1,5 +1,5 @@
 // Bounds the calls to other services that the plugins of one worker have open, so that a callee that hangs
-// leaves room for the others.
+// leaves capacity for other callees.
 
 import { admits, type Capacity, capacityOf } from '../../base/admission.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -19,8 +19,8 @@ export interface CallBudgetOptions {
 }
 
 /**
- * The call was not sent. That says nothing about the callee, so no setting for an outage may let the request
- * pass.
+ * The call was not sent. This does not mean that the callee is down, so a fail-open setting must not let the
+ * request pass.
  */
 export class TooManyCalls extends Refusal {
   constructor() {
@@ -42,14 +42,14 @@ export class CallBudget {
   }
 
   /**
-   * Holds a place while `call` runs.
+   * Holds a slot while `call` runs.
    * @param callee  its host and port
    * @throws {TooManyCalls}
    */
   async run<T>(callee: string, call: () => Promise<T>): Promise<T> {
     const held = this.#byCallee.get(callee) ?? 0
     const hasMemory = this.#options.memory?.admits(this.#open, held) !== false
-    if (!hasMemory || !admits(this.#capacity, this.#open, held)) throw this.#refuse(callee, held)
+    if (!hasMemory || !admits(this.#capacity, this.#open, held)) throw this.#reject(callee, held)
     this.#count(callee, 1)
     try {
       return await call()
@@ -66,11 +66,13 @@ export class CallBudget {
     this.#options.counters.add('callsOpen', change)
   }
 
-  #refuse(callee: string, open: number): TooManyCalls {
+  #reject(callee: string, open: number): TooManyCalls {
     const { counters, logger } = this.#options
-    const sentence = 'requests answered 503: plugins have too many calls open to one server'
+    const message = 'requests answered 503: plugins have too many calls open to one server'
     counters.add('callsRefused')
-    this.#logThrottle.log(sentence, (keptBack) => logger.warn(sentence, { callee, open, keptBack }))
+    this.#logThrottle.log(message, (suppressed) =>
+      logger.warn(message, { callee, open, keptBack: suppressed }),
+    )
     return new TooManyCalls()
   }
 }

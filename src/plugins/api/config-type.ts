@@ -22,6 +22,7 @@ type ValueOf<F extends TableField> = F extends { readonly type: 'number' | 'time
         ? TableOf<F>
         : WordOf<F>
 
+/** The type of a string field: the union of its `enum` values, or else `string`. */
 type WordOf<F extends TableField> = F extends { readonly enum: readonly (infer Word extends string)[] }
   ? Word
   : string
@@ -32,6 +33,7 @@ type TableOf<F extends TableField> = F extends { readonly fields: infer Inner ex
     ? { readonly [key: string]: ConfigOf<Each> }
     : JsonObject
 
+/** True if the field always has a value: it is required, or has a default that is never undefined. */
 type IsSure<F extends TableField> = F extends { readonly required: true }
   ? true
   : F extends { readonly default: infer Given }

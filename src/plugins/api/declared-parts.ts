@@ -7,9 +7,9 @@ import type { Plugin } from './plugin.ts'
 export function declaredAbout({ about }: Plugin): NonNullable<Plugin['about']> {
   const { purpose, group, usualFields } = about ?? {}
   return {
-    ...(isText(purpose) && { purpose }),
-    ...(isText(group) && { group }),
-    ...(Array.isArray(usualFields) && usualFields.every(isText) && { usualFields }),
+    ...(isNonEmptyString(purpose) && { purpose }),
+    ...(isNonEmptyString(group) && { group }),
+    ...(Array.isArray(usualFields) && usualFields.every(isNonEmptyString) && { usualFields }),
   }
 }
 
@@ -25,6 +25,6 @@ function declared<Part>(member: readonly Part[] | undefined): readonly Part[] {
   return Array.isArray(member) && member.some(isObject) ? member : []
 }
 
-function isText(value: unknown): value is string {
+function isNonEmptyString(value: unknown): value is string {
   return typeof value === 'string' && value !== ''
 }

@@ -5,7 +5,7 @@ import type { Dirent } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { dirname, extname, join } from 'node:path'
 
-const endings = new Set(['.ts', '.mts', '.cts', '.js', '.mjs', '.cjs', '.json', '.wasm', '.lua'])
+const sourceExtensions = new Set(['.ts', '.mts', '.cts', '.js', '.mjs', '.cjs', '.json', '.wasm', '.lua'])
 
 /** At most this many directory entries are read, since the folder of a plugin may hold many other files. */
 const entriesMaxDefault = 2000
@@ -38,13 +38,14 @@ async function findSources(
 ): Promise<{ sources: string[]; folders: string[] }> {
   const sources = [entry]
   const folders = [dirname(entry)]
-  let looked = 0
-  for (let i = 0; i < folders.length && looked < entriesMax; i++) {
-    for (const one of await entriesOf(folders[i] as string)) {
-      if (++looked > entriesMax) break
-      const path = join(folders[i] as string, one.name)
-      if (one.isDirectory() && !isSkipped(one.name)) folders.push(path)
-      else if (one.isFile() && endings.has(extname(one.name)) && path !== entry) sources.push(path)
+  let visited = 0
+  for (let i = 0; i < folders.length && visited < entriesMax; i++) {
+    for (const dirent of await entriesOf(folders[i] as string)) {
+      if (++visited > entriesMax) break
+      const path = join(folders[i] as string, dirent.name)
+      if (dirent.isDirectory() && !isSkipped(dirent.name)) folders.push(path)
+      else if (dirent.isFile() && sourceExtensions.has(extname(dirent.name)) && path !== entry)
+        sources.push(path)
     }
   }
   return { sources, folders }

@@ -98,7 +98,7 @@ export interface SeriesMetric {
  * `reason`. An uncaught one in `access` becomes a 503.
  */
 export interface Writer {
-  /** Reads the row that matches `where` from Postgres, past the caches. */
+  /** Reads the row that matches `where` from Postgres, bypassing the caches. */
   read(entity: Table, where: Where): Promise<Row | null>
   /**
    * Updates the row that matches `where`. Only with `waits` does it wait for other nodes like `insert`.
@@ -149,7 +149,8 @@ export interface Counting {
   read(ask: Ask): PerPeriod<number> | Promise<PerPeriod<number>>
   /**
    * Counts `times` requests regardless of limits, in the background. A negative number gives requests back.
-   * @param at  when they arose, in ms since 1970. They count in the windows of that time. Default: now.
+   * @param at  when the requests were made, in ms since 1970. They count in the windows of that time.
+   *   Default: now.
    */
   add(ask: Ask, times: number, at?: number): void
 }
@@ -171,7 +172,7 @@ export interface Ask {
   /** Decides by the counts cached on this node, and counts afterwards. */
   readonly ahead?: boolean
   /**
-   * True if the request is refused when `take` fails, so that it must not count. False if it passes, so that
+   * True if the request is rejected when `take` fails, so that it must not count. False if it passes, so that
    * it must be counted later. Default: it counts only if its call has reached the store.
    */
   readonly failsClosed?: boolean

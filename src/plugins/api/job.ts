@@ -8,9 +8,9 @@ import type { OutgoingProxyOptions, VaultValues, Where } from './host.ts'
 export interface JobTools {
   /** The row of the configuration, as it is stored. */
   readonly plugin: Row
-  /** With the values of vaults. */
+  /** The configuration, with vault references resolved. */
   readonly config: JsonObject
-  /** Aborts when the configuration changes or goes, at a reload, and when the node stops. */
+  /** Aborts when the configuration changes or is deleted, at a reload, and when the node stops. */
   readonly signal: AbortSignal
   readonly random: Random
   readonly vaults: VaultValues
@@ -19,8 +19,8 @@ export interface JobTools {
   /** For calls that leave the network, with `HttpClient`. Undefined without the setting `outgoing_proxy`. */
   readonly outgoingProxy?: OutgoingProxyOptions | undefined
   /**
-   * Asks Postgres for its time, in milliseconds since 1970. Nodes agree on it even if their own clocks
-   * differ.
+   * Returns the Postgres server's time, in milliseconds since 1970. Nodes agree on it even if their own
+   * clocks differ.
    */
   datastoreTime(): Promise<number>
   /** Returns the rows of a table that the node has in memory, such as routes and certificates. */
@@ -30,13 +30,13 @@ export interface JobTools {
   /**
    * Runs `work` in one transaction, without validation, and waits for the other nodes as an Admin API write
    * does.
-   * @param subject  transactions of this plugin with the same subject run one after the other, on whichever
-   *   nodes
+   * @param subject  transactions of this plugin with the same subject run one after the other, even on
+   *   different nodes
    */
   transact<T>(subject: string, work: (rows: JobRows) => Promise<T>): Promise<Transacted<T>>
   /** Calls `listener` after rows of these tables have changed, until `signal` aborts. It must not throw. */
   watch(tables: readonly Table[], listener: () => void): void
-  /** Replaces the failures that `troop status`, the page and the metrics of this node show. */
+  /** Replaces the failures that `troop status`, the Admin UI and the metrics of this node show. */
   report(failures: readonly JobFailure[]): void
 }
 
@@ -56,10 +56,10 @@ export interface Transacted<T> {
 }
 
 export interface JobFailure {
-  /** Names the work that fails, such as a host. It is a label of a metric. */
+  /** Identifies the work that fails, such as a host. It is a label of a metric. */
   readonly subject: string
-  /** Failures in a row. */
+  /** The number of consecutive failures. */
   readonly count: number
-  /** Names the subject, too. */
+  /** The error message, which should mention the subject too. */
   readonly reason: string
 }

@@ -4,12 +4,12 @@ import type { ResponseObserver } from './request.ts'
 
 /**
  * Called when the gateway is done with an attempt, before the phase `log`. After `end`, the response is
- * complete, and only `pendingId` can keep the reader open. After `unsent`, the upstream lacks a part of the
- * request, so nothing can be read. Must not throw.
+ * complete, and only `pendingId` can keep the reader open. After `unsent`, the request was not sent
+ * completely, so nothing can be read. Must not throw.
  */
 export type LateReaderSource = (cause: 'timeout' | 'abort' | 'end' | 'unsent') => LateReader | undefined
 
-/** Gets the parts of the response that the request's observers have not got. */
+/** Gets the parts of the response that the request's observers have not received. */
 export interface LateReader extends ResponseObserver {
   /** The connection is closed as soon as this is false. */
   readonly needsRest: boolean

@@ -18,8 +18,8 @@ export function validateMetrics(metrics: readonly unknown[], others: readonly Pl
   for (const metric of metrics) {
     if (!isObject(metric) || !isName(metric.name))
       return 'each metric requires a name made of letters, digits and _'
-    const fault = taken.includes(metric.name) ? 'already exists' : validateMetric(metric.name, metric)
-    if (fault) return `the metric ${metric.name} ${fault}`
+    const error = taken.includes(metric.name) ? 'already exists' : validateMetric(metric.name, metric)
+    if (error) return `the metric ${metric.name} ${error}`
     taken.push(metric.name)
   }
   return undefined
@@ -31,14 +31,14 @@ function validateMetric(name: string, { help, labels, bounds }: Record<string, u
   if (typeof help !== 'string') return 'requires help text'
   if (!Array.isArray(labels) || !labels.every(isName) || labels.includes('le'))
     return 'requires a list of labels, each made of letters, digits and _, and none named le'
-  return bounds === undefined || isRising(bounds) ? undefined : 'requires ascending numbers as its bounds'
+  return bounds === undefined || isAscending(bounds) ? undefined : 'requires ascending numbers as its bounds'
 }
 
 function isName(name: unknown): name is string {
   return typeof name === 'string' && namePattern.test(name)
 }
 
-function isRising(bounds: unknown): boolean {
+function isAscending(bounds: unknown): boolean {
   if (!Array.isArray(bounds)) return false
   return bounds.every((bound, i) => Number.isFinite(bound) && (i === 0 || bound > bounds[i - 1]))
 }

@@ -11,7 +11,7 @@ const versionKey = 'version'
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 
 /** Exports of the package. */
-const offered: ReadonlyMap<string, string> = new Map([
+const packageExports: ReadonlyMap<string, string> = new Map([
   ['troop', new URL(`../../index.${extension}`, import.meta.url).href],
   ['troop/testing', new URL(`../../testing/testing.${extension}`, import.meta.url).href],
 ])
@@ -25,7 +25,7 @@ export function registerTroopModules(): void {
   thread.isHooked = true
   registerHooks({
     resolve(specifier, context, next) {
-      const url = offered.get(specifier)
+      const url = packageExports.get(specifier)
       if (url !== undefined) return { url, shortCircuit: true }
       const resolved = next(specifier, context)
       const version = isOwnImport(specifier, context.conditions) ? versionOf(context.parentURL) : null
@@ -37,7 +37,7 @@ export function registerTroopModules(): void {
 }
 
 /** Returns a module for `node --import` that calls `registerTroopModules` first. */
-export function offeringModule(): string {
+export function registrationModuleUrl(): string {
   const self = JSON.stringify(import.meta.url)
   return `data:text/javascript,import{registerTroopModules}from${encodeURIComponent(self)};registerTroopModules()`
 }
@@ -55,7 +55,10 @@ export function clearRequireCache(path: string): void {
   }
 }
 
-/** `require` ignores queries. */
+/**
+ * True for an `import` of one of the plugin's own files. `require` is excluded, because it ignores the URL
+ * query.
+ */
 function isOwnImport(specifier: string, conditions: readonly string[]): boolean {
   return /^(\.{0,2}\/|file:)/.test(specifier) && conditions.includes('import')
 }

@@ -1,5 +1,5 @@
-// Counts what the plugins of one worker hold and lose, in memory that the main thread reads for
-// `GET /metrics`.
+// Counts the open calls, queued records and losses of one worker's plugins, in memory that the main thread
+// reads for `GET /metrics`.
 import { SharedCounters } from '../../base/threads/shared-counters.ts'
 
 /** metric-families.ts explains each of these. */
@@ -21,7 +21,7 @@ export class PluginCounters extends SharedCounters<PluginCounter> {
     super(pluginCounterNames, numbers)
   }
 
-  /** Resets the counts that end with a thread. Its queued records are lost. */
+  /** Resets the gauges when a thread exits. Its queued records are lost. */
   resetGauges(): void {
     this.add('recordsDropped', this.get('recordsQueued'))
     this.clear('recordsQueued')

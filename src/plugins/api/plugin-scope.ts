@@ -1,6 +1,6 @@
-// Tells whether an error that nobody handles belongs to a custom plugin. Such an error is logged and the
-// thread goes on. Any other one must end the thread: if Troop's own code stops halfway through a change, the
-// thread could serve outdated configuration.
+// Determines whether an unhandled error belongs to a custom plugin. Such an error is logged and the thread
+// continues. Any other error must terminate the thread: if Troop's own code stops halfway through a change,
+// the thread could serve stale configuration.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { codeOf } from '../../base/errors.ts'
 import { packageFile } from '../../base/package-file.ts'
@@ -8,15 +8,16 @@ import { sourceLocations } from '../../base/source-locations.ts'
 import type { AdminRoute } from './admin.ts'
 import { type Phases, type Plugin, Refusal } from './plugin.ts'
 
-/** Has the name of the plugin, also in the promises, timers and sockets that its code creates. */
+/** Holds the name of the running plugin, also in the promises, timers and sockets that its code creates. */
 const scope = new AsyncLocalStorage<string>()
 
 /** Other plugins run without a scope, and so without its cost. */
 const customPlugins = new WeakSet<object>()
 
+/** Errors that Troop has passed to a plugin through `handOver`. */
 const handedOver = new WeakSet<object>()
 
-const ownRoot = packageFile('src/').href
+const sourceRoot = packageFile('src/').href
 
 /**
  * A frame remains in the bundle if its source map cannot be read. It then counts as Troop's own, and not as a
@@ -27,10 +28,16 @@ const bundleRoot = packageFile('dist/').href
 /** The folders with the tools that plugins call. These keep no configuration. */
 const toolFolders: readonly string[] = ['base', 'plugins/api', 'plugins/kit']
 
-/** These subfolders count apart from their parent folder, since their errors have another meaning. */
+/**
+ * These subfolders are classified separately from their parent folder, since their errors have another
+ * meaning.
+ */
 const separateFolders: readonly string[] = ['base/rpc', 'plugins/api', 'plugins/kit', 'proxy/balancing']
 
-/** The failures of lookups, of `writer`, of `counters`, of `readBody` and of parsing, which plugins get. */
+/**
+ * Error codes that plugins are expected to handle: from lookups, `writer`, `counters`, `readBody` and
+ * parsing.
+ */
 const expectedCodes: readonly unknown[] = [
   'unknown',
   'write-failed',
@@ -75,28 +82,28 @@ export function handOver<T>(work: Promise<T>): Promise<T> {
 export function scopedSignal(signal: AbortSignal): AbortSignal {
   const plugin = scope.getStore()
   if (plugin === undefined || signal.aborted) return signal
-  const own = new AbortController()
-  signal.addEventListener('abort', () => scope.run(plugin, () => own.abort()), { once: true })
-  return own.signal
+  const controller = new AbortController()
+  signal.addEventListener('abort', () => scope.run(plugin, () => controller.abort()), { once: true })
+  return controller.signal
 }
 
 /** Calls `open`, and returns phases that run in the scope of the plugin. */
 export function openInScope(plugin: Plugin, open: () => Phases): Phases {
   if (!customPlugins.has(plugin)) return open()
-  const given = scope.run(plugin.name, open)
+  const phases = scope.run(plugin.name, open)
   const scoped = <Args extends unknown[], Result>(phase: ((...args: Args) => Result) | undefined) => {
-    const bound = phase?.bind(given)
+    const bound = phase?.bind(phases)
     return bound && ((...args: Args) => scope.run(plugin.name, bound, ...args))
   }
   return {
-    certificate: scoped(given.certificate),
-    preread: scoped(given.preread),
-    rewrite: scoped(given.rewrite),
-    access: scoped(given.access),
-    headers: scoped(given.headers),
-    logs: scoped(given.logs),
-    log: scoped(given.log),
-    stop: scoped(given.stop),
+    certificate: scoped(phases.certificate),
+    preread: scoped(phases.preread),
+    rewrite: scoped(phases.rewrite),
+    access: scoped(phases.access),
+    headers: scoped(phases.headers),
+    logs: scoped(phases.logs),
+    log: scoped(phases.log),
+    stop: scoped(phases.stop),
   } satisfies Record<keyof Phases, unknown> as Phases
 }
 
@@ -110,15 +117,15 @@ export function culpritOf(error: unknown, isRejection: boolean): { readonly plug
   const isFromPlugin = folders.includes(undefined)
   if (plugin === undefined) {
     // The proxy calls the functions that change bodies outside of the scope.
-    const isOfBody = folders.every((folder) => folder === undefined || folder === 'proxy')
-    return isRejection && isFromPlugin && isOfBody ? {} : undefined
+    const isFromBodyTransform = folders.every((folder) => folder === undefined || folder === 'proxy')
+    return isRejection && isFromPlugin && isFromBodyTransform ? {} : undefined
   }
-  // Work that Troop begins for a plugin, such as loading a row, inherits the scope. The stack tells its
-  // errors apart.
+  // Work that Troop begins for a plugin, such as loading a row, inherits the scope. The stack distinguishes
+  // its errors.
   const isExpected =
     error instanceof Refusal || handedOver.has(error as object) || expectedCodes.includes(codeOf(error))
-  const isOfTools = folders.every((folder) => folder !== undefined && toolFolders.includes(folder))
-  return isFromPlugin || isExpected || isOfTools ? { plugin } : undefined
+  const isFromTools = folders.every((folder) => folder !== undefined && toolFolders.includes(folder))
+  return isFromPlugin || isExpected || isFromTools ? { plugin } : undefined
 }
 
 /**
@@ -128,7 +135,7 @@ export function culpritOf(error: unknown, isRejection: boolean): { readonly plug
 function foldersOf(error: unknown): (string | undefined)[] {
   const stack = error instanceof Error ? sourceLocations.inStack(String(error.stack)) : ''
   return [...stack.matchAll(/^ +at (?:async )?(?:.*? \()?((?:file:)?\/.*)$/gm)].flatMap(([, file = '']) => {
-    if (file.startsWith(ownRoot)) return [folderOf(file.slice(ownRoot.length))]
+    if (file.startsWith(sourceRoot)) return [folderOf(file.slice(sourceRoot.length))]
     if (file.startsWith(bundleRoot)) return ['dist']
     return file.includes('/node_modules/') ? [] : [undefined]
   })

@@ -1,4 +1,4 @@
-// A plugin server as a source of plugins. The loader knows it as the entry `server:<name>`, whose version is
+// A plugin server as a source of plugins. The loader treats it as the entry `server:<name>`, whose version is
 // a `QueryResult` in JSON. So the main thread alone runs the query, and all threads load the same plugins.
 import { TroopError } from '../../base/errors.ts'
 import type { Plugin } from './plugin.ts'
@@ -12,10 +12,10 @@ export interface PluginServer {
   readonly timeoutMs: number
   readonly protocol: 'ProtoBuf:1' | 'MsgPack:1'
   readonly plugins: readonly ServedPlugin[]
-  /** The messages of the query about plugins that the server could not load. */
+  /** The query command's messages about plugins that the server could not load. */
   readonly loadErrors: readonly string[]
   /** Changes with the server's code. Undefined if the files of that code are not known. */
-  readonly codeStamp: string | undefined
+  readonly codeVersion: string | undefined
 }
 
 export interface ServedPlugin {

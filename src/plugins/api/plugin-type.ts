@@ -1,5 +1,6 @@
-// Plugins as Kong 3's model knows them. One without a `schema` has its field table, which also has the last
-// word: it checks and converts what the schema made from it has let pass.
+// Converts a plugin to the `PluginType` of Kong 3's data model. For a plugin without a `schema`, one is
+// derived from its field table (`config`). The field table has the final say: it validates and converts the
+// values that the derived schema has accepted.
 import type { JsonObject } from '../../base/json.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { PluginType } from '../../model/entities/plugins.ts'
@@ -11,7 +12,7 @@ import { validate } from '../../model/tables/validate.ts'
 import { declaredAbout } from './declared-parts.ts'
 import { type ShippedPlugin, traitsKey } from './shipped.ts'
 import { entitiesOfTables } from './table-entities.ts'
-import { fieldsOf, toRecordFaults } from './table-fields.ts'
+import { fieldsOf, toRecordErrors } from './table-fields.ts'
 
 export function pluginTypeOf(plugin: ShippedPlugin): PluginType {
   const { name, priority, streams, schema, checkFiles, gatewayEntities = [] } = plugin
@@ -31,8 +32,8 @@ export function pluginTypeOf(plugin: ShippedPlugin): PluginType {
 function derivedSchema(plugin: ShippedPlugin): Omit<PluginType, 'name'> {
   return {
     fields: {
-      ...(isForApisAlone(plugin) && {
-        name: text({ ...required, check: () => new Fault('plugin', forApis) }),
+      ...(isForApisOnly(plugin) && {
+        name: text({ ...required, check: () => new Fault('plugin', apisOnlyMessage) }),
       }),
       ...(plugin.perConsumer ? {} : notForConsumers),
       config: record(fieldsOf(plugin.config), {
@@ -49,11 +50,11 @@ function derivedSchema(plugin: ShippedPlugin): Omit<PluginType, 'name'> {
   }
 }
 
-function isForApisAlone({ entities }: ShippedPlugin): boolean {
+function isForApisOnly({ entities }: ShippedPlugin): boolean {
   return entities.some(refersToApis) && !entities.some(isForRoutes)
 }
 
-const forApis = 'this plugin stores data for the consumers of APIs, so it only works with APIs'
+const apisOnlyMessage = 'this plugin stores data for the consumers of APIs, so it only works with APIs'
 
 function convert(
   { config: fields, checkConfig }: ShippedPlugin,
@@ -68,6 +69,6 @@ function convert(
     return validate(shape, { config }, { mode: 'create' }, systemRandom).config as JsonObject
   } catch (error) {
     if (!(error instanceof ValidationError)) throw error
-    return toRecordFaults(error, 'config')
+    return toRecordErrors(error, 'config')
   }
 }

@@ -1,4 +1,4 @@
-// A plugin is a value: name, priority, configuration fields, entities and phases. It imports nothing of the
+// A plugin is a value: name, priority, configuration fields, entities and phases. It imports nothing from the
 // node, which lists it in plugins.ts or loads it from `custom_plugins`. proxy/pipeline/plugin-chains.ts calls
 // the phases with their configuration.
 import type { Migration } from 'kysely/migration'
@@ -20,7 +20,7 @@ import type { PluginResponse } from './response.ts'
 export interface Plugin {
   /** Lower-case letters, digits and `-`, e.g. `key-auth`. */
   readonly name: string
-  /** The line, the group and the usual fields that the Admin UI shows. */
+  /** The one-line description, the group and the commonly used fields that the Admin UI shows. */
   readonly about?: PluginAbout
   /**
    * Plugins with a higher priority run earlier, in every phase (docs/reference/plugins.md lists the shipped
@@ -31,37 +31,38 @@ export interface Plugin {
   readonly perConsumer: boolean
   readonly config: TableFields
   /**
-   * The credential by which `access` finds the consumer, e.g. `key`. `troop explain --consumer` then stands
-   * in for it.
+   * The credential by which `access` finds the consumer, e.g. `key`. `troop explain --consumer` then
+   * substitutes for that credential.
    */
   readonly authenticates?: string
   /**
-   * True if `access`, called with `tools.explain`, changes nothing but the request. `troop explain` then
-   * calls it.
+   * True if the plugin supports a dry run: `access`, called with `tools.explain`, changes nothing but the
+   * request. `troop explain` then calls it.
    */
   readonly foresees?: boolean
-  /** @deprecated Only shipped plugins need it. Use the phase `logs` to save the making of a record. */
+  /** @deprecated Only shipped plugins need it. Use the phase `logs` to avoid building a record. */
   readonly addsToRecord?: boolean
   /**
-   * The plugin's part in the connections of routes for `tcp`, `tls` and `tls_passthrough`: it `guards` them
-   * in `preread`, `logs` them, or `skips` them because it refuses nothing. Without this member it may be a
-   * guard that can't run there, so a configuration on such a route or on its service closes the route.
+   * The plugin's role in connections of `tcp`, `tls` and `tls_passthrough` routes: it `guards` them (may
+   * reject them) in `preread`, `logs` them, or `skips` them because it never rejects anything. Without this
+   * member it may be a security plugin that can't run there, so a configuration on such a route or on its
+   * service makes the route reject all connections.
    */
   readonly streams?: StreamRole
   /**
-   * With this member, TLS clients are asked for a certificate if they name a server of a route that has the
-   * plugin. It returns the ids of the `ca_certificates` to name to them. The handshake accepts any
-   * certificate or its absence: `access` has to verify it.
+   * With this member, TLS clients are asked for a certificate if their server name (SNI) matches a route that
+   * has the plugin. It returns the ids of the `ca_certificates` to advertise to them. The handshake accepts
+   * any certificate or its absence: `access` has to verify it.
    */
   readonly asksForCertificate?: (config: JsonObject) => readonly string[]
   /** Validates the merged configuration as a whole; returns the error. */
   readonly checkConfig?: (config: JsonObject) => string | undefined
-  /** Says why a valid configuration for APIs will not have the intended effect. */
+  /** Returns a warning if a valid configuration for APIs will not have the intended effect. */
   readonly warnOfConfig?: (config: JsonObject) => string | undefined
   /**
-   * Says why this node can't run a stored configuration, such as one of an older version. Requests that it
-   * applies to then get 503, and `troop status` names the row. Values of vaults are filled in; a missing one
-   * is null.
+   * Returns the reason why this node can't run a stored configuration, such as one from an older version.
+   * Requests that it applies to then get 503, and `troop status` lists the row. Vault references are
+   * resolved; a missing value is null.
    */
   readonly checkStored?: (config: JsonObject) => string | undefined
   /** @deprecated Troop sets it when it loads a folder with Lua. */
@@ -83,11 +84,11 @@ export interface Plugin {
    */
   readonly migrations: Readonly<Record<string, Migration>>
   /**
-   * Served as long as the plugin is loaded, with or without configurations. Of two that match, the earlier
+   * Served as long as the plugin is loaded, with or without configurations. If two routes match, the earlier
    * one wins.
    */
   readonly adminRoutes?: readonly AdminRoute[]
-  /** What the Admin routes can ask all nodes with `askAll`, by the name of the question. */
+  /** Handlers for the queries that the Admin routes send to all nodes with `askAll`, by query name. */
   readonly answers?: Readonly<Record<string, Answer>>
   /** What the plugin counts with `host.series`. `GET /metrics` shows these, and no others. */
   readonly metrics?: readonly SeriesMetric[]
@@ -102,10 +103,10 @@ export interface Plugin {
 }
 
 /**
- * `access` returns nothing to let the request pass, returns an answer, or throws a Refusal; other errors
- * become a 500. It runs again on a fresh request if a lookup finds that the configuration has changed: see
- * `AccessTools.once`. `headers` and `log` run for every request, even if the gateway or an earlier plugin
- * answered it.
+ * `access` returns nothing to let the request pass, returns a response (`PluginAnswer`), or throws a Refusal;
+ * other errors become a 500. It runs again on a fresh request if a lookup finds that the configuration has
+ * changed: see `AccessTools.once`. `headers` and `log` run for every request, even if the gateway or an
+ * earlier plugin responded to it.
  */
 export interface Phases<Config = JsonObject, Request = PluginRequest, Tools = AccessTools> {
   /**
@@ -127,14 +128,13 @@ export interface Phases<Config = JsonObject, Request = PluginRequest, Tools = Ac
   /** The record of a connection comes without `request` and `times`. */
   log?(record: LogRecord, config: Config, request?: Request, times?: RequestTimes): void | Promise<void>
   /**
-   * False if `log` has nothing to do with this configuration or request, which can save the making of the
-   * record.
+   * False if `log` has nothing to do with this configuration or request, which can avoid building the record.
    */
   logs?(config: Config, request?: Request): boolean
   /**
-   * Chooses the certificate for a TLS client that names the API's host: the first configuration that returns
-   * one wins. Return the same object for the same pair, as its TLS context is cached by it. An error ends the
-   * handshake.
+   * Chooses the certificate for a TLS client whose server name is the API's host: the first configuration
+   * that returns one wins. Return the same object for the same pair, as its TLS context is cached by it. An
+   * error aborts the handshake.
    */
   certificate?(
     serverName: string,
@@ -142,8 +142,8 @@ export interface Phases<Config = JsonObject, Request = PluginRequest, Tools = Ac
     tools: Tools,
   ): undefined | KeyPair | Promise<undefined | KeyPair>
   /**
-   * Runs for a new connection if the plugin has `streams`, before any TLS handshake. An answer, a Refusal or
-   * any other error closes the connection; only the log record gets the status.
+   * Runs for a new connection if the plugin has `streams`, before any TLS handshake. A `PluginAnswer`, a
+   * Refusal or any other error closes the connection; only the log record gets the status.
    */
   preread?(
     connection: PluginConnection,
@@ -171,9 +171,9 @@ export interface AccessTools {
    */
   readonly once: <T>(key: string, start: () => T) => T
   /**
-   * Set if nothing but the answer is wanted: nothing may be sent, written or counted. Takes the reason, e.g.
-   * `413 of 900 used this minute`. A plugin that cannot tell the outcome of this request adds `unknown`, and
-   * returns nothing.
+   * Set during a dry run for `troop explain`: nothing may be sent, written or counted. Takes the reason, e.g.
+   * `413 of 900 used this minute`. A plugin that cannot determine the outcome of this request also passes
+   * `unknown`, and returns nothing.
    */
   readonly explain?: (reason: string, outcome?: 'unknown') => void
 }
@@ -186,7 +186,7 @@ export interface GroupFinder {
 
 /** Certificate and private key, both in PEM. */
 export interface KeyPair {
-  /** Names the pair in the log. Default: the subject of the certificate. */
+  /** Identifies the pair in the log. Default: the subject of the certificate. */
   readonly id?: string
   /** The server's certificate, followed by intermediate ones. */
   readonly certificate: string
@@ -195,10 +195,10 @@ export interface KeyPair {
   readonly alternative?: KeyPair
 }
 
-/** Thrown by `access`, or by the handler of an Admin route, to refuse the request. */
+/** Thrown by `access`, or by the handler of an Admin route, to reject the request. */
 export class Refusal extends Error {
   readonly answer: PluginAnswer
-  /** False if `body` was a text: clients of routes get it in the format that they accept. */
+  /** False if `body` was a string: clients of routes get it in the format that they accept. */
   readonly hasBody: boolean
 
   constructor(status: number, body: object | string, headers: Readonly<Record<string, string>> = {}) {
@@ -236,7 +236,7 @@ export function definePlugin<const Schema extends Shape>(
 ): Plugin
 /**
  * Validates the name and fills in defaults. Pass `phases`, or `open` for a plugin that holds resources.
- * TypeScript infers the type of the configuration if `config` stands before them.
+ * TypeScript infers the type of the configuration if `config` comes before them.
  */
 export function definePlugin<const C extends TableFields>(
   definition: Definition<ConfigOf<C>> & { readonly config?: C },

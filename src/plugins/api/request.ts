@@ -1,4 +1,5 @@
-// A request or a connection as plugins see it, and the answer that a plugin can give in place of the service.
+// A request or a connection as plugins see it, and the response that a plugin can send in place of the
+// service.
 import type { JsonObject, Row } from '../../base/json.ts'
 
 /** The request that plugins see and change. */
@@ -36,7 +37,7 @@ export interface PluginRequest {
    * API.
    */
   readonly matchedPath?: string | undefined
-  /** The beginning of the path that the route has cut off. */
+  /** The path prefix that the route has stripped. */
   readonly prefix?: string | undefined
   /** The client's headers as they go upstream, except `Host`: the upstream gets `host`. */
   readonly headers: PluginHeaders
@@ -67,13 +68,16 @@ export interface PluginRequest {
   consumer: Row | null
   credential: Row | null
   /**
-   * Tells apart callers that share a credential, as the users of an application do: each can get other
+   * Distinguishes callers that share a credential, as the users of an application do: each can get other
    * responses.
    */
   callerToken?: string | undefined
   /** @deprecated The plugin jwt sets it for Lua. */
   verifiedJwt?: string | undefined
-  /** Groups of the caller that an authentication plugin has got from elsewhere, for `acl` on routes. */
+  /**
+   * Groups of the caller that an authentication plugin has obtained from an external source, for `acl` on
+   * routes.
+   */
   authenticatedGroups: readonly string[] | null
   /**
    * Buffers the body, which otherwise streams through. Returns it with the changes of earlier plugins; empty
@@ -114,10 +118,10 @@ export interface RequestTimes {
 
 /** A connection of a route for `tcp`, `tls` or `tls_passthrough`. */
 export interface PluginConnection {
-  /** With the PROXY protocol, it is the client that the header names. */
+  /** With the PROXY protocol, it is the client given in the header. */
   readonly clientAddress: string
   readonly localPort: number
-  /** The name that a TLS client asks for. */
+  /** The server name (SNI) that a TLS client has sent. */
   readonly serverName: string | undefined
   readonly route: Row
   readonly service: Row | null
@@ -127,14 +131,14 @@ export interface PluginConnection {
 export interface ResponseObserver {
   /** Called before the phase `headers` of plugins. */
   onHead(status: number, headers: PluginHeaders): void
-  /** The chunk stays as it is. */
+  /** The chunk must not be modified. */
   onData(chunk: Uint8Array): void
   /**
-   * Not called for a response that breaks off.
-   * @param trailers  names and values in turn
+   * Not called for a response that is aborted.
+   * @param trailers  alternating names and values
    */
   onEnd(trailers: readonly string[]): void
-  /** Called last for every response, whether it ended or broke off. */
+  /** Called last for every response, whether it completed or was aborted. */
   onClose?(): void
 }
 

@@ -7,7 +7,7 @@ export interface PluginResponse {
   readonly headers: PluginHeaders
   /**
    * `service`: the upstream or a cloud function has sent it, or it is a cache hit. `error`: the call has
-   * failed. `exit`: the gateway or a plugin has made it without a call.
+   * failed. `exit`: the gateway or a plugin has created it without a call.
    */
   readonly source: 'service' | 'error' | 'exit'
   /** The status before plugins changed it. */
@@ -40,8 +40,8 @@ export interface PluginResponse {
    */
   holdHead(act: () => Promise<unknown>): void
   /**
-   * For a plugin that codes the body itself: from now on, the gateway neither decompresses it nor removes
-   * `Content-Encoding`.
+   * For a plugin that decodes and encodes the body itself: from now on, the gateway neither decompresses it
+   * nor removes `Content-Encoding`.
    */
   keepCoding(): void
 }
@@ -49,7 +49,7 @@ export interface PluginResponse {
 export type BodyChange = (body: Buffer) => Uint8Array | Promise<Uint8Array>
 
 /**
- * Thrown by a pipe of a response that cannot read the service's body. The service gets the blame: the status
- * is 502.
+ * Thrown by a response pipe that cannot read the service's body. This counts as a failure of the service: the
+ * status is 502.
  */
 export class InvalidResponse extends Error {}

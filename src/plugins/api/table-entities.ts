@@ -1,6 +1,6 @@
-// Makes entities of Kong 3's model from the tables that a custom plugin declares for the consumers of routes.
-// Admin routes, schemas, OpenAPI and files follow from these as from any other. As with a plugin's `config`,
-// the field table has the last word.
+// Builds entities of Kong 3's model from the tables that a custom plugin declares for the consumers of
+// routes. Admin routes, schemas, OpenAPI and files follow from these as from any other entity. As with a
+// plugin's `config`, the field table has the final say in validation.
 import { isObject, type JsonObject, mapObject, type Row } from '../../base/json.ts'
 import { systemRandom } from '../../base/random.ts'
 import { RecordFaults } from '../../model/fault.ts'
@@ -9,9 +9,9 @@ import type { Entity, Field, HashedField } from '../../model/schema.ts'
 import { isForRoutes, type Table, type TableField } from '../../model/tables/define.ts'
 import { ValidationError } from '../../model/tables/errors.ts'
 import { validate, type WriteMode } from '../../model/tables/validate.ts'
-import { fieldOf, toRecordFaults } from './table-fields.ts'
+import { fieldOf, toRecordErrors } from './table-fields.ts'
 
-/** @param tables  all of one plugin, in the order that references need */
+/** @param tables  all tables of one plugin, in the order that references need */
 export function entitiesOfTables(tables: readonly Table[]): readonly Entity[] {
   const chosen = tables.filter(isForRoutes)
   const names = chosen.map(({ name }) => name)
@@ -21,17 +21,19 @@ export function entitiesOfTables(tables: readonly Table[]): readonly Entity[] {
 /** @param siblings  the names of the plugin's entities, to which this one can refer */
 function entityOf(table: Table, siblings: readonly string[]): Entity {
   const { name, help, alias, owner, collection, once, expires, issued, logged = true } = table
-  const own = Object.entries(table.fields).filter(([column]) => !(column in credential) && column !== expires)
-  const fields = own.map(([column, field]) => [column, modelField(field, siblings)] as const)
-  const hashed = own.flatMap(([column, { seal }]) => (seal ? [hashedField(column, seal)] : []))[0]
-  const shape = { ...table, fields: Object.fromEntries(own) }
+  const declaredFields = Object.entries(table.fields).filter(
+    ([column]) => !(column in credential) && column !== expires,
+  )
+  const fields = declaredFields.map(([column, field]) => [column, modelField(field, siblings)] as const)
+  const hashed = declaredFields.flatMap(([column, { seal }]) => (seal ? [hashedField(column, seal)] : []))[0]
+  const shape = { ...table, fields: Object.fromEntries(declaredFields) }
   const path = owner?.path ?? name
   return {
     name,
     table,
     fields: { ...credential, ...Object.fromEntries(fields) },
     paths: { all: collection?.path ?? path, owned: path },
-    secrets: own.filter(([, { secret, seal }]) => secret || seal).map(([column]) => column),
+    secrets: declaredFields.filter(([, { secret, seal }]) => secret || seal).map(([column]) => column),
     ...(help !== undefined && { description: help }),
     ...(alias !== undefined && { key: alias }),
     ...(once && { uniqueTogether: [once] }),
@@ -58,17 +60,20 @@ function entityOf(table: Table, siblings: readonly string[]): Entity {
 }
 
 function modelField(field: TableField, siblings: readonly string[]): Field {
-  const { references = '', restricts, required = false, unique, default: usual } = field
+  const { references = '', restricts, required = false, unique, default: defaultValue } = field
   if (references.startsWith('gateway_') || siblings.includes(references))
     return to(references.replace(/^gateway_/, ''), { required, ...(!restricts && { on_delete: 'cascade' }) })
-  // The hash of a vault reference would make its text the secret, so a sealed field refuses one as all
-  // secrets do.
+  // Hashing a vault reference would make the reference text itself the secret. So a field with `seal` (a hash
+  // function) rejects references, as all secrets do.
   const derived = { ...fieldOf(field), ...(unique && { unique }), ...(field.seal && { encrypted: true }) }
-  if (typeof usual !== 'function') return derived
-  return { ...derived, auto: true, generate: (values, random) => usual({ values, random }) ?? null }
+  if (typeof defaultValue !== 'function') return derived
+  return { ...derived, auto: true, generate: (values, random) => defaultValue({ values, random }) ?? null }
 }
 
-/** Only the plugin could tell its hashes from secrets, so a file has to say which it has. */
+/**
+ * Only the plugin could distinguish its hashes from plain secrets, so a file has to state which one it
+ * contains.
+ */
 function hashedField(name: string, seal: HashedField['hash']): HashedField {
   return {
     name,
@@ -85,7 +90,7 @@ function convert(shape: Table, row: JsonObject, task: WriteMode): Row | RecordFa
     return validate(shape, flatten(shape, row), task, systemRandom)
   } catch (error) {
     if (!(error instanceof ValidationError)) throw error
-    return toRecordFaults(error, 'message')
+    return toRecordErrors(error, 'message')
   }
 }
 

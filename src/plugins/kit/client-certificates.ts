@@ -4,7 +4,7 @@ import { memoize } from '../../base/memoize.ts'
 import { certificateOfDer } from '../../base/net/certificate.ts'
 
 /**
- * Bounds the signatures that a client can make a worker check. Usual chains have one to three certificates.
+ * Bounds the signatures that a client can make a worker check. Typical chains have one to three certificates.
  */
 const presentedMax = 6
 
@@ -16,7 +16,7 @@ const presentedMax = 6
 export const presentedOn = memoize((connection: object): readonly X509Certificate[] => {
   const presented: X509Certificate[] = []
   const socket = connection as Partial<TLSSocket>
-  // Node.js can crash if it is asked about a connection whose TLS state it has freed.
+  // Node.js can crash if it is queried about a connection whose TLS state it has freed.
   let next = socket.destroyed ? undefined : socket.getPeerCertificate?.(true)
   while (next?.raw && presented.length < presentedMax) {
     presented.push(certificateOfDer(next.raw))

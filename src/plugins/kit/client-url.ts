@@ -1,4 +1,4 @@
-// The URL that a client has asked for, in the form by which its route was chosen.
+// The URL that a client has requested, in the form by which its route was chosen.
 import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
 import { encodePath } from '../../base/http/request-path.ts'
 import type { PluginRequest } from '../api/request.ts'
@@ -6,7 +6,7 @@ import type { PluginRequest } from '../api/request.ts'
 export interface ClientUrl {
   /** Of the client's connection to the gateway, or to a trusted proxy before it. */
   readonly scheme: Scheme
-  /** In lower case and without a final dot. It has the port, if the client has named one. */
+  /** In lower case and without a final dot. It has the port, if the client has sent one. */
   readonly host: string
   /**
    * Without `..`, `//` and needless escapes, so another service cannot read it as the path of another route.
@@ -16,7 +16,7 @@ export interface ClientUrl {
   readonly search: string
 }
 
-/** Routes take `shop.example.` for `shop.example`, and the rules of another service may not. */
+/** Routes treat `shop.example.` as `shop.example`, and the rules of another service may not. */
 const rootDot = /\.(?=(?::\d*)?$)/
 
 /** `X-Forwarded-Host` does not count: routes ignore it, and many load balancers pass on the client's own. */
@@ -32,8 +32,9 @@ export function clientUrl({ incoming, headers, matchedPath }: PluginRequest): Cl
 }
 
 /**
- * A guard may take `/public/..%2Fadmin` for a public path, and the route's service for `/admin`.
- * @param path  of `clientUrl`
+ * True if the path contains an encoded `..` segment. A security plugin may treat `/public/..%2Fadmin` as a
+ * public path, while the route's service reads it as `/admin` instead.
+ * @param path  from `clientUrl`
  */
 export function hasHiddenParent(path: string): boolean {
   return /(?:\/|%2F|%5C)\.\.(?:$|[/;]|%2F|%5C|%3B)/.test(path)

@@ -1,9 +1,9 @@
-// Ends the wait of a request when its client leaves.
+// Stops a request from waiting when its client disconnects.
 import { Refusal } from '../api/plugin.ts'
 
 /**
- * Reaches nobody. As a refusal it ends the request without a log line, and no setting for an outage lets the
- * request pass.
+ * No client receives this response. It is a `Refusal` so that the request ends without an error log line, and
+ * so that no fail-open setting lets the request pass.
  */
 export class ClientLeft extends Refusal {
   constructor() {
@@ -12,7 +12,7 @@ export class ClientLeft extends Refusal {
 }
 
 /**
- * Waits for `work`, which goes on if the client leaves.
+ * Waits for `work`, which continues if the client leaves.
  * @throws {ClientLeft} once `signal` aborts
  */
 export function whileClientWaits<T>(work: Promise<T>, signal: AbortSignal, onLeft?: () => void): Promise<T> {
@@ -29,24 +29,24 @@ export function whileClientWaits<T>(work: Promise<T>, signal: AbortSignal, onLef
 
 /** A call that several requests wait for. It is aborted when the last of their clients has left. */
 export class SharedCall<T> {
-  readonly #ending = new AbortController()
+  readonly #abortController = new AbortController()
   readonly result: Promise<T>
   #waiting = 0
 
   constructor(start: (signal: AbortSignal) => Promise<T>) {
-    this.result = start(this.#ending.signal)
+    this.result = start(this.#abortController.signal)
   }
 
   /** True if the call has been aborted, so that a further request needs a new one. */
   get isAbandoned(): boolean {
-    return this.#ending.signal.aborted
+    return this.#abortController.signal.aborted
   }
 
   /** @throws {ClientLeft} once `signal` aborts */
   join(signal: AbortSignal): Promise<T> {
     this.#waiting++
     return whileClientWaits(this.result, signal, () => {
-      if (--this.#waiting === 0) this.#ending.abort()
+      if (--this.#waiting === 0) this.#abortController.abort()
     })
   }
 }

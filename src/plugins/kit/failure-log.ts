@@ -1,4 +1,4 @@
-// Counts failures of one kind, and logs the count now and then, with the latest error.
+// Counts failures of one kind, and logs the count periodically, with the latest error.
 import type { LogFields } from '../../base/logs/logger.ts'
 import { Throttle } from '../../base/throttle.ts'
 import type { PluginHost } from '../api/host.ts'
@@ -15,11 +15,11 @@ export class FailureLog {
   /** @param fieldsOf  returns the fields of a line with that many failures */
   constructor(
     { clock, logger }: Pick<PluginHost, 'clock' | 'logger'>,
-    sentence: string,
+    message: string,
     fieldsOf: (count: number) => LogFields,
   ) {
     this.#write = (count, error) =>
-      logger.error(sentence, { ...fieldsOf(count), ...(error !== undefined && { error }) })
+      logger.error(message, { ...fieldsOf(count), ...(error !== undefined && { error }) })
     this.#throttle = new Throttle(clock, logIntervalMs, () => this.log())
   }
 

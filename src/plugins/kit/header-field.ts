@@ -1,4 +1,4 @@
-// Checks of header fields in configurations, and the fields that have one value.
+// Checks of header fields in configurations, and the list of headers that allow only one value.
 import type { PluginHeaders } from '../api/request.ts'
 
 /** RFC 9110, 5.6.2. */

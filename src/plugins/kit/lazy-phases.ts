@@ -1,4 +1,4 @@
-// Loads the code behind a plugin at the first request that needs it, since most nodes never do.
+// Loads a plugin's implementation at the first request that needs it, since most nodes never do.
 import type { Phases } from '../api/plugin.ts'
 import type { ShippedPhases } from '../api/shipped.ts'
 

@@ -8,7 +8,7 @@ import { validatePreparation } from './preparation.ts'
 const patternCharsMax = 500
 
 /**
- * Instructions of a compiled pattern. The longest `User-Agent` takes some 100 ms with that many in the worst
+ * Instructions of a compiled pattern. The longest `User-Agent` takes about 100 ms with that many in the worst
  * case.
  */
 const programSizeMax = 4000
@@ -30,7 +30,7 @@ export function compileProgram(source: string, translate?: Translate, charsMax =
   if (source.length > charsMax) throw new SyntaxError(`longer than ${charsMax} characters`)
   const text = translate?.(source) ?? source
   const { RE2JS } = loadRe2()
-  // RE2 refuses a backslash before a character outside ASCII; PCRE ignores it.
+  // RE2 rejects a backslash before a character outside ASCII; PCRE ignores it.
   const program = RE2JS.compile(text.replace(/\\(.)/gs, (pair, char) => (char > '\x7f' ? char : pair)))
   if (program.programSize() > programSizeMax) throw new SyntaxError('has too many repetitions')
   return program

@@ -5,13 +5,13 @@
  * garbage collection than most plugins do.
  */
 export class PerRequest<T> {
-  readonly #place = Symbol('remembered')
+  readonly #key = Symbol('remembered')
 
   get(request: object): T | undefined {
-    return (request as { [place: symbol]: T | undefined })[this.#place]
+    return (request as { [place: symbol]: T | undefined })[this.#key]
   }
 
   set(request: object, value: T): void {
-    ;(request as { [place: symbol]: T | undefined })[this.#place] = value
+    ;(request as { [place: symbol]: T | undefined })[this.#key] = value
   }
 }

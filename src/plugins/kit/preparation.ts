@@ -1,7 +1,8 @@
 import { describeError } from '../../base/errors.ts'
 
 /**
- * Returns why a stored configuration cannot be prepared, for `checkStored`: the code that runs it decides.
+ * Runs `prepare`, and returns its error message if it throws. So `checkStored` validates a configuration with
+ * the same code that runs it.
  */
 export function validatePreparation(prepare: () => unknown): string | undefined {
   try {

@@ -54,11 +54,11 @@ export class Parameters {
   rename(name: string, to: string): void {
     const renamed = this.#parts.filter((part) => isNamed(part, name))
     if (renamed.length === 0 || name === to) return
-    const mark = (part: string) => (part.includes('=') ? part.indexOf('=') : part.length)
+    const nameEnd = (part: string) => (part.includes('=') ? part.indexOf('=') : part.length)
     this.#parts = this.#parts
       .filter((part) => !isNamed(part, to))
       .map((part) =>
-        isNamed(part, name) ? encodeURIComponent(to.toWellFormed()) + part.slice(mark(part)) : part,
+        isNamed(part, name) ? encodeURIComponent(to.toWellFormed()) + part.slice(nameEnd(part)) : part,
       )
     this.#isChanged = true
   }
@@ -94,10 +94,13 @@ function encode(name: string, value: string): string {
   return `${encodeURIComponent(name.toWellFormed())}=${encodeURIComponent(value.toWellFormed())}`
 }
 
-/** Each edit asks again, so a huge name is not decoded. A character takes at most three escapes. */
+/**
+ * Every edit calls this for each parameter, so a name that is too long to match is not decoded. A character
+ * takes at most three escapes.
+ */
 function isNamed(part: string, name: string): boolean {
-  const mark = part.indexOf('=')
-  const encoded = mark < 0 ? part : part.slice(0, mark)
+  const nameEnd = part.indexOf('=')
+  const encoded = nameEnd < 0 ? part : part.slice(0, nameEnd)
   return encoded.length <= 9 * name.length && decode(encoded) === name
 }
 

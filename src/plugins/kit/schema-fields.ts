@@ -5,26 +5,28 @@ import { httpProtocols, integer, protocols, required, set, text } from '../../mo
 import type { Format } from '../../model/schema.ts'
 import { isFieldName } from './header-field.ts'
 
-const usual = { ...required, default: httpProtocols } as const
+const protocolAttributes = { ...required, default: httpProtocols } as const
 
-/** Of plugins that can do nothing for other than HTTP requests. */
-export const forHttp = { protocols: set(text({ one_of: httpProtocols }), usual) }
+/** For plugins that only work on HTTP requests. */
+export const forHttp = { protocols: set(text({ one_of: httpProtocols }), protocolAttributes) }
 
-export const forAllProtocols = { protocols: set(text({ one_of: protocols }), usual) }
+export const forAllProtocols = { protocols: set(text({ one_of: protocols }), protocolAttributes) }
 
 /** The status of a response that a plugin gives. */
-export function responseStatus(usual: number) {
-  return integer(100, 599, { ...required, default: usual, check: finalStatus })
+export function responseStatus(defaultStatus: number) {
+  return integer(100, 599, { ...required, default: defaultStatus, check: finalStatus })
 }
 
 function finalStatus(status: Json): Fault | undefined {
-  // Kong takes them, but clients would go on waiting.
+  // Kong accepts 1xx statuses, but clients would keep waiting for a final response.
   return Number(status) < 200
     ? new Fault('plugin', 'a response requires a status_code of 200 or higher')
     : undefined
 }
 
-/** Kong takes other texts as well (kong/plugins/correlation-id/schema.lua), and then fails each request. */
+/**
+ * Kong accepts other strings as well (kong/plugins/correlation-id/schema.lua), and then fails each request.
+ */
 export const fieldName: Format = (value) =>
   isFieldName(value) ? undefined : new Fault('plugin', `not a valid header name: '${value}'`)
 

@@ -18,37 +18,40 @@ export function removeSecretParameters(headers: PluginHeaders, request: NotedReq
   const secrets = spellingsOf(parameters.flatMap(([, value]) => (value.length < secretCharsMin ? [] : value)))
   for (const name of names) {
     const values = headers.all(name)
-    const cleaned = values.map((value) => withoutSecrets(without(value, parameters, nestingMax), { secrets }))
+    const cleaned = values.map((value) =>
+      withoutSecrets(withoutParameters(value, parameters, nestingMax), { secrets }),
+    )
     if (cleaned.every((value, i) => value === values[i])) continue
     headers.remove(name)
     for (const value of cleaned) headers.append(name, value)
   }
 }
 
-/** The client's own parameters are no secret, even if they have the same text. */
+/** The client's own parameters are not secret, even if they have the same text. */
 function secretParametersOf(request: NotedRequest): Parameter[] {
-  const [, ownQuery = ''] = request.incoming.target.split(/\?(.*)/s)
-  const own = new Set(ownQuery.split('&').map((part) => String(parse(part))))
+  const [, clientQuery = ''] = request.incoming.target.split(/\?(.*)/s)
+  const clientParameters = new Set(clientQuery.split('&').map((part) => String(parse(part))))
   return (request.query?.split('&') ?? [])
     .filter((part) => withoutSecrets(part, request) !== part)
     .map(parse)
-    .filter((parameter) => !own.has(String(parameter)))
+    .filter((parameter) => !clientParameters.has(String(parameter)))
 }
 
 /** Ignores the structure of the text, since a client can put `#`, `?` or `>` into the repeated URL. */
-function without(text: string, parameters: readonly Parameter[], nesting: number): string {
+function withoutParameters(text: string, parameters: readonly Parameter[], nesting: number): string {
   let kept = ''
-  let lacksMark = false
+  let needsQuestionMark = false
   for (const piece of text.split(/(?=[?&#>])/)) {
     const [name, value] = /^[?&]/.test(piece) ? parse(piece.slice(1)) : []
-    if (parameters.some((one) => one[0] === name && lettersOf(one[1]) === lettersOf(value ?? ''))) {
-      lacksMark ||= piece.startsWith('?')
+    if (parameters.some((secret) => secret[0] === name && lettersOf(secret[1]) === lettersOf(value ?? ''))) {
+      needsQuestionMark ||= piece.startsWith('?')
       continue
     }
-    const inner = value && nesting > 0 ? without(value, parameters, nesting - 1) : value
-    const own = inner === value ? piece : `${piece.split('=')[0]}=${encodeURIComponent(String(inner))}`
-    kept += lacksMark ? own.replace(/^&/, '?') : own
-    lacksMark = false
+    const inner = value && nesting > 0 ? withoutParameters(value, parameters, nesting - 1) : value
+    const cleanedPiece =
+      inner === value ? piece : `${piece.split('=')[0]}=${encodeURIComponent(String(inner))}`
+    kept += needsQuestionMark ? cleanedPiece.replace(/^&/, '?') : cleanedPiece
+    needsQuestionMark = false
   }
   return kept
 }

@@ -17,7 +17,7 @@ export function hasHostOfService({ host, service, serviceChanges }: TypedRequest
 }
 
 function authorityOf({ protocol, host, port }: Unchecked<ServiceRow>): string {
-  const usualPort = protocol === 'https' || protocol === 'grpcs' ? 443 : 80
+  const defaultPort = protocol === 'https' || protocol === 'grpcs' ? 443 : 80
   const name = isIPv6(String(host)) ? `[${host}]` : String(host)
-  return port === usualPort ? name : `${name}:${port}`
+  return port === defaultPort ? name : `${name}:${port}`
 }

@@ -1,5 +1,5 @@
-// Everything that Lua can use besides its standard library. The runtime, the check and the manual read this
-// list.
+// Everything that Lua can use besides its standard library. The runtime, the compatibility check and the
+// manual generator read this list.
 import { kongQueue } from './background/kong-queue.ts'
 import { luaModules } from './modules/modules.ts'
 import type { PdkContext } from './pdk/context.ts'

@@ -1,4 +1,4 @@
-// String literals of Lua, for the two subsets that run without its runtime.
+// Parses Lua string literals, for the simple templates and log fields that run without the Lua runtime.
 import { toBytes } from './strings.ts'
 
 const escapes: Readonly<Record<string, string>> = {
@@ -15,7 +15,7 @@ const escapeSequence = /\\(?:(\d{1,3})|x([\da-fA-F]{2})|u\{([\da-fA-F]{1,5})\}|z
 
 /**
  * Returns the bytes of a literal, one character for each, as LuaJIT reads them. So `"\195\164"` is one letter
- * in UTF-8. An unknown escape stands for its character.
+ * in UTF-8. An unknown escape yields its character.
  * @param literal  with its quotes
  */
 export function parseString(literal: string): string {

@@ -4,14 +4,15 @@ import { createRequire } from 'node:module'
 import { extname } from 'node:path'
 import { once } from '../../base/packages.ts'
 
-export const loadExpressions = part<typeof import('./fields/expressions.ts')>('./fields/expressions')
-export const loadGetters = part<typeof import('./fields/getters.ts')>('./fields/getters')
-export const loadLuaPlugins = part<typeof import('./plugins/lua-plugin.ts')>('./plugins/lua-plugin')
-export const loadPluginCheck = part<typeof import('./plugins/plugin-check.ts')>('./plugins/plugin-check')
-export const loadSnippets = part<typeof import('./snippets/snippets.ts')>('./snippets/snippets')
-export const loadSourceCheck = part<typeof import('./check/source-check.ts')>('./check/source-check')
+export const loadExpressions = lazyModule<typeof import('./fields/expressions.ts')>('./fields/expressions')
+export const loadGetters = lazyModule<typeof import('./fields/getters.ts')>('./fields/getters')
+export const loadLuaPlugins = lazyModule<typeof import('./plugins/lua-plugin.ts')>('./plugins/lua-plugin')
+export const loadPluginCheck =
+  lazyModule<typeof import('./plugins/plugin-check.ts')>('./plugins/plugin-check')
+export const loadSnippets = lazyModule<typeof import('./snippets/snippets.ts')>('./snippets/snippets')
+export const loadSourceCheck = lazyModule<typeof import('./check/source-check.ts')>('./check/source-check')
 
 /** The files end with `.js` in the built package. */
-function part<Module>(path: string): () => Module {
+function lazyModule<Module>(path: string): () => Module {
   return once(() => createRequire(import.meta.url)(path + extname(import.meta.url)))
 }

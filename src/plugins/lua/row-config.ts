@@ -1,8 +1,10 @@
 import type { JsonObject, Row } from '../../base/json.ts'
 import { memoize } from '../../base/memoize.ts'
 
-/** Kong adds these members, by which plugins tell their configurations apart. */
-export const configsOf = memoize((row: Row) =>
+/**
+ * Adds the members that Kong adds to a configuration. Plugins use them to distinguish their configurations.
+ */
+export const configWithRowIds = memoize((row: Row) =>
   memoize(
     (config: JsonObject): JsonObject => ({
       ...config,

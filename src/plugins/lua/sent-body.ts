@@ -1,6 +1,7 @@
-// Tells by its text whether Lua reads the request's body after `access`. Only such code pays for a copy.
+// Detects from Lua source whether it reads the request body after the `access` phase. A copy of the body is
+// kept only for such code.
 
-/** @param source  anything but a text counts as no code */
-export function namesSentBody(source: unknown): boolean {
+/** @param source  the result is false if this is not a string */
+export function referencesSentBody(source: unknown): boolean {
   return typeof source === 'string' && /\b(?:request_body|get_body_data|get_post_args)\b/.test(source)
 }

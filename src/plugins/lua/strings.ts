@@ -1,14 +1,15 @@
-// Strings as Lua and nginx read and write them. The subsets use these too, so this file loads no runtime.
+// Strings as Lua and nginx read and write them. Code that handles subsets of Lua without the runtime uses
+// these helpers too, so this file must not load the runtime.
 import { unescapeBytes } from '../../base/http/query.ts'
 
 const beyondAscii = /[^\0-\x7f]/
 
-/** The UTF-8 of a text, with one character per byte. */
+/** Encodes a string as UTF-8, with one character per byte. */
 export function toBytes(text: string): string {
   return beyondAscii.test(text) ? Buffer.from(text).toString('latin1') : text
 }
 
-/** Reads a string of Lua as UTF-8. */
+/** Decodes a Lua string (one character per byte) as UTF-8. */
 export function toText(bytes: string): string {
   return beyondAscii.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
 }
@@ -33,7 +34,7 @@ function withoutZeros(decimal: string): string {
   return decimal.includes('.') ? decimal.replace(/\.?0*$/, '') : decimal
 }
 
-/** A global `replace` keeps all its matches until it returns, so long texts are replaced in slices. */
+/** A global `replace` keeps all its matches until it returns, so long strings are replaced in slices. */
 const sliceLength = 32 * 1024
 
 /** @param pattern  global, and for single characters */
@@ -54,13 +55,13 @@ export function unescapeComponent(bytes: string): string {
 
 /**
  * Returns the names and values of a query. A name without `=` has the value true.
- * @param parts  the texts between the `&`
+ * @param parts  the query, split at `&`
  */
 export function argumentPairs(parts: readonly string[]): [name: string, value: string | true][] {
   const pairs = parts.map((part): [string, string | true] => {
-    const mark = part.indexOf('=')
-    if (mark < 0) return [unescapeComponent(part), true]
-    return [unescapeComponent(part.slice(0, mark)), unescapeComponent(part.slice(mark + 1))]
+    const equalsIndex = part.indexOf('=')
+    if (equalsIndex < 0) return [unescapeComponent(part), true]
+    return [unescapeComponent(part.slice(0, equalsIndex)), unescapeComponent(part.slice(equalsIndex + 1))]
   })
   return pairs.filter(([name]) => name !== '')
 }

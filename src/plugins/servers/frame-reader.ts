@@ -1,9 +1,9 @@
-// Cuts the bytes of a connection into frames, and hands them out one by one.
+// Splits the bytes from a plugin server connection into frames, and returns them one at a time.
 import type { Protocol } from './wire.ts'
 
-/** A frame can hold a whole body. */
+/** A frame can hold an entire body. */
 const frameBytesMax = 64 * 2 ** 20
-/** A server sends two frames at most before it waits for an answer. */
+/** A server sends two frames at most before it waits for a reply. */
 const unreadFramesMax = 8
 
 const noBytes = Buffer.alloc(0)
@@ -15,7 +15,7 @@ export class FrameReader {
   #buffer = noBytes
   #heldBytes = 0
   #waiting: PromiseWithResolvers<Buffer> | undefined
-  #end: Error | undefined
+  #closeError: Error | undefined
 
   constructor(measure: Protocol['measure']) {
     this.#measure = measure
@@ -26,11 +26,11 @@ export class FrameReader {
   }
 
   /**
-   * Copies `piece`.
-   * @throws {RangeError} at a limit
+   * Copies `chunk`.
+   * @throws {RangeError} if a frame is too large, or too many frames are unread
    */
-  receive(piece: Buffer): void {
-    this.#append(piece)
+  receive(chunk: Buffer): void {
+    this.#append(chunk)
     while (this.#heldBytes > 0) {
       const length = this.#measure(this.#buffer.subarray(0, this.#heldBytes))
       if (length > frameBytesMax) throw new RangeError(`a frame has more than ${frameBytesMax} bytes`)
@@ -42,26 +42,26 @@ export class FrameReader {
   }
 
   end(error: Error): void {
-    this.#end = error
+    this.#closeError = error
     this.#waiting?.reject(error)
   }
 
   read(): Buffer | Promise<Buffer> {
     const frame = this.#frames.shift()
     if (frame) return frame
-    if (this.#end) return Promise.reject(this.#end)
+    if (this.#closeError) return Promise.reject(this.#closeError)
     this.#waiting = Promise.withResolvers()
     return this.#waiting.promise
   }
 
-  #append(piece: Buffer): void {
-    if (this.#heldBytes + piece.length > this.#buffer.length) {
-      const larger = Buffer.allocUnsafe(2 * this.#heldBytes + piece.length)
+  #append(chunk: Buffer): void {
+    if (this.#heldBytes + chunk.length > this.#buffer.length) {
+      const larger = Buffer.allocUnsafe(2 * this.#heldBytes + chunk.length)
       this.#buffer.copy(larger, 0, 0, this.#heldBytes)
       this.#buffer = larger
     }
-    this.#buffer.set(piece, this.#heldBytes)
-    this.#heldBytes += piece.length
+    this.#buffer.set(chunk, this.#heldBytes)
+    this.#heldBytes += chunk.length
   }
 
   #deliver(frame: Buffer): void {

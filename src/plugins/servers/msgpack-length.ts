@@ -1,5 +1,5 @@
-// Finds the end of a value in MessagePack, whose messages have no length in front. The decoder then gets only
-// whole values, so it never reserves memory for elements that a server has merely announced.
+// Finds the end of a MessagePack value, since its messages have no length prefix. The decoder then gets only
+// complete values, so it never reserves memory for elements that a server has announced but not sent.
 
 /** Each value takes far more memory than its one byte. */
 const valuesMax = 100_000

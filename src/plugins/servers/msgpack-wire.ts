@@ -1,4 +1,4 @@
-// The protocol of servers in Python and JavaScript: MessagePack-RPC, in which each response brings the
+// The protocol of servers in Python and JavaScript: MessagePack-RPC, in which each response carries the
 // plugin's next call.
 import { decode } from '@msgpack/msgpack'
 import { isObject, type JsonObject } from '../../base/json.ts'
@@ -13,6 +13,7 @@ export const msgpackProtocol: Protocol = {
 
 const kinds = { request: 0, response: 1, notification: 2 }
 
+/** The server returned an error in its RPC response. */
 class Refused extends Error {}
 
 class MsgpackWire implements Wire {
@@ -25,33 +26,33 @@ class MsgpackWire implements Wire {
   }
 
   async start(Name: string, Config: string): Promise<number> {
-    const { Id } = await this.#ask('StartInstance', { Name, Config })
+    const { Id } = await this.#request('StartInstance', { Name, Config })
     if (typeof Id !== 'number') throw new TypeError('the server did not start an instance')
     return Id
   }
 
   close(instance: number): Promise<unknown> {
-    return this.#ask('CloseInstance', instance)
+    return this.#request('CloseInstance', instance)
   }
 
   begin(InstanceId: number, EventName: string): Promise<PdkCall | undefined> {
     return this.#step('HandleEvent', { InstanceId, EventName })
   }
 
-  answer({ name }: PdkCall, { value, error }: PdkResult): Promise<PdkCall | undefined> {
+  reply({ name }: PdkCall, { value, error }: PdkResult): Promise<PdkCall | undefined> {
     if (error === undefined) return this.#resume('Step', resultData(name, value))
     // Kong sends `StepError`, which throws in the plugin. The JavaScript server would hide that exception and
     // let the request pass. Only the Python server accepts this spelling, so JavaScript gets undefined.
-    return this.#resume('step_error', error).catch((refusal) => {
-      if (refusal instanceof Refused && /not implemented$/.test(refusal.message)) return this.#resume('Step')
-      throw refusal
+    return this.#resume('step_error', error).catch((failure) => {
+      if (failure instanceof Refused && /not implemented$/.test(failure.message)) return this.#resume('Step')
+      throw failure
     })
   }
 
-  /** These servers expect no answer to `exit`. */
+  /** These servers expect no reply to `exit`. */
   leave(): void {}
 
-  /** The server in Python begins each phase under one lock, which a failed plugin can keep for ever. */
+  /** The Python server begins each phase under one lock, which a failed plugin can hold forever. */
   probe(): Promise<unknown> {
     return this.begin(-1, 'access').catch((error) => {
       if (!(error instanceof Refused)) throw error
@@ -60,13 +61,13 @@ class MsgpackWire implements Wire {
 
   #resume(method: string, data?: unknown): Promise<PdkCall | undefined> {
     const argument = new Map([['EventId', this.#eventId]])
-    // Guards in JavaScript compare a missing header with undefined, and nil would arrive as null.
+    // JavaScript security plugins compare a missing header with undefined, and nil would arrive as null.
     if (data !== undefined) argument.set('Data', data)
     return this.#step(method, argument)
   }
 
   async #step(method: string, argument: object): Promise<PdkCall | undefined> {
-    const { EventId, Data } = await this.#ask(method, argument)
+    const { EventId, Data } = await this.#request(method, argument)
     this.#eventId = EventId
     if (Data === 'ret') return undefined
     if (!isObject(Data) || typeof Data.Method !== 'string' || !Array.isArray(Data.Args))
@@ -74,7 +75,7 @@ class MsgpackWire implements Wire {
     return { name: Data.Method, args: Data.Args }
   }
 
-  async #ask(method: string, argument: unknown): Promise<JsonObject> {
+  async #request(method: string, argument: unknown): Promise<JsonObject> {
     this.#channel.write(encodeData([kinds.request, ++this.#requestId, `plugin.${method}`, [argument]]))
     for (;;) {
       const message = decode(await this.#channel.read())

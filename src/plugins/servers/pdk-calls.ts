@@ -1,5 +1,5 @@
-// Answers the calls of a plugin server with the PDK of Lua, so both kinds of plugins have one behaviour and
-// share `kong.ctx.shared`.
+// Runs the PDK (Kong's Plugin Development Kit) calls of a plugin server through the Lua PDK, so both kinds of
+// plugins behave the same and share `kong.ctx.shared`.
 import { memoize } from '../../base/memoize.ts'
 import { checkMemory } from '../../base/parsing/parse-memory.ts'
 import { andThen } from '../api/plugin.ts'
@@ -7,10 +7,13 @@ import type { PdkContext } from '../lua/pdk/context.ts'
 import type { LuaRuntime } from '../lua/runtime/runtime.ts'
 import { fromData, LuaTable, type LuaValue } from '../lua/runtime/values.ts'
 import { toBytes, toText } from '../lua/strings.ts'
-import { type Answer, exited } from './server-client.ts'
+import { type CallOutcome, exited } from './server-client.ts'
 import type { PdkCall, PdkResult } from './wire.ts'
 
-/** A call that ends the phase has no results, and every other one has `true` in front. */
+/**
+ * Returns a Lua dispatcher. It returns nothing for a call that ends the phase, and `true` followed by the
+ * results for any other call.
+ */
 const source = `
 local known = {
   ['kong.ctx.shared.get'] = function(name) return kong.ctx.shared[name] end,
@@ -25,12 +28,15 @@ local function find(name)
   local member = { kong = kong }
   for part in name:gmatch('[^.]+') do member = type(member) == 'table' and member[part] or nil end
   known[name] = member
-  -- A guard could take nil for permission, but a message with a wrong level harms nobody.
+  -- A security plugin could treat nil as permission, so unknown calls fail. A wrong log level is harmless.
   return member or name:find('^kong%.log%.') and kong.log.warn or error(name .. ' does not exist in Troop')
 end
 return function(name, ...) return true, (known[name] or find(name))(...) end`
 
-/** Each function has one spelling, and no name leads into the data of a request. That bounds `known`. */
+/**
+ * The allowed call names. Each function has only one name, and no name can reach into request data. This
+ * limits the size of the `known` cache in the dispatcher.
+ */
 const callName =
   /^kong\.(ctx\.shared\.[gs]et|(client|cluster|ip|log|nginx|node|plugin|request|response|router|service|vault)(\.\w{1,50}){0,2})$/
 
@@ -40,28 +46,37 @@ const dispatcherIn = memoize((runtime: LuaRuntime<PdkContext>) => {
 })
 
 /** Returns `exited` if the call has ended the phase, and a promise if the call waits. */
-export function answerCall(context: PdkContext, { name, args }: PdkCall): Answer | Promise<Answer> {
+export function handlePdkCall(
+  context: PdkContext,
+  { name, args }: PdkCall,
+): CallOutcome | Promise<CallOutcome> {
   if (!callName.test(name)) throw new TypeError(`${name.slice(0, 100)} does not exist in Troop`)
   if (name === 'kong.log.serialize')
     return { value: toBytes(JSON.stringify(context.stateIn(['log']).record)) }
   const values = args.map((value) => fromData(value, undefined))
-  return andThen(context.call(dispatcherIn(context.runtime), [name, ...values]), ([goesOn, value, fault]) => {
-    if (!goesOn) return exited
-    checkMemory(context.host.memory, encodingCost(value))
-    return resultOf(name, value, fault)
-  })
+  return andThen(
+    context.call(dispatcherIn(context.runtime), [name, ...values]),
+    ([continues, value, errorMessage]) => {
+      if (!continues) return exited
+      checkMemory(context.host.memory, encodingCost(value))
+      return resultOf(name, value, errorMessage)
+    },
+  )
 }
 
-/** Both protocols convert each value, and then encode it as a piece of its own. */
+/**
+ * Estimates the memory, in bytes, to encode a value. Both protocols convert each value, and then encode it as
+ * a separate chunk.
+ */
 function encodingCost(value: LuaValue): number {
   if (typeof value === 'string') return 400 + 4 * value.length
   if (!(value instanceof LuaTable)) return 400
   return value.entries().reduce((sum, [key, item]) => sum + encodingCost(key) + encodingCost(item), 400)
 }
 
-function resultOf(name: string, value: LuaValue, fault: LuaValue): PdkResult {
-  if (value || typeof fault !== 'string') return { value }
-  // Only Python gets errors, and a guard must not take an unread body for an empty one.
-  if (name === 'kong.request.get_raw_body') throw new Error(`${name}: ${toText(fault)}`)
-  return { value, error: toText(fault) }
+function resultOf(name: string, value: LuaValue, errorMessage: LuaValue): PdkResult {
+  if (value || typeof errorMessage !== 'string') return { value }
+  // Only Python gets errors, and a security plugin must not mistake an unread body for an empty body.
+  if (name === 'kong.request.get_raw_body') throw new Error(`${name}: ${toText(errorMessage)}`)
+  return { value, error: toText(errorMessage) }
 }

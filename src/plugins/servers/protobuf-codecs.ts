@@ -1,11 +1,11 @@
-// Reads and writes the few forms of Protocol Buffers that servers in Go use, as plain data.
+// Reads and writes the few forms of Protocol Buffers that Go plugin servers use, as plain data.
 import type { Reader, Writer } from 'protobufjs'
 
 export interface Codec {
   readonly wireType: number
   /** The value of a field that is left out. */
   readonly zero?: unknown
-  /** @param length  of a message that has none in front */
+  /** @param length  the length of a message that has no length prefix */
   read(reader: Reader, length?: number): unknown
   write(writer: Writer, value: unknown): unknown
 }
@@ -26,12 +26,12 @@ export const int: Codec = {
   write: (writer, value) => writer.int64(Math.trunc(value as number)),
 }
 
-/** A codec in brackets is repeated, and null skips a number. */
+/** A codec in brackets is repeated, and null skips a field number. */
 export type Fields = Readonly<Record<string, Codec | [Codec] | null>>
 
 /**
  * @param first  the number of the first field; the others follow without gaps
- * @param fills  whether a field that is left out is read as its zero
+ * @param fills  whether a field that is left out is read as its zero value
  */
 export function message(fields: Fields, { first = 1, fills = true } = {}): Codec {
   const list = Object.entries(fields).map(([name, kind]) => {
@@ -57,9 +57,9 @@ export function message(fields: Fields, { first = 1, fills = true } = {}): Codec
     write(writer, record) {
       writer.fork()
       list.forEach(({ name, codec, repeats }, index) => {
-        const given = (record as Record<string, unknown>)[name]
-        if (!codec || given == null) return
-        for (const one of repeats ? Object.values(given) : [given])
+        const value = (record as Record<string, unknown>)[name]
+        if (!codec || value == null) return
+        for (const one of repeats ? Object.values(value) : [value])
           codec.write(writer.uint32(((first + index) << 3) | codec.wireType), one)
       })
       writer.ldelim()
@@ -81,7 +81,7 @@ export function converted<In, Out>(
 }
 
 /** A message with one field, as the value of that field. */
-export function only(field: Fields[string]): Codec {
+export function singleField(field: Fields[string]): Codec {
   return converted(
     message({ field }),
     ({ field }: { field: unknown }) => field,
@@ -95,7 +95,7 @@ export function entriesOf(value: Codec): [Codec] {
   return [converted(message({ key: text, value }), read, ([key, value]: unknown[]) => ({ key, value }))]
 }
 
-/** Any value of JSON: google.protobuf.Value. */
+/** Any JSON value: google.protobuf.Value. */
 export const json: Codec = {
   wireType: 2,
   read: (reader, length) => Object.values(kinds.read(reader, length) as object)[0],
@@ -105,8 +105,8 @@ export const json: Codec = {
       value == null ? { null: 0 } : { [Array.isArray(value) ? 'list' : typeof value]: value },
     ),
 }
-export const list = only([json])
-export const struct = converted(only(entriesOf(json)), Object.fromEntries, Object.entries)
+export const list = singleField([json])
+export const struct = converted(singleField(entriesOf(json)), Object.fromEntries, Object.entries)
 const nothing = converted(int, () => undefined, Number)
 const kinds = message(
   { null: nothing, number: double, string: text, boolean: bool, object: struct, list },

@@ -1,9 +1,9 @@
-// The protocol of servers in Go. A frame is a length of four bytes, least significant first, and its content.
+// The protocol of Go plugin servers. A frame is a 4-byte little-endian length, followed by its content.
 // During a phase the server sends two frames for each call, its name and its arguments, and gets one back.
 import protobuf from 'protobufjs/minimal.js'
 import { toData } from '../lua/runtime/values.ts'
 import type { Codec } from './protobuf-codecs.ts'
-import { command, formsOf, started } from './protobuf-messages.ts'
+import { codecsOf, command, started } from './protobuf-messages.ts'
 import type { Channel, PdkCall, Protocol, Wire } from './wire.ts'
 
 const headBytes = 4
@@ -17,7 +17,7 @@ export const protobufProtocol: Protocol = {
 }
 
 function open(channel: Channel): Wire {
-  async function ask(value: object): Promise<Buffer> {
+  async function request(value: object): Promise<Buffer> {
     channel.write(encodeFrame(command, value))
     return channel.read()
   }
@@ -27,28 +27,28 @@ function open(channel: Channel): Wire {
     channel.write(encodeFrame(codec, value))
     const name = (await channel.read()).toString('latin1', headBytes, headBytes + nameBytesMax)
     const frame = await channel.read()
-    return name === '' ? undefined : { name, args: decodeFrame(formsOf(name).args, frame) as unknown[] }
+    return name === '' ? undefined : { name, args: decodeFrame(codecsOf(name).args, frame) as unknown[] }
   }
 
   return {
     async start(plugin, config) {
-      const frame = await ask({ start: { plugin, config } })
+      const frame = await request({ start: { plugin, config } })
       const { status } = decodeFrame(started, frame) as { status?: { id: number } }
       if (!status) throw new TypeError('the server did not start an instance')
       return status.id
     },
-    close: (instance) => ask({ close: instance }),
+    close: (instance) => request({ close: instance }),
     begin: (instance, phase) => step(command, { begin: { instance, phase } }),
-    answer({ name }, { value }) {
+    reply({ name }, { value }) {
       const isBody = name.endsWith('.get_raw_body') && typeof value === 'string'
-      return step(formsOf(name).result, isBody ? Buffer.from(value, 'latin1') : toData(value))
+      return step(codecsOf(name).result, isBody ? Buffer.from(value, 'latin1') : toData(value))
     },
-    // The plugin waits for the answer, and then hangs up.
+    // The plugin waits for a reply, and then closes the connection.
     leave() {
       channel.write(emptyFrame)
       channel.close()
     },
-    probe: () => ask({ names: {} }),
+    probe: () => request({ names: {} }),
   }
 }
 

@@ -1,109 +1,115 @@
-// Runs phases on a plugin server, across its restarts. A phase either reaches its end, or throws.
+// Runs phases on a plugin server, across its restarts. A phase either completes, or throws.
 import type { Clock } from '../../base/clock.ts'
 import type { PluginServer } from '../api/plugin-server.ts'
-import { type Instance, ServerLife } from './server-life.ts'
-import { type ServerLink, ServerSilent, socketStamp } from './server-link.ts'
+import { type Instance, ServerGeneration } from './server-generation.ts'
+import { type ServerLink, ServerSilent, socketFileId } from './server-link.ts'
 import type { PdkCall, PdkResult } from './wire.ts'
 
 /** The call has ended the phase. */
 export const exited = Symbol('exited')
-export type Answer = PdkResult | typeof exited
-export type Answerer = (call: PdkCall) => Answer | Promise<Answer>
+export type CallOutcome = PdkResult | typeof exited
+export type CallHandler = (call: PdkCall) => CallOutcome | Promise<CallOutcome>
 
 /** The server has not run the phase to its end. */
 export class ServerFailed extends Error {}
 
-/** Requests wait this long for a server that has gone. Later ones are refused at once. */
+/** Requests wait this long for a server that is down. After that, requests are rejected immediately. */
 const restartWaitMs = 2000
-const connectsApartMs = 20
-/** Open connections are used for this long without a look at the socket file, which costs a system call. */
-const stampKeptMs = 500
-/** A request keeps the calls of its phases, so a plugin in a loop must not go on until the timeout. */
+const connectRetryIntervalMs = 20
+/** Open connections are used for this long without checking the socket file, which costs a system call. */
+const socketCheckIntervalMs = 500
+/** A request records the calls of its phases, so a looping plugin must not continue until the timeout. */
 const callsMax = 10_000
 
 export class ServerClient {
   readonly #server: PluginServer
   readonly #clock: Clock
-  #life: ServerLife
-  #stampedAt = 0
-  #goneAt: number | undefined
+  #generation: ServerGeneration
+  #socketCheckedAt = 0
+  #downSince: number | undefined
   #isStopped = false
 
   constructor(server: PluginServer, clock: Clock) {
     this.#server = server
     this.#clock = clock
-    this.#life = new ServerLife(undefined, server, clock)
+    this.#generation = new ServerGeneration(undefined, server, clock)
   }
 
-  /** @throws {ServerFailed}, and the errors of `answer` */
-  async run(instance: Instance, phase: string, answer: Answerer): Promise<void> {
-    let { life, link } = await this.#acquire()
+  /** @throws {ServerFailed}, and the errors of `reply` */
+  async run(instance: Instance, phase: string, handleCall: CallHandler): Promise<void> {
+    let { generation, link } = await this.#acquire()
     try {
-      const first = await life.begin(link, instance, phase).catch(async (cause) => {
-        // Servers forget instances, and one in Go then just hangs up. If it has crashed instead, this
-        // request may be the reason, and must not meet the next life too.
+      const first = await generation.begin(link, instance, phase).catch(async (cause) => {
+        // Servers can drop instances, and a Go server then just closes the connection, so retry once. If the
+        // server has crashed instead, this request may be the cause, and must not reach the restarted server
+        // too.
         if (cause instanceof ServerSilent) fail(cause)
         link.close()
-        link = await life.connect().catch(() => fail(cause))
-        return life.begin(link, instance, phase).catch(fail)
+        link = await generation.connect().catch(() => fail(cause))
+        return generation.begin(link, instance, phase).catch(fail)
       })
-      await answerCalls(link, first, answer)
-      life.release(link)
+      await handleCalls(link, first, handleCall)
+      generation.release(link)
     } catch (error) {
       link.close()
       throw error
     }
   }
 
-  /** Requests that are under way can still run phases, but leave no connection open. */
+  /** Requests in progress can still run phases, but leave no connection open. */
   stop(): void {
     this.#isStopped = true
-    this.#life.stop()
+    this.#generation.stop()
   }
 
-  async #acquire(): Promise<{ life: ServerLife; link: ServerLink }> {
+  async #acquire(): Promise<{ generation: ServerGeneration; link: ServerLink }> {
     const clock = this.#clock
-    const idle = clock.monotonic() - this.#stampedAt < stampKeptMs && this.#life.takeIdle()
-    if (idle) return { life: this.#life, link: idle }
-    const deadline = (this.#goneAt ?? clock.monotonic()) + restartWaitMs
+    const idle =
+      clock.monotonic() - this.#socketCheckedAt < socketCheckIntervalMs && this.#generation.takeIdle()
+    if (idle) return { generation: this.#generation, link: idle }
+    const deadline = (this.#downSince ?? clock.monotonic()) + restartWaitMs
     for (;;) {
       try {
-        const life = this.#currentLife()
-        const link = life.takeIdle() ?? (await life.connect())
-        this.#goneAt = undefined
-        return { life, link }
+        const generation = this.#currentGeneration()
+        const link = generation.takeIdle() ?? (await generation.connect())
+        this.#downSince = undefined
+        return { generation, link }
       } catch (cause) {
-        this.#goneAt ??= clock.monotonic()
+        this.#downSince ??= clock.monotonic()
         if (clock.monotonic() > deadline) fail(cause)
-        await clock.sleep(connectsApartMs)
+        await clock.sleep(connectRetryIntervalMs)
       }
     }
   }
 
-  #currentLife(): ServerLife {
-    const stamp = socketStamp(this.#server)
-    this.#stampedAt = this.#clock.monotonic()
-    if (stamp !== this.#life.stamp) {
-      this.#life.stop()
-      this.#life = new ServerLife(stamp, this.#server, this.#clock)
-      if (this.#isStopped) this.#life.stop()
+  #currentGeneration(): ServerGeneration {
+    const socketId = socketFileId(this.#server)
+    this.#socketCheckedAt = this.#clock.monotonic()
+    if (socketId !== this.#generation.socketId) {
+      this.#generation.stop()
+      this.#generation = new ServerGeneration(socketId, this.#server, this.#clock)
+      if (this.#isStopped) this.#generation.stop()
     }
-    return this.#life
+    return this.#generation
   }
 }
 
-async function answerCalls(link: ServerLink, first: PdkCall | undefined, answer: Answerer): Promise<void> {
+async function handleCalls(
+  link: ServerLink,
+  first: PdkCall | undefined,
+  handleCall: CallHandler,
+): Promise<void> {
   for (let call = first, count = 1; call; count++) {
     if (count > callsMax) fail(new RangeError(`a phase made more than ${callsMax} calls`))
-    let result = answer(call)
+    let result = handleCall(call)
     if (result instanceof Promise) {
-      // A slow upload is not the server's fault.
+      // A slow upload must not count against the server's timeout.
       link.stopTimer()
       result = await result
       link.startTimer()
     }
     if (result === exited) return link.wire.leave()
-    call = await link.wire.answer(call, result).catch(fail)
+    call = await link.wire.reply(call, result).catch(fail)
   }
 }
 

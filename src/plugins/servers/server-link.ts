@@ -9,20 +9,26 @@ import { msgpackProtocol } from './msgpack-wire.ts'
 import { protobufProtocol } from './protobuf-wire.ts'
 import type { Wire } from './wire.ts'
 
-/** The server has not answered within its timeout. */
+/** The server has not replied within its timeout. */
 export class ServerSilent extends Error {}
 
 const protocols = { 'ProtoBuf:1': protobufProtocol, 'MsgPack:1': msgpackProtocol }
-/** All connections read into it, which spares each piece a buffer of this size and the work of a stream. */
+/**
+ * All connections read into this buffer, which avoids an allocation of this size per chunk and the overhead
+ * of a stream.
+ */
 const readBuffer = Buffer.alloc(64 * 1024)
-/** A server in Go hangs up after each refusal, and a new stack trace would cost more than the refusal. */
-const hungUp = new Error('the server closed the connection')
+/**
+ * Created once: a Go server closes the connection after each rejected request, and a new stack trace would
+ * cost more than the rejection.
+ */
+const connectionClosed = new Error('the server closed the connection')
 
 /**
- * Tells the lives of a server apart, also if something else runs it: each start makes a new socket file.
- * Undefined without that file.
+ * Identifies one run of a server, even if Troop does not manage its process: each start creates a new socket
+ * file. Undefined if that file does not exist.
  */
-export function socketStamp({ socket }: PluginServer): string | undefined {
+export function socketFileId({ socket }: PluginServer): string | undefined {
   const file = statSync(socket, { throwIfNoEntry: false })
   return file && `${file.ino} ${file.ctimeMs}`
 }
@@ -49,7 +55,7 @@ export class ServerLink {
       path,
       onread: { buffer: readBuffer, callback: (length) => this.#receive(length) },
     })
-    socket.on('error', () => {}).on('close', () => frames.end(socket.errored ?? hungUp))
+    socket.on('error', () => {}).on('close', () => frames.end(socket.errored ?? connectionClosed))
     this.wire = protocols[protocol].open({
       write: (bytes) => socket.write(bytes),
       read: () => frames.read(),
@@ -61,7 +67,7 @@ export class ServerLink {
     this.#clock = clock
   }
 
-  /** A call that a plugin has sent after the end of its phase must not meet the next request. */
+  /** A call that a plugin has sent after the end of its phase must not be received by the next request. */
   get isReusable(): boolean {
     return !this.#isAbandoned && this.#socket.writable && this.#frames.isEmpty
   }
@@ -89,7 +95,7 @@ export class ServerLink {
 
   /**
    * Fails the conversation, and discards input until the server closes its side. The JavaScript server does
-   * not handle socket errors, so it crashes if a connection is destroyed just before or after its answer.
+   * not handle socket errors, so it crashes if a connection is destroyed just before or after its reply.
    */
   #abandon(error: Error): void {
     this.#isAbandoned = true

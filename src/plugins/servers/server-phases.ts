@@ -1,4 +1,5 @@
-// Runs a plugin of a server in the phases of Lua. A phase that has not ended lets nothing pass.
+// Runs a plugin of a plugin server in the same request phases as Lua plugins. If a phase does not complete,
+// the request is rejected.
 import { isDeepStrictEqual } from 'node:util'
 import { waitAtMost } from '../../base/clock.ts'
 import type { JsonObject } from '../../base/json.ts'
@@ -11,17 +12,17 @@ import { repeatableMethods } from '../kit/http/http-transport.ts'
 import { PerRequest } from '../kit/per-request.ts'
 import { beforeUpstream, type PdkContext, type RequestPhase } from '../lua/pdk/context.ts'
 import { luaPhases } from '../lua/pdk/phases.ts'
-import { answerCall } from './pdk-calls.ts'
-import { type Answer, ServerClient, ServerFailed } from './server-client.ts'
-import type { Instance } from './server-life.ts'
+import { handlePdkCall } from './pdk-calls.ts'
+import { type CallOutcome, ServerClient, ServerFailed } from './server-client.ts'
+import type { Instance } from './server-generation.ts'
 import type { PdkCall } from './wire.ts'
 
 export const servedPhases: readonly RequestPhase[] = ['rewrite', 'access', 'response', 'log']
 
-/** The phase `log` outlasts its request, and gets this time at a stop. */
+/** The `log` phase outlasts its request, and gets this long to finish at shutdown. */
 const stopWaitMs = 1000
 
-const changed = new Refusal(503, 'The configuration changed while the request was resolved')
+const configChanged = new Refusal(503, 'The configuration changed while the request was resolved')
 
 export function serverPhases(host: NodeHost, server: PluginServer, { name, phases }: ServedPlugin): Phases {
   const { clock, logger } = host
@@ -32,9 +33,9 @@ export function serverPhases(host: NodeHost, server: PluginServer, { name, phase
 
   async function run(context: PdkContext, config: JsonObject): Promise<void> {
     const release = context.stateIn(servedPhases).holdTables(context.runtime)
-    const converse = () => runOnce(client, instances(config), context)
+    const runPhase = () => runOnce(client, instances(config), context)
     try {
-      await (host.calls?.run(server.socket, converse) ?? converse())
+      await (host.calls?.run(server.socket, runPhase) ?? runPhase())
     } catch (error) {
       if (!(error instanceof ServerFailed)) throw error
       const fields = { server: server.name, phase: context.phase, error: error.cause }
@@ -52,7 +53,7 @@ export function serverPhases(host: NodeHost, server: PluginServer, { name, phase
     modules: () => undefined,
     phases: servedPhases.filter((phase) => phases.includes(phase)),
     call(_runtime, phase, config, context) {
-      // The head of a switch of protocols goes out at once.
+      // The head of a 101 Switching Protocols response is sent immediately, so it cannot wait for the server.
       if (phase === 'response' && !context.mayWait) return undefined
       const done = run(context, config).finally(() => running.delete(done))
       running.add(done)
@@ -63,7 +64,7 @@ export function serverPhases(host: NodeHost, server: PluginServer, { name, phase
   return { ...lua, stop }
 }
 
-/** Plugins ask whether a member is there, and Kong leaves nulls out. */
+/** Plugins check whether a field is present, and Kong omits nulls. */
 function instanceOf(plugin: string, config: JsonObject): Instance {
   return {
     plugin,
@@ -72,10 +73,11 @@ function instanceOf(plugin: string, config: JsonObject): Instance {
   }
 }
 
+/** The PDK calls of one phase with their results, recorded so that they can be replayed. */
 interface Transcript {
   readonly config: string
-  readonly calls: { readonly call: PdkCall; readonly result: Answer }[]
-  isWhole: boolean
+  readonly calls: { readonly call: PdkCall; readonly result: CallOutcome }[]
+  isComplete: boolean
 }
 
 /** After a failed replay, all of a request's phases run again, so replays waste one attempt at most. */
@@ -90,29 +92,30 @@ async function runOnce(client: ServerClient, instance: Instance, context: PdkCon
   const { request, tools } = context.stateIn(servedPhases)
   const runs = beforeUpstream.includes(phase) ? tools?.once(phase, (): Transcript[] => []) : undefined
   const last = runs?.at(-1)
-  // Half of a guard's calls would let the request pass, and a request that crashed a server must not return.
-  if (last && !last.isWhole) throw changed
+  // Replaying only part of a security plugin's calls could let the request pass, and a request that crashed a
+  // server must not be sent to it again.
+  if (last && !last.isComplete) throw configChanged
   if (last && tools && !skipsReplays.get(request.incoming)) {
     if (last.config === instance.config && (await replay(last, context))) return
-    if (!repeatableMethods.has(request.incoming.method)) throw changed
+    if (!repeatableMethods.has(request.incoming.method)) throw configChanged
     skipsReplays.set(request.incoming, true)
     // The replay has already changed this attempt's request.
     return attemptOf(tools).restart()
   }
-  const own: Transcript = { config: instance.config, calls: [], isWhole: false }
-  runs?.push(own)
+  const transcript: Transcript = { config: instance.config, calls: [], isComplete: false }
+  runs?.push(transcript)
   await client.run(instance, phase, (call) =>
-    andThen(answerCall(context, call), (result) => {
-      own.calls.push({ call, result })
+    andThen(handlePdkCall(context, call), (result) => {
+      transcript.calls.push({ call, result })
       return result
     }),
   )
-  own.isWhole = true
+  transcript.isComplete = true
 }
 
 /** Repeats the calls, and returns false at the first result that differs. */
 async function replay({ calls }: Transcript, context: PdkContext): Promise<boolean> {
   for (const { call, result } of calls)
-    if (!isDeepStrictEqual(await answerCall(context, call), result)) return false
+    if (!isDeepStrictEqual(await handlePdkCall(context, call), result)) return false
   return true
 }

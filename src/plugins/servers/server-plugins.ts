@@ -1,4 +1,4 @@
-// Makes plugins of the result of a server's query.
+// Builds plugins from the output of a plugin server's query command, which lists its plugins.
 import { describeError } from '../../base/errors.ts'
 import type { JsonObject, Row } from '../../base/json.ts'
 import type { Field, Fields, Shape } from '../../model/schema.ts'
@@ -10,12 +10,12 @@ import {
   serverKey,
 } from '../api/plugin-server.ts'
 import type { NodeHost, ShippedPlugin } from '../api/shipped.ts'
-import { Declared } from '../lua/plugins/declared.ts'
 import { readSchema } from '../lua/plugins/plugin-schema.ts'
-import { configsOf } from '../lua/row-config.ts'
+import { SchemaValue } from '../lua/plugins/schema-value.ts'
+import { configWithRowIds } from '../lua/row-config.ts'
 import { servedPhases, serverPhases } from './server-phases.ts'
 
-/** The newest version of each server, so that a reload can tell which plugins have changed. */
+/** The newest version of each server, so that a reload can detect which plugins have changed. */
 const loaded = new Map<string, { readonly version: string; readonly plugins: readonly ShippedPlugin[] }>()
 
 /** @throws {ServerUnusable} */
@@ -31,9 +31,9 @@ export function loadPlugins(name: string, version: string): readonly ShippedPlug
 
 function pluginOf(server: PluginServer, served: ServedPlugin): ShippedPlugin {
   const { name, priority, phases } = served
-  const lacking = phases.find((phase) => !servedPhases.some((known) => known === phase))
-  if (lacking)
-    throw new ServerUnusable(server.name, `${name} uses the ${lacking} phase, which Troop does not run`)
+  const unsupported = phases.find((phase) => !servedPhases.some((known) => known === phase))
+  if (unsupported)
+    throw new ServerUnusable(server.name, `${name} uses the ${unsupported} phase, which Troop does not run`)
   return Object.freeze({
     name,
     priority,
@@ -49,21 +49,24 @@ function pluginOf(server: PluginServer, served: ServedPlugin): ShippedPlugin {
     checkConfig: () => 'plugins from a plugin server only work with services and routes',
     entities: [],
     migrations: {},
-    configOfRow: (config: JsonObject, row: Row) => configsOf(row)(config),
+    configOfRow: (config: JsonObject, row: Row) => configWithRowIds(row)(config),
     open: (host: NodeHost) => serverPhases(host, server, served),
   })
 }
 
 function schemaOf(server: PluginServer, { name, schema }: ServedPlugin): Shape {
   try {
-    const shape = readSchema(new Declared(schema, ''))
+    const shape = readSchema(new SchemaValue(schema, ''))
     return { ...shape, fields: { ...shape.fields, config: withReferences(shape.fields.config as Field) } }
   } catch (error) {
     throw new ServerUnusable(server.name, describeError(error).replace('schema.lua', `the schema of ${name}`))
   }
 }
 
-/** Go cannot mark a field as referenceable, and a guard must not take the reference itself for its secret. */
+/**
+ * Go cannot mark a field as referenceable, and a security plugin must not use the unresolved vault reference
+ * as its secret.
+ */
 function withReferences(field: Field): Field {
   const { type, one_of, fields, elements, values } = field
   return {

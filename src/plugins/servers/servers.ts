@@ -1,5 +1,5 @@
-// The door to plugins in Go, Python and JavaScript, which run in servers of their own and use the PDK of Lua.
-// A thread loads the rest of this folder at its first use, as ../lua/parts.ts does for Lua.
+// The entry point for plugins in Go, Python and JavaScript, which run in servers of their own and use the Lua
+// PDK. A thread loads the rest of this folder at its first use, as ../lua/parts.ts does for Lua.
 import { createRequire } from 'node:module'
 import { extname } from 'node:path'
 import { once } from '../../base/packages.ts'

@@ -1,7 +1,9 @@
-// The common form of the two protocols of plugin servers. A connection carries one conversation at a time.
+// The common interface of the two plugin server protocols. A connection carries one conversation at a time.
 import type { LuaValue } from '../lua/runtime/values.ts'
 
-/** Texts are decoded, and bodies are bytes. */
+/**
+ * A call from a plugin to the PDK (Kong's Plugin Development Kit). Strings are decoded, and bodies are bytes.
+ */
 export interface PdkCall {
   /** For example `kong.request.get_header`. */
   readonly name: string
@@ -14,7 +16,7 @@ export interface PdkResult {
   readonly error?: string
 }
 
-/** Each method rejects if the server refuses or breaks the protocol, or if the connection ends. */
+/** Each method rejects if the server returns an error or violates the protocol, or if the connection ends. */
 export interface Wire {
   /** Starts an instance, and returns its id. */
   start(plugin: string, config: string): Promise<number>
@@ -22,11 +24,11 @@ export interface Wire {
   /** Begins a phase, and returns the plugin's first call. Undefined means that the phase has returned. */
   begin(instance: number, phase: string): Promise<PdkCall | undefined>
   /**
-   * Answers a call, and returns the next one.
+   * Replies to a call, and returns the next call.
    * @throws {Refusal} at once, if the server could not read the result
    */
-  answer(call: PdkCall, result: PdkResult): Promise<PdkCall | undefined>
-  /** Ends a phase whose plugin has answered the client. */
+  reply(call: PdkCall, result: PdkResult): Promise<PdkCall | undefined>
+  /** Ends a phase whose plugin has responded to the client. */
   leave(): void
   /** Resolves if the server could begin a phase. */
   probe(): Promise<unknown>
@@ -40,7 +42,10 @@ export interface Channel {
 }
 
 export interface Protocol {
-  /** Returns the length of the first frame. While that is incomplete, any length beyond `data` will do. */
+  /**
+   * Returns the length of the first frame. While that is incomplete, it may return any length greater than
+   * `data.length`.
+   */
   measure(data: Buffer): number
   open(channel: Channel): Wire
 }

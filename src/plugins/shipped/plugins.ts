@@ -59,7 +59,7 @@ import { tcpLog } from './tcp-log/tcp-log.ts'
 import { udpLog } from './udp-log/udp-log.ts'
 import { zipkin } from './zipkin/zipkin.ts'
 
-/** For routes and services, with Kong 3's behaviour. The order decides between equal priorities. */
+/** For routes and services, with Kong 3's behaviour. The order breaks ties between equal priorities. */
 export const gatewayPlugins: readonly ShippedPlugin[] = [
   preFunction,
   correlationId,
@@ -119,7 +119,10 @@ export const gatewayPlugins: readonly ShippedPlugin[] = [
   compression,
 ]
 
-/** The tables of Kong 3's model and of the plugins above, in the order that references need. */
+/**
+ * The tables of Kong 3's model and of the plugins above, ordered so that a table comes after the tables that
+ * it references.
+ */
 export const storedEntities: readonly Table[] = [
   ...Object.values(gatewayTables),
   usersTable,

@@ -16,7 +16,7 @@ import {
   type ShippedPlugin,
   traitsKey,
 } from '../../plugins/api/shipped.ts'
-import { isSourceFinal, type StandIn } from '../../plugins/api/stand-in.ts'
+import { isSourceFinal, type Substitute } from '../../plugins/api/substitute.ts'
 import type { ExplainedPlugin } from '../../reports/request-explanation.ts'
 import type { ValidationResult } from '../../reports/request-violation.ts'
 import type { Outbound } from '../outbound/outbound.ts'
@@ -200,7 +200,7 @@ export function roleOf({ plugin, config }: Pick<PluginStep, 'plugin' | 'config'>
 /** The stand-in has only its names, since a forecast serves nothing. */
 function assumeStandIn(request: NotedRequest, plugin: ShippedPlugin): void {
   const kind = plugin[traitsKey]?.standIn
-  if (kind && !isSourceFinal(request)) request.standIn = { kind, plugin: plugin.name } as StandIn
+  if (kind && !isSourceFinal(request)) request.substitute = { kind, plugin: plugin.name } as Substitute
 }
 
 function targetParts({ path, query }: PluginRequest): Set<string> {

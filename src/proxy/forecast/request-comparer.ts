@@ -148,7 +148,7 @@ export class RequestComparer {
 
   #losesTargets(before: Side, after: Side): boolean {
     if (!before.upstream || !after.upstream || differsByChance(before, after)) return false
-    if (after.request?.standIn) return false
+    if (after.request?.substitute) return false
     const [now, next] = [before.upstream.host, after.upstream.host]
     const live = (name: string) => this.#outbound.upstreamNamed?.(name)
     return canServe(live(now)) && !canServe(live(next), this.#plan.upstreams.get(next))
@@ -229,8 +229,8 @@ function destinationOf({
 }: Resolution): Pick<Side, 'shown' | 'address' | 'upstream'> {
   const service = request?.service
   const upstream =
-    request && !response && (service || !request.standIn) ? match?.upstreamOf(request) : undefined
-  const isServed = upstream || request?.standIn
+    request && !response && (service || !request.substitute) ? match?.upstreamOf(request) : undefined
+  const isServed = upstream || request?.substitute
   const own = response ?? (request && !isServed ? match?.dialect.withoutUpstream(request) : undefined)
   return {
     shown: {
@@ -270,6 +270,6 @@ function askedOnlyBefore(before: Side, after: Side): string | undefined {
 
 /** An error in the Lua of a template fails the request, and so can a server that replaces the service. */
 function mayFail(step: PluginStep, { request }: Side): boolean {
-  const standsIn = request?.standIn?.plugin === nameOf(step)
+  const standsIn = request?.substitute?.plugin === nameOf(step)
   return isGuard(step) || standsIn || step.plugin[traitsKey]?.runsLua?.(step.config) === true
 }

@@ -75,7 +75,7 @@ export async function explainRequest(
       ? upstreamTarget(upstream, sent.path, sent.query)
       : maskedTarget(upstream, sent, steps, forecasts.secretParts),
   )
-  const cache = !resolution.response && request?.standIn?.kind === 'cache' && request.standIn.plugin
+  const cache = !resolution.response && request?.substitute?.kind === 'cache' && request.substitute.plugin
   const disabled = route
     ? routing.disabledPlugins(String(route.id), service ? String(service.id) : undefined)
     : []
@@ -132,7 +132,7 @@ function outcomeOf(
   outbound: RequestExplainerDeps['outbound'],
   targetOf: (upstream: UpstreamUrl, request: ProxyRequest) => string,
 ): Pick<RequestExplanation, 'outcome' | 'status' | 'message' | 'target' | 'url' | 'targets'> {
-  const standIn = own ? undefined : request?.standIn
+  const standIn = own ? undefined : request?.substitute
   const response = standIn?.kind === 'cache' ? standIn.answer() : own
   if (standIn && !response) {
     const target = `the server of ${standIn.plugin}`

@@ -96,11 +96,11 @@ export class AccessPhase {
   }
 
   #prepareStandIn(): undefined | Promise<undefined> {
-    const { standIn } = this.#request
-    if (!standIn?.prepare) return undefined
-    this.#currentPlugin = standIn.plugin
+    const { substitute } = this.#request
+    if (!substitute?.prepare) return undefined
+    this.#currentPlugin = substitute.plugin
     const { earlyRewrites = [], rewrites = [] } = this.#match
-    return standIn.prepare(this.#steps, [...earlyRewrites, ...rewrites]).then(() => undefined)
+    return substitute.prepare(this.#steps, [...earlyRewrites, ...rewrites]).then(() => undefined)
   }
 
   /** Runs the remaining steps, and then the `afterAccess` of the present one. */
@@ -156,8 +156,11 @@ export class AccessPhase {
   }
 
   #recordTurn(step: PluginStep): void {
-    const { headers, query, consumer, credential, turns = [] } = this.#request
-    this.#request.turns = [...turns, { step, headers: headers.copy(), query, consumer, credential }]
+    const { headers, query, consumer, credential, accessSnapshots = [] } = this.#request
+    this.#request.accessSnapshots = [
+      ...accessSnapshots,
+      { step, headers: headers.copy(), query, consumer, credential },
+    ]
   }
 
   #toolsFor({ plugin, row, vaults, precedesCode }: PluginStep): NodeTools {

@@ -1,7 +1,7 @@
 // Turns a destination that a plugin has built into the request for the outbound. Its headers, query and body
 // never become those of the client's request, so no plugin and no log sees the keys in them.
 import assert from 'node:assert/strict'
-import type { Providers } from '../../plugins/api/stand-in.ts'
+import type { Providers } from '../../plugins/api/substitute.ts'
 import { streamOf } from '../http/buffered-body.ts'
 import { Headers } from '../http/headers.ts'
 import type { Upstream } from '../http/upstream.ts'

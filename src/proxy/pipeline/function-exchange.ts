@@ -1,5 +1,5 @@
 // Passes the response of a cloud function to a request in the way that a service's response arrives.
-import type { FunctionResponse } from '../../plugins/api/stand-in.ts'
+import type { FunctionResponse } from '../../plugins/api/substitute.ts'
 import { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import type { Exchange, ResponseReceiver } from '../outbound/outbound.ts'

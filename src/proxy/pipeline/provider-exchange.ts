@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import type { Refusal } from '../../plugins/api/plugin.ts'
-import type { Providers, StreamStart } from '../../plugins/api/stand-in.ts'
+import type { Providers, StreamStart } from '../../plugins/api/substitute.ts'
 import { UpstreamFailed } from '../http/errors.ts'
 import type { Headers } from '../http/headers.ts'
 import type { AttemptRecord, Upstream } from '../http/upstream.ts'

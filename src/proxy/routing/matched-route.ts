@@ -87,8 +87,8 @@ export class MatchedRoute implements Match {
     return this.#plan.earlyRewrites
   }
 
-  upstreamOf({ service: own, serviceChanges, targetPort, standIn }: ProxyRequest): Upstream | undefined {
-    const service = own ?? (standIn && blankService)
+  upstreamOf({ service: own, serviceChanges, targetPort, substitute }: ProxyRequest): Upstream | undefined {
+    const service = own ?? (substitute && blankService)
     const { upstream, certificate, authorities } = this.#plan
     if (!service || !serviceChanges) return upstream
     const changed = serviceUpstream(changedService(service, serviceChanges), certificate, authorities)

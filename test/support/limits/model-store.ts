@@ -5,7 +5,7 @@ import {
   type Counter,
   type CountRequest,
   type CountResult,
-  floorFor,
+  lowerBoundFor,
 } from '../../../src/plugins/kit/limits/batch.ts'
 
 export class ModelStore {
@@ -57,7 +57,7 @@ export class ModelStore {
 
   #restore(request: CountRequest, now: number): void {
     const { identifier, sizes, at = now } = request
-    const floor = floorFor(request, this.#epoch)
+    const floor = lowerBoundFor(request, this.#epoch)
     const correctedAt = this.#markers.get(identifier) ?? 0
     if (!floor || floor.correctedAt < correctedAt) return
     this.#markers.set(identifier, floor.correctedAt)

@@ -3,9 +3,9 @@ import type { Verdict } from '../../../src/limits/concurrency/ledger.ts'
 import type { PermitMessage } from '../../../src/limits/concurrency/message.ts'
 import { PermitState } from '../../../src/limits/concurrency/permit-state.ts'
 import { View } from '../../../src/limits/concurrency/view.ts'
-import type { PermitAsk } from '../../../src/plugins/api/shipped.ts'
+import type { PermitOptions } from '../../../src/plugins/api/shipped.ts'
 
-export interface TestClaim extends Omit<PermitAsk, 'waitMs'> {
+export interface TestClaim extends Omit<PermitOptions, 'waitMs'> {
   readonly id: number
   readonly node: string
   status: Verdict | 'waiting' | 'released'
@@ -63,7 +63,7 @@ export class PermitNetwork {
     this.#setConnection(one, other, 'delete')
   }
 
-  claim(node: string, ask: Partial<PermitAsk> = {}): TestClaim {
+  claim(node: string, ask: Partial<PermitOptions> = {}): TestClaim {
     const usual = { key: 'key', conn: 1, burst: 0, policy: 'cluster', status: 'waiting' } as const
     const claim: TestClaim = { ...usual, ...ask, id: this.claims.length, node }
     this.claims.push(claim)

@@ -3,13 +3,13 @@ import { luaLibraries } from '../../../src/plugins/lua/libraries.ts'
 import { absentMembers } from '../../../src/plugins/lua/pdk/absent-members.ts'
 import { variableNames } from '../../../src/plugins/lua/pdk/ngx-variables.ts'
 import { type LuaLibrary, namesOf } from '../../../src/plugins/lua/runtime/library.ts'
-import { refusedModules, standardLibraries } from '../../../src/plugins/lua/runtime/standard-library.ts'
+import { standardLibraries, unsupportedModules } from '../../../src/plugins/lua/runtime/standard-library.ts'
 
 type Libraries = readonly LuaLibrary<never>[]
 
 export function luaReferencePage(): string {
   const ofKind = (libraries: Libraries, wanted: string) => libraries.filter(({ kind }) => kind === wanted)
-  const refused = [...Map.groupBy(Object.entries(refusedModules), ([, reason]) => reason)]
+  const refused = [...Map.groupBy(Object.entries(unsupportedModules), ([, reason]) => reason)]
   const absent = Object.entries(absentMembers).map(([reason, names]) => `| ${inCode(names)} | ${reason}. |`)
   return `# Lua API reference
 

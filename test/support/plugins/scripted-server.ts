@@ -39,7 +39,7 @@ export class ScriptedServer {
       protocol: 'MsgPack:1',
       plugins,
       loadErrors: [],
-      codeStamp: undefined,
+      codeVersion: undefined,
     }
   }
 

@@ -11,11 +11,11 @@ import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { abortSignalOf, type NodeHost, type TypedRequest, type TypedTools } from '../../api/shipped.ts'
-import type { Destination } from '../../api/stand-in.ts'
+import type { Destination } from '../../api/substitute.ts'
 import { FailureLog } from '../failure-log.ts'
 import { ClientCache } from '../http/client-cache.ts'
 import type { HttpResult } from '../http/http-client.ts'
-import { AnswerMeter } from './answer-meter.ts'
+import { CompletionMeter } from './completion-meter.ts'
 import { apiKeyOf, KeyFilter } from './key-filter.ts'
 import { badPrompt } from './prompt-body.ts'
 import { providerCall } from './provider-call.ts'
@@ -44,7 +44,7 @@ export class BodyRewriter {
 
   /**
    * Returns the text that takes the place of `body`.
-   * @throws {Refusal} with 400, as in Kong, unless the model gives a usable answer
+   * @throws {Refusal} with 400, as in Kong, unless the model gives a usable completion
    */
   async rewrite(
     body: Buffer,
@@ -56,7 +56,7 @@ export class BodyRewriter {
     const masks = keyMasksOf(request)
     const text = masks.reduce((masked, [key, mask]) => masked.replaceAll(key, mask), body.toString())
     const key = hash('sha256', JSON.stringify([config, text]))
-    const use = await once(key, () => this.#ask(text, config, abortSignalOf(request)))
+    const use = await once(key, () => this.#callModel(text, config, abortSignalOf(request)))
     const { logging } = config.llm
     request.recordEdits = [
       (record) => addModelUse(record, plugin.name, logging, { ...use, pluginId: plugin.id }),
@@ -73,7 +73,7 @@ export class BodyRewriter {
     this.#clients.close()
   }
 
-  async #ask(text: string, config: TransformerConfig, signal: AbortSignal) {
+  async #callModel(text: string, config: TransformerConfig, signal: AbortSignal) {
     const { clock } = this.#host
     const { llm, prompt } = config
     const body = {
@@ -86,10 +86,10 @@ export class BodyRewriter {
     const startedAt = clock.monotonic()
     const result = await this.#send(providerCall(llm, { routeType: 'llm/v1/chat', body }), config, signal)
     const keys = new KeyFilter([llm])
-    const answer = result.body.toString()
-    using _reservation = reserveToParse(this.#host.memory, answer, jsonCost)
-    const response = keys.cleanIfError(answer)
-    const meter = new AnswerMeter({ promptTokens: estimatePrompt(body).tokens })
+    const responseText = result.body.toString()
+    using _reservation = reserveToParse(this.#host.memory, responseText, jsonCost)
+    const response = keys.cleanIfError(responseText)
+    const meter = new CompletionMeter({ promptTokens: estimatePrompt(body).tokens })
     meter.onData(Buffer.from(response))
     meter.onEnd()
     return {
@@ -121,7 +121,10 @@ export class BodyRewriter {
     return result
   }
 
-  /** Only the log gets `detail`, which can name addresses. The provider's own words can quote its key. */
+  /**
+   * Only the log gets `detail`, which can contain addresses. The provider's error message is left out, since
+   * it can quote the key.
+   */
   #fail({ origin }: URL, reason: string, detail = reason): Refusal {
     this.#failures.add(1, new Error(`${origin}: ${detail}`))
     return badPrompt(`failed to introspect request with AI service: ${reason}`)
@@ -130,7 +133,7 @@ export class BodyRewriter {
 
 /**
  * A body can hold the caller's key, which the model must not get. But the key can also be an ordinary word,
- * so the model gets a mask for each spelling, and its answer gets the original back.
+ * so the model gets a mask for each spelling, and the original is restored in its completion.
  */
 function keyMasksOf(request: TypedRequest): [key: string, mask: string][] {
   const key = apiKeyOf(request) ?? ''

@@ -1,6 +1,7 @@
-// Takes the keys of providers out of their errors and headers. An error can also come with status 200, as a
-// body or as an event, and in any form. The model's text stays: it never sees a key, and a stand-in key can
-// be a word. An unknown form can be either, so there only a key that is a plain word stays.
+// Redacts the API keys of LLM providers from their errors and headers. An error can also come with status
+// 200, as a body or as an event, and in any format. The model's text is not redacted: the model never sees a
+// key, and a placeholder key can be an ordinary word. A body of unknown format can be either, so there all
+// keys are redacted except those that are plain words.
 import { memberAt, tryParseObject } from '../../../base/json.ts'
 import { longestFirst, replaceSecrets, secretCharsMin, spellingsOf } from '../../../base/secret-text.ts'
 import type { PluginHeaders } from '../../api/request.ts'
@@ -11,18 +12,18 @@ import { dataOf, endsWithEvent, eventEnd, splitEvents } from './usage-event.ts'
 /** Errors are shorter. A longer event or body passes without waiting for its end. */
 const errorBytesMax = 16 * 1024
 
-/** Matches after a whole object in newline-delimited JSON. */
+/** Matches after a complete object in newline-delimited JSON. */
 const jsonLineEnd = /(?<=\S\}\r?\n)/
 
 /** Generated text cannot match, since its quotes are escaped. */
-const errorMark = /"error"\s*:\s*[{"]|"type"\s*:\s*"error"/
+const errorPattern = /"error"\s*:\s*[{"]|"type"\s*:\s*"error"/
 
 /** The formats of providers have the model's text under one of these names. */
-const textMark =
+const modelTextPattern =
   /"(?:choices|candidates|content|output|outputs|delta|text|part|item|response|completion|generation|generated_text|thinking|arguments|refusal|transcript)"\s*:\s*[[{"]/
 
 export class KeyFilter {
-  /** The longest comes first, since one key can be a part of another. */
+  /** All encodings of all keys. The longest comes first, since one key can be a part of another. */
   #spellings: readonly string[] = []
 
   constructor(providers: readonly Provider[]) {
@@ -49,40 +50,41 @@ export class KeyFilter {
     }
   }
 
-  /** Cleans a whole body with status 200. */
+  /** Cleans a complete body with status 200. */
   cleanIfError(text: string): string {
     return replaceSecrets(text, this.#spellingsFor(text), 'REDACTED')
   }
 
-  /** Cleans the errors in a successful response. A complete event never waits. */
-  async *cleanAnswer(body: AsyncIterable<Buffer>, contentType: string): AsyncGenerator<Buffer> {
+  /** Cleans the errors in a successful response. A complete event is never delayed. */
+  async *cleanCompletion(body: AsyncIterable<Buffer>, contentType: string): AsyncGenerator<Buffer> {
     const isStream = /event-stream/i.test(contentType)
     const end = isStream ? eventEnd : jsonLineEnd
     let held = ''
-    // The start of a long body or event decides for its rest.
-    let ofStart: readonly string[] | undefined
+    // The spellings chosen at the start of a long body or event also apply to the rest of it.
+    let startSpellings: readonly string[] | undefined
     const clean = (part: string) => {
-      const spellings = this.#spellingsFor(part, ofStart)
-      // Some providers send blank lines until their answer is ready.
-      if (end.test(isStream ? part.slice(-3) : part)) ofStart = undefined
-      else if (/[^\s[]/.test(part)) ofStart = spellings
+      const spellings = this.#spellingsFor(part, startSpellings)
+      // Some providers send blank lines until their completion is ready.
+      if (end.test(isStream ? part.slice(-3) : part)) startSpellings = undefined
+      else if (/[^\s[]/.test(part)) startSpellings = spellings
       return replaceSecrets(part, spellings, 'REDACTED')
     }
     for await (const chunk of body) {
       const received = held + chunk.toString('latin1')
-      // Nearly every chunk of a stream has only whole events and no key, so its events need not be judged.
-      if (isStream && !held && !ofStart && endsWithEvent(received) && !this.#hasKey(received)) {
+      // Nearly every chunk of a stream has only complete events and no key, so its events need not be
+      // inspected.
+      if (isStream && !held && !startSpellings && endsWithEvent(received) && !this.#hasKey(received)) {
         yield chunk
         continue
       }
       const parts = isStream ? splitEvents(received) : received.split(end)
       const last = parts.at(-1) ?? ''
       const isFramed = isStream || (/json|^$/i.test(contentType) && /^\s*\{/.test(last))
-      const waits = isFramed && !ofStart && !end.test(last) && last.length <= errorBytesMax
+      const waits = isFramed && !startSpellings && !end.test(last) && last.length <= errorBytesMax
       const text = (waits ? parts.slice(0, -1) : parts).map(clean).join('')
       // Neither a key nor the empty line after a long event may be split.
-      const whole = isStream && ofStart ? text.replace(/[\r\n]{1,3}$/, '') : text
-      const sent = findPartialKey(whole, ofStart ?? [])
+      const trimmed = isStream && startSpellings ? text.replace(/[\r\n]{1,3}$/, '') : text
+      const sent = findPartialKey(trimmed, startSpellings ?? [])
       held = waits ? last : text.slice(sent)
       if (sent > 0) yield Buffer.from(text.slice(0, sent), 'latin1')
     }
@@ -93,10 +95,13 @@ export class KeyFilter {
     return this.#spellings.some((key) => text.includes(key))
   }
 
-  /** @param ofStart  the result for the earlier part of the same body or event */
-  #spellingsFor(text: string, ofStart?: readonly string[]): readonly string[] {
+  /** @param startSpellings  the result for the earlier part of the same body or event */
+  #spellingsFor(text: string, startSpellings?: readonly string[]): readonly string[] {
     if (isProviderError(text)) return this.#spellings
-    return ofStart ?? (textMark.test(text) ? [] : this.#spellings.filter((key) => /[^a-z]/i.test(key)))
+    return (
+      startSpellings ??
+      (modelTextPattern.test(text) ? [] : this.#spellings.filter((key) => /[^a-z]/i.test(key)))
+    )
   }
 
   /** Cleans all of a failed response. It holds back only an end that could begin a key. */
@@ -119,15 +124,18 @@ function findPartialKey(text: string, spellings: readonly string[]): number {
   return at
 }
 
-/** Judges a body or a server-sent event. The arguments of a tool call can also have a member `error`. */
+/**
+ * True if a body or a server-sent event is an error. The arguments of a tool call can also have a member
+ * `error`.
+ */
 export function isProviderError(text: string): boolean {
   if (/^(?:event: ?error\b|error:)/m.test(text)) return true
-  if (!errorMark.test(text)) return false
+  if (!errorPattern.test(text)) return false
   const value = tryParseObject(dataOf(text) || text)
   return !value || value.type === 'error' || Boolean(value.error ?? memberAt(value, ['response', 'error']))
 }
 
-/** The `key` of a jwt credential is no secret, but the name of its issuer. */
+/** The `key` of a jwt credential is not a secret, but the name of its issuer. */
 export function apiKeyOf({ credential, verifiedJwt }: TypedRequest): string | undefined {
   return !verifiedJwt && typeof credential?.key === 'string' ? credential.key : undefined
 }

@@ -1,4 +1,4 @@
-// The fields that name a model, its provider and the key for it, as in Kong (kong/llm/schemas/init.lua).
+// The fields that specify a model, its provider and the key for it, as in Kong (kong/llm/schemas/init.lua).
 import { withoutPartialReference } from '../../../model/checks/formats.ts'
 import { Fault } from '../../../model/fault.ts'
 import {
@@ -43,7 +43,7 @@ const providerUrl: Format = (value) => {
   return httpUrl(value)
 }
 
-const noCloud = 'authenticating with AWS or Google Cloud credentials is not supported'
+const cloudAuthUnsupported = 'authenticating with AWS or Google Cloud credentials is not supported'
 const authFields = {
   header_name: described(
     { ...referenceable, format: fieldName },
@@ -63,14 +63,14 @@ const authFields = {
     { ...optionalFlag, default: false },
     'Allows an ai-proxy client to send its own key for the first provider, in the same header or parameter.',
   ),
-  gcp_use_service_account: withoutEffect({ ...optionalFlag, default: false }, noCloud),
-  gcp_service_account_json: withoutEffect(referenceable, noCloud),
-  aws_access_key_id: withoutEffect(secret, noCloud),
-  aws_secret_access_key: withoutEffect(secret, noCloud),
+  gcp_use_service_account: withoutEffect({ ...optionalFlag, default: false }, cloudAuthUnsupported),
+  gcp_service_account_json: withoutEffect(referenceable, cloudAuthUnsupported),
+  aws_access_key_id: withoutEffect(secret, cloudAuthUnsupported),
+  aws_secret_access_key: withoutEffect(secret, cloudAuthUnsupported),
 }
 
-const ofVertex = withoutEffect(optionalText, noCloud)
-const ofOldApi = withoutEffect(optionalFlag, "Troop does not call Hugging Face's older API")
+const vertexField = withoutEffect(optionalText, cloudAuthUnsupported)
+const oldApiField = withoutEffect(optionalFlag, "Troop does not call Hugging Face's older API")
 const formatHelp = (provider: string) =>
   `The request format for the \`${provider}\` provider. Unless the route type is \`preserve\`, \`ollama\` is stored as \`openai\` and other formats are rejected.`
 
@@ -116,13 +116,13 @@ const optionFields = {
   },
   gemini: {
     ...optionalRecord,
-    fields: { api_endpoint: ofVertex, project_id: ofVertex, location_id: ofVertex },
+    fields: { api_endpoint: vertexField, project_id: vertexField, location_id: vertexField },
     entity_checks: [{ mutually_required: ['api_endpoint', 'project_id', 'location_id'] }],
   },
-  huggingface: { ...optionalRecord, fields: { use_cache: ofOldApi, wait_for_model: ofOldApi } },
+  huggingface: { ...optionalRecord, fields: { use_cache: oldApiField, wait_for_model: oldApiField } },
 }
 
-/** Kong translates for these providers. Troop calls their own addresses for OpenAI's format. */
+/** Kong translates for these providers. Troop calls their OpenAI-compatible endpoints instead. */
 export const compatibleProviders: readonly string[] = [
   'anthropic',
   'cohere',
@@ -200,16 +200,16 @@ export const providerChecks: readonly EntityCheck[] = [
   },
   { mutually_required: ['auth.header_name', 'auth.header_value'] },
   { mutually_required: ['auth.param_name', 'auth.param_value', 'auth.param_location'] },
-  needs('llama2', 'llama2_format'),
-  needs('mistral', 'mistral_format'),
-  needs('anthropic', 'anthropic_version'),
-  needs('azure', 'azure_instance'),
-  needs('azure', 'azure_api_version'),
-  needs('azure', 'azure_deployment_id'),
-  needs('llama2', 'upstream_url'),
+  requireOption('llama2', 'llama2_format'),
+  requireOption('mistral', 'mistral_format'),
+  requireOption('anthropic', 'anthropic_version'),
+  requireOption('azure', 'azure_instance'),
+  requireOption('azure', 'azure_api_version'),
+  requireOption('azure', 'azure_deployment_id'),
+  requireOption('llama2', 'upstream_url'),
 ]
 
-/** The last check is only for Kong's document: llm-support.ts refuses Anthropic's completions. */
+/** The last check is only for Kong's schema document: llm-support.ts rejects Anthropic's completions. */
 export const llmChecks: readonly EntityCheck[] = [
   ...providerChecks,
   { custom_entity_check: { field_sources: ['route_type', 'model', 'logging'] } },
@@ -221,7 +221,7 @@ export function plainModelFields(path: string): string[] {
   return [`${path}.name`, ...options.map((name) => `${path}.options.${name}`)]
 }
 
-function needs(provider: string, option: string): EntityCheck {
+function requireOption(provider: string, option: string): EntityCheck {
   const path = `model.options.${option}`
   return {
     conditional_at_least_one_of: {

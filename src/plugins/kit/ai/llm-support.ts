@@ -1,5 +1,5 @@
-// Finds the settings of Kong that need a translation between formats or a sign-in to a cloud. Troop does
-// neither, so a write replaces them with an OpenAI-compatible endpoint of the same server, or refuses them.
+// Finds the settings of Kong that need a translation between formats or cloud authentication. Troop does
+// neither, so a write replaces them with an OpenAI-compatible endpoint of the same server, or rejects them.
 import { compatibleProviders, type Model, type Provider, type RouteType } from './llm-fields.ts'
 
 /** The paths of the providers' own formats end like this. */
@@ -19,10 +19,12 @@ const caveats: Readonly<Record<string, string>> = {
   bedrock: `, and ${bedrockLimit}`,
 }
 
-/** Returns why Troop cannot call the provider, and the way around it. */
+/** Returns why Troop cannot call the provider, and the workaround. */
 export function validateProvider(provider: Provider, routeType: RouteType): string | undefined {
   const { model } = withCompatibleEndpoint(provider, routeType)
-  return validateSignIn(provider) ?? (routeType === 'preserve' ? undefined : validateFormat(model, routeType))
+  return (
+    validateCloudAuth(provider) ?? (routeType === 'preserve' ? undefined : validateFormat(model, routeType))
+  )
 }
 
 export function warnOfProvider(given: Provider, routeType: RouteType): string | undefined {
@@ -46,13 +48,13 @@ export function withCompatibleEndpoint<Given extends Provider>(given: Given, rou
   const isOllama = formatOf(given.model) === 'ollama'
   const isAnthropic = provider === 'anthropic' && routeType === 'llm/v1/chat'
   if (routeType === 'preserve' || !options || !(isOllama || isAnthropic)) return given
-  const ownPath = isOllama ? ollamaPath : anthropicPath
+  const nativeApiPath = isOllama ? ollamaPath : anthropicPath
   // A path in `upstream_url` wins over `upstream_path`.
   const field = /^\w+:\/\/[^/?]*\/[^?]/.test(options.upstream_url ?? '') ? 'upstream_url' : 'upstream_path'
   const address = options[field] ?? ''
-  if (!ownPath.test(address)) return given
+  if (!nativeApiPath.test(address)) return given
   const moved = {
-    [field]: address.replace(ownPath, `$1${compatiblePath(routeType)}`),
+    [field]: address.replace(nativeApiPath, `$1${compatiblePath(routeType)}`),
     ...(isOllama && { [`${provider}_format`]: 'openai' }),
   }
   return { ...given, model: { ...given.model, options: { ...options, ...moved } } }
@@ -66,7 +68,7 @@ function formatOf({ provider, options }: Model): string | null | undefined {
   return provider === 'llama2' || provider === 'mistral' ? options?.[`${provider}_format`] : 'openai'
 }
 
-function validateSignIn({ auth, model: { provider, options } }: Provider): string | undefined {
+function validateCloudAuth({ auth, model: { provider, options } }: Provider): string | undefined {
   if (auth?.gcp_use_service_account || auth?.gcp_service_account_json || options?.gemini?.api_endpoint)
     return 'Troop does not authenticate with Google Cloud, so it cannot call Vertex AI this way, even with route_type preserve: remove auth.gcp_* and model.options.gemini, and put a Gemini API key in auth.header_value'
   if (

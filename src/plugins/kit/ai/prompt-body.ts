@@ -28,7 +28,7 @@ export interface PromptSize extends JsonCounts {
 /** Only a large prompt under a memory limit has an entry. */
 const sizes = new PerRequest<PromptSize>()
 
-/** Some thousand levels would overflow the stack when the prompt is written. */
+/** A few thousand levels would overflow the stack when the prompt is serialized. */
 const depthMax = 200
 
 /**
@@ -43,7 +43,7 @@ export async function readPrompt(request: PluginRequest): Promise<JsonObject | u
   return prompts.get(bytes)
 }
 
-/** Like `readPrompt`, but refuses a body that it cannot read, in Kong's words. */
+/** Like `readPrompt`, but rejects a body that it cannot read, with Kong's message. */
 export async function requirePrompt(request: PluginRequest): Promise<JsonObject> {
   const prompt = await readPrompt(request)
   if (!prompt) throw badPrompt('this LLM route only supports application/json requests')
@@ -71,12 +71,12 @@ export function reserveForPrompt(
   return size && reserveBytes(parseMemoryOf(request), costOf(size))
 }
 
-/** Returns a 400 in OpenAI's form of errors. */
+/** Returns a 400 in OpenAI's error format. */
 export function badPrompt(message: string): Refusal {
   return new Refusal(400, { error: { message } })
 }
 
-/** True if a member differs from one of `names` only by case. A server in Go takes it for that member. */
+/** True if a member differs from one of `names` only by case. A server in Go treats it as that member. */
 export function hasOtherSpelling(object: JsonObject, names: readonly string[]): boolean {
   return Object.keys(object).some(
     (key) => !names.includes(key) && names.includes(key.toUpperCase().toLowerCase()),

@@ -1,7 +1,7 @@
 // Builds the request for one provider: its address, its key, its model and its options.
 import { type JsonObject, mapObject, setMember } from '../../../base/json.ts'
-import type { Destination } from '../../api/stand-in.ts'
-import { withAnswerLimit } from './answer-limit.ts'
+import type { Destination } from '../../api/substitute.ts'
+import { withCompletionLimit } from './completion-limit.ts'
 import { type Endpoint, endpointOf, type ProviderAddress, rejectsNewFields } from './endpoints.ts'
 import type { Model, Provider, RouteType } from './llm-fields.ts'
 
@@ -20,24 +20,24 @@ export interface ProviderRequest {
 /** @param prepare  makes the last changes to a prompt */
 export function providerCall(
   provider: Provider,
-  question: ProviderRequest,
+  request: ProviderRequest,
   prepare = (prompt: JsonObject, _endpoint: Endpoint | undefined) => prompt,
 ): Destination {
   const { model } = provider
-  const auth = question.routeType === 'preserve' ? provider.auth : compatibleAuth(provider)
-  const url = providerUrl(model, question)
-  const headers: Record<string, string> = { ...question.headers, 'accept-encoding': 'identity' }
+  const auth = request.routeType === 'preserve' ? provider.auth : compatibleAuth(provider)
+  const url = providerUrl(model, request)
+  const headers: Record<string, string> = { ...request.headers, 'accept-encoding': 'identity' }
   if (model.provider === 'anthropic') headers['anthropic-version'] = model.options?.anthropic_version ?? ''
   if (auth?.header_name) headers[auth.header_name.toLowerCase()] = auth.header_value ?? ''
   if (auth?.param_name && auth.param_location === 'query')
     url.searchParams.set(auth.param_name, auth.param_value ?? '')
-  if (Buffer.isBuffer(question.body)) return { url, headers, body: question.body }
+  if (Buffer.isBuffer(request.body)) return { url, headers, body: request.body }
 
-  const address = addressOf(model, url, question.routeType)
-  const prompt = promptFor(model, question.body, question.routeType)
+  const address = addressOf(model, url, request.routeType)
+  const prompt = applyModel(model, request.body, request.routeType)
   const endpoint = endpointOf(address, prompt)
   const body = {
-    ...prepare(question.routeType === 'preserve' ? prompt : withLimit(prompt, model, endpoint), endpoint),
+    ...prepare(request.routeType === 'preserve' ? prompt : withLimit(prompt, model, endpoint), endpoint),
   }
   if (rejectsNewFields(address)) delete body.stream_options
   if (auth?.param_name && auth.param_location === 'body') setMember(body, auth.param_name, auth.param_value)
@@ -45,7 +45,7 @@ export function providerCall(
   return { url, headers, body: Buffer.from(JSON.stringify(body)) }
 }
 
-/** Moves a key from where the provider's own API wants it to where OpenAI's format does. */
+/** Moves a key from where the provider's native API expects it to where OpenAI's format does. */
 function compatibleAuth({ auth, model: { provider } }: Provider): Provider['auth'] {
   if (!auth || (provider !== 'gemini' && provider !== 'anthropic')) return auth
   const asBearer = (key: string | null) => ({
@@ -59,12 +59,12 @@ function compatibleAuth({ auth, model: { provider } }: Provider): Provider['auth
     : auth
 }
 
-export function providerUrl(model: Model, question: Omit<ProviderRequest, 'body'>): URL {
+export function providerUrl(model: Model, request: Omit<ProviderRequest, 'body'>): URL {
   const { provider, options } = model
   const url = new URL(options?.upstream_url ?? baseOf(model))
-  url.pathname = pathOf(url.pathname, model, question)
+  url.pathname = pathOf(url.pathname, model, request)
   const configured = new Set(url.searchParams.keys())
-  for (const [name, value] of question.query ?? [])
+  for (const [name, value] of request.query ?? [])
     if (!configured.has(name)) url.searchParams.append(name, value)
   if (provider === 'azure' && !configured.has('api-version')) {
     // With an older version than the configured one, a client could hide the usage of its stream.
@@ -74,7 +74,7 @@ export function providerUrl(model: Model, question: Omit<ProviderRequest, 'body'
   return url
 }
 
-/** Except with `preserve`, the route type states the format of an address with any path. */
+/** Except with `preserve`, the route type determines the API format, whatever the URL's path is. */
 export function addressOf({ provider, options }: Model, url: URL, routeType: RouteType): ProviderAddress {
   const operation = operationOf(routeType)
   return {
@@ -124,17 +124,17 @@ function pathOf(
   return isBase ? `${base.replace(/(?:\/v1)?\/?$/, '')}/v1${operation}` : base
 }
 
-function promptFor(model: Model, asked: JsonObject, routeType: RouteType): JsonObject {
-  const named = model.name ? { ...asked, model: model.name } : asked
+function applyModel(model: Model, prompt: JsonObject, routeType: RouteType): JsonObject {
+  const named = model.name ? { ...prompt, model: model.name } : prompt
   if (routeType !== 'preserve') return withOptions(named, model)
-  return 'model' in asked ? named : asked
+  return 'model' in prompt ? named : prompt
 }
 
-function withOptions(asked: JsonObject, { provider, options }: Model): JsonObject {
-  const body = { ...asked }
+function withOptions(prompt: JsonObject, { provider, options }: Model): JsonObject {
+  const body = { ...prompt }
   for (const name of ['temperature', 'top_p', 'top_k'] as const)
     if (options?.[name] != null) body[name] = options[name]
-  // OpenAI's format has no `top_k`, and hosted providers refuse unknown members.
+  // OpenAI's format has no `top_k`, and hosted providers reject unknown members.
   if (provider !== 'llama2') delete body.top_k
   return body
 }
@@ -142,14 +142,14 @@ function withOptions(asked: JsonObject, { provider, options }: Model): JsonObjec
 /** Sets the lower one of the request's limit and the model's, under a name that the endpoint accepts. */
 function withLimit(body: JsonObject, model: Model, endpoint: Endpoint | undefined): JsonObject {
   const names = ['max_tokens', 'max_completion_tokens']
-  const asked = names
+  const requestedLimits = names
     .map((name) => body[name])
     .flatMap((limit) => (typeof limit === 'number' && limit >= 1 ? limit : []))
-  const tokens = Math.min(tokensMaxOf(model), ...asked)
+  const tokens = Math.min(tokensMaxOf(model), ...requestedLimits)
   if (tokens === Infinity) return body
   const isRejected = (name: string) => names.includes(name) && !endpoint?.limitNames?.includes(name)
   const accepted = mapObject(body, (value, name) => (isRejected(name) ? undefined : value))
-  return withAnswerLimit(accepted, endpoint, tokens)
+  return withCompletionLimit(accepted, endpoint, tokens)
 }
 
 /** Returns Infinity for a model without a limit. */

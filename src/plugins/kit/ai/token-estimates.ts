@@ -3,7 +3,7 @@ import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import { mediaTokens } from './llm-fields.ts'
 
 /** English has about four bytes per token. Prompts get a margin, since budgets reserve by their estimate. */
-const bytesPerToken = { prompt: 3, answer: 4 }
+const bytesPerToken = { prompt: 3, completion: 4 }
 
 const imageTypes = new Set<unknown>([
   'image',
@@ -46,8 +46,9 @@ export interface PromptEstimate {
 }
 
 /**
- * Counts the whole body, since a model also reads tools and schemas. Nothing in a tool is a medium.
- * @param fileTokens  the price of a document, a sound or a video
+ * Counts the whole body, since a model also reads tools and schemas. Tool definitions are counted as text,
+ * never as media.
+ * @param fileTokens  the token estimate for a document, an audio file or a video
  */
 export function estimatePrompt({ tools, ...prompt }: JsonObject, fileTokens = mediaTokens): PromptEstimate {
   let tokens = 0
@@ -60,12 +61,12 @@ export function estimatePrompt({ tools, ...prompt }: JsonObject, fileTokens = me
   }
   const text = JSON.stringify(prompt, (name, value) => {
     const isPart = isObject(value) && name !== '' && (value.role ?? value.text) === undefined
-    const medium = isPart ? mediumOf(value, name) : undefined
-    if (!medium) {
+    const mediaKind = isPart ? mediaKindOf(value, name) : undefined
+    if (!mediaKind) {
       if (isObject(value)) opaqueBytes += opaqueBytesOf(value)
       return value
     }
-    tokens += medium === 'image' ? mediaTokens : fileTokens
+    tokens += mediaKind === 'image' ? mediaTokens : fileTokens
     return null
   })
   const bytes = Buffer.byteLength(text + (JSON.stringify(tools) ?? ''))
@@ -89,7 +90,7 @@ function opaqueBytesOf(part: JsonObject): number {
   return typeof member === 'string' && !/[^\w+/=-]/.test(member) ? member.length : 0
 }
 
-function mediumOf(part: JsonObject, name: string): 'image' | 'file' | undefined {
+function mediaKindOf(part: JsonObject, name: string): 'image' | 'file' | undefined {
   if (imageTypes.has(part.type)) return 'image'
   // Anthropic's documents have a `source`, and Gemini's parts have no `type`.
   if (fileTypes.has(part.type) || (name === 'source' && part.type === 'url')) return 'file'
@@ -100,7 +101,7 @@ function mediumOf(part: JsonObject, name: string): 'image' | 'file' | undefined 
 }
 
 /** Counts the generated text in a response, or in one event of a stream. */
-export function estimateAnswer(piece: Json): number {
+export function estimateCompletion(piece: Json): number {
   let bytes = 0
   const values = [piece]
   for (const value of values) {
@@ -112,5 +113,5 @@ export function estimateAnswer(piece: Json): number {
       else if (typeof member === 'string' && textNames.has(name)) bytes += Buffer.byteLength(member)
     }
   }
-  return bytes === 0 ? 0 : Math.max(1, Math.floor(bytes / bytesPerToken.answer))
+  return bytes === 0 ? 0 : Math.max(1, Math.floor(bytes / bytesPerToken.completion))
 }

@@ -68,7 +68,10 @@ export function normalizeTransformer(config: JsonObject): JsonObject {
   return { ...config, llm: withCompatibleEndpoint(config.llm as Llm, chat) }
 }
 
-/** A model can make anything of a body, and can be told to refuse one. */
+/**
+ * A model can turn a body into anything, and can be instructed to reject one, so the plugin's role is
+ * unknown.
+ */
 export const transformerTraits: PluginTraits = {
   role: 'unknown',
   plainFields: [
@@ -79,7 +82,7 @@ export const transformerTraits: PluginTraits = {
   ],
 }
 
-export const usualTransformerFields = [
+export const commonTransformerFields = [
   'prompt',
   'llm.route_type',
   'llm.model.provider',

@@ -1,8 +1,8 @@
-// A stream of OpenAI's chat reports usage only on request, in a last event whose `choices` are empty. That
-// event breaks clients that have not asked for it and read `choices[0]`.
+// An OpenAI chat stream reports usage only on request, in a last event whose `choices` are empty. That
+// event breaks clients that have not requested it and read `choices[0]`.
 import { isEmptyList, isObject, type JsonObject, tryParseObject } from '../../../base/json.ts'
 
-/** The event has some hundred bytes. A longer one than this passes without waiting for its end. */
+/** The event has a few hundred bytes. An event longer than this passes without waiting for its end. */
 const eventBytesMax = 16 * 1024
 
 /** Matches after the empty line that ends a server-sent event. */
@@ -12,7 +12,7 @@ export const eventEnd = /(?<=\n\r?\n|\r\r)/
 const simpleEvent = /^(?:event:[^\r\n]*\r?\n)?data:([^\r\n]*)[\r\n]*$/
 
 /** Generated text cannot match, since its quotes are escaped. */
-const usageMark = /"usage"\s*:\s*\{/
+const usagePattern = /"usage"\s*:\s*\{/
 
 /** Equals `text.split(eventEnd)`, which tests every character and would dominate the cost of a stream. */
 export function splitEvents(text: string): string[] {
@@ -37,7 +37,7 @@ export function dataOf(event: string): string {
   return single ?? event.match(/(?<=(?:^\ufeff?|[\r\n])data:)[^\r\n]*/g)?.join('\n') ?? ''
 }
 
-/** Returns a prompt that asks for the event, or the same object if nothing has to be added. */
+/** Returns a prompt that requests the usage event, or the same object if nothing has to be added. */
 export function withUsageEvent(prompt: JsonObject): JsonObject {
   if (!prompt.stream) return prompt
   const options = isObject(prompt.stream_options) ? prompt.stream_options : {}
@@ -45,12 +45,12 @@ export function withUsageEvent(prompt: JsonObject): JsonObject {
   return { ...prompt, stream_options: { ...options, include_usage: true } }
 }
 
-/** Passes on each other event as soon as it is complete. */
+/** Drops the usage event, and forwards every other event as soon as it is complete. */
 export async function* dropUsageEvent(body: AsyncIterable<Buffer>): AsyncIterable<Uint8Array> {
   let held = ''
   for await (const chunk of body) {
     const received = held + chunk.toString('latin1')
-    if (!held && endsWithEvent(received) && !usageMark.test(received)) {
+    if (!held && endsWithEvent(received) && !usagePattern.test(received)) {
       yield chunk
       continue
     }
@@ -64,6 +64,6 @@ export async function* dropUsageEvent(body: AsyncIterable<Buffer>): AsyncIterabl
 }
 
 function isUsageEvent(event: string): boolean {
-  if (!usageMark.test(event)) return false
+  if (!usagePattern.test(event)) return false
   return isEmptyList(tryParseObject(dataOf(event))?.choices)
 }

@@ -1,11 +1,11 @@
-// Reads the token usage from a JSON response or from server-sent events. It knows the `usage` formats of
+// Reads the token usage from a JSON response or from server-sent events. It supports the `usage` formats of
 // OpenAI's Chat Completions and Responses APIs, Anthropic and Cohere, and Gemini's `usageMetadata`.
 import { isObject, type Json, type JsonObject, tryParseJson, tryParseObject } from '../../../base/json.ts'
 import { JsonOutline } from './json-outline.ts'
-import { estimateAnswer } from './token-estimates.ts'
+import { estimateCompletion } from './token-estimates.ts'
 import { dataOf, eventEnd, splitEvents } from './usage-event.ts'
 
-/** Of a longer event or body, only the end is kept, where providers put the usage. */
+/** Only the end of a longer event or body is kept, since that is where providers put the usage. */
 const heldBytesMax = 256 * 1024
 
 /** The model's name becomes a label of metrics. */
@@ -15,7 +15,7 @@ const modelCharsMax = 200
 const usageMember =
   /"(?:usage|usageMetadata|timings)"\s*:\s*\{(?:[^{}]|\{(?:[^{}]|\{[^{}]*\}){0,2000}\}){0,2000}\}/g
 
-/** Anthropic lists cached tokens apart, and Gemini those of tools and of thinking. */
+/** Anthropic lists cached tokens separately, and Gemini those of tools and of thinking. */
 const promptNames = [
   'input_tokens',
   'cache_creation_input_tokens',
@@ -23,8 +23,8 @@ const promptNames = [
   'promptTokenCount',
   'toolUsePromptTokenCount',
 ]
-const answerNames = ['output_tokens', 'candidatesTokenCount', 'thoughtsTokenCount']
-const countNames = [...promptNames, ...answerNames, 'prompt_tokens', 'completion_tokens', 'total_tokens']
+const completionNames = ['output_tokens', 'candidatesTokenCount', 'thoughtsTokenCount']
+const countNames = [...promptNames, ...completionNames, 'prompt_tokens', 'completion_tokens', 'total_tokens']
 
 /** These events begin and end a part of the content, in OpenAI's responses, for Anthropic and for Cohere. */
 const partStart = /(?:\.added|[_-]start)$/
@@ -52,7 +52,7 @@ export class UsageReader {
   readonly #counts: Record<string, number> = {}
   /** One character stands for one byte, so that a chunk may end anywhere. */
   #held = ''
-  /** Has the bytes that were dropped from `#held`. */
+  /** A shortened form of the bytes that were dropped from `#held`. */
   #outline: JsonOutline | undefined
 
   /** @param needsStatus  true to find `pendingId` even in a response that is too long to hold */
@@ -61,17 +61,19 @@ export class UsageReader {
     this.#needsStatus = needsStatus
   }
 
-  /** If only the total is reported, as by Voyage, the prompt is the part that the answer does not explain. */
+  /** If only the total is reported, as by Voyage, the prompt is the total minus the completion. */
   get promptTokens(): number | undefined {
     const listed = this.#listedPromptTokens
     const total = this.#counts.total_tokens
     if (listed || !total) return listed
-    return Math.max(0, total - (this.#listedAnswerTokens ?? Math.min(this.textTokens, total - 1)))
+    return Math.max(0, total - (this.#listedCompletionTokens ?? Math.min(this.textTokens, total - 1)))
   }
 
-  /** The total also covers embeddings, which have no answer, and reasoning that is listed nowhere else. */
-  get answerTokens(): number | undefined {
-    const listed = this.#listedAnswerTokens
+  /**
+   * The total also covers embeddings, which have no completion, and reasoning that is listed nowhere else.
+   */
+  get completionTokens(): number | undefined {
+    const listed = this.#listedCompletionTokens
     const total = this.#counts.total_tokens
     return total === undefined ? listed : Math.max(listed ?? 0, total - (this.promptTokens ?? 0))
   }
@@ -80,8 +82,8 @@ export class UsageReader {
     return this.#counts.prompt_tokens ?? this.#sumOf(promptNames)
   }
 
-  get #listedAnswerTokens(): number | undefined {
-    return this.#counts.completion_tokens ?? this.#sumOf(answerNames)
+  get #listedCompletionTokens(): number | undefined {
+    return this.#counts.completion_tokens ?? this.#sumOf(completionNames)
   }
 
   write(chunk: Uint8Array): void {
@@ -120,7 +122,7 @@ export class UsageReader {
   #read(piece: JsonObject): void {
     const type = typeof piece.type === 'string' ? piece.type : ''
     // These events of OpenAI's responses repeat the text of earlier ones.
-    const tokens = type.endsWith('.done') ? 0 : estimateAnswer(piece)
+    const tokens = type.endsWith('.done') ? 0 : estimateCompletion(piece)
     if (tokens > 0 || partStart.test(type)) this.isContentFinished = false
     if (partEnd.test(type) || hasFinishReason(piece)) this.isContentFinished = true
     this.unreportedTokens += tokens
@@ -136,7 +138,7 @@ export class UsageReader {
           : undefined
       this.#noteUsage(part.usage ?? part.usageMetadata)
     }
-    if (isObject(piece.timings)) this.coversOneChoice = piece.timings.predicted_n === this.answerTokens
+    if (isObject(piece.timings)) this.coversOneChoice = piece.timings.predicted_n === this.completionTokens
   }
 
   #noteUsage(reported: Json | undefined): void {
@@ -152,13 +154,15 @@ export class UsageReader {
       if (counts.length === 0) continue
       const count = Math.max(...counts)
       this.#counts[name] = count
-      if (count > 0 && (name === 'completion_tokens' || answerNames.includes(name))) this.unreportedTokens = 0
+      if (count > 0 && (name === 'completion_tokens' || completionNames.includes(name)))
+        this.unreportedTokens = 0
     }
     // A total covers the text so far, such as the documents that a reranker repeats. In a stream, a total
     // that equals the prompt is only a first report.
     const { total_tokens: total } = usage
-    const least = this.#isStream ? (this.#listedPromptTokens ?? 0) : 0
-    if (isCount(total) && total > least && this.#listedAnswerTokens === undefined) this.unreportedTokens = 0
+    const minimum = this.#isStream ? (this.#listedPromptTokens ?? 0) : 0
+    if (isCount(total) && total > minimum && this.#listedCompletionTokens === undefined)
+      this.unreportedTokens = 0
   }
 
   #sumOf(names: readonly string[]): number | undefined {

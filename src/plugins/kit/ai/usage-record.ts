@@ -2,7 +2,7 @@
 // (kong/llm/plugin/shared-filters/serialize-analytics.lua).
 import { isObject, type JsonObject } from '../../../base/json.ts'
 import type { LogRecord } from '../../api/request.ts'
-import type { Usage } from './answer-meter.ts'
+import type { Usage } from './completion-meter.ts'
 import type { Llm, Model } from './llm-fields.ts'
 
 export interface ModelUse {

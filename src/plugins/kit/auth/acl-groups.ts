@@ -1,3 +1,5 @@
+// The entity of the acl plugin, which assigns consumers to groups.
+
 import { credential, described, required, text } from '../../../model/fields.ts'
 import type { Entity } from '../../../model/schema.ts'
 

@@ -1,5 +1,5 @@
-// What the authentication plugins of routes share: whom a request is from, and what happens if none of its
-// credentials is right.
+// Shared logic of the authentication plugins for routes: identifies the caller, and handles requests without
+// a valid credential.
 
 import type { Clock } from '../../../base/clock.ts'
 import { withErrorText } from '../../../base/http/error-templates.ts'
@@ -44,12 +44,12 @@ export function staysPreflight({ incoming, method }: PluginRequest): boolean {
 }
 
 export interface AuthenticationConfig {
-  /** Id or username of the consumer for requests without a right credential, which are refused otherwise. */
+  /** Id or username of the consumer for requests without a valid credential, which are rejected otherwise. */
   readonly anonymous: string | null
   readonly realm: string | null
 }
 
-/** A refusal with a JSON body, regardless of the client's `Accept`. */
+/** A rejection with a JSON body, regardless of the client's `Accept`. */
 export class Denial {
   readonly body: JsonObject
   /** Added to the challenge, e.g. `error="invalid_token"`. */
@@ -67,16 +67,16 @@ export class Denial {
 type Tools = Pick<AccessTools, 'catalog' | 'explain'>
 
 /** The credential, or the reason why there is none. */
-type Found = Row | string | Denial
+type CredentialResult = Row | string | Denial
 
 export interface AuthenticatorOptions extends Pick<PluginHost, 'clock' | 'logger'> {
-  /** Of the challenge. */
+  /** The authentication scheme in the `WWW-Authenticate` challenge. */
   readonly scheme: string
   /** Attribute of credentials that the upstream gets. */
   readonly identifier: string
   /**
-   * Has the credentials, unless a directory has them. It needs a lookup by `id`, by which sessions find
-   * theirs.
+   * The table of the credentials; absent if a directory such as LDAP has them. It needs a lookup by `id`,
+   * which sessions use to find their credential.
    */
   readonly table?: Table
 }
@@ -101,26 +101,26 @@ export class Authenticator {
   }
 
   /**
-   * Identifies the request by the credential that `find` returns. With `anonymous`, one that another plugin
-   * has found is enough; without, each plugin demands its own.
+   * Identifies the caller by the credential that `find` returns. With `anonymous`, a credential that another
+   * plugin has found is enough; without it, each plugin requires its own.
    * @throws {Refusal} 401 with a challenge
    */
   authenticate(
     request: PluginRequest,
     config: AuthenticationConfig,
     tools: Tools,
-    find: () => Found | Promise<Found>,
+    find: () => CredentialResult | Promise<CredentialResult>,
   ): undefined | Promise<undefined> {
     if (config.anonymous !== null && request.credential) return undefined
     return andThen(find(), (found) => {
       if (typeof found === 'string' || found instanceof Denial)
-        return this.#refuse(request, config, tools, found)
-      if (hasExpired(found, this.#clock.now())) return this.#refuse(request, config, tools, unauthorized)
+        return this.#reject(request, config, tools, found)
+      if (hasExpired(found, this.#clock.now())) return this.#reject(request, config, tools, unauthorized)
       // Users of a directory have no consumer.
       const owner = found.consumer ? tools.catalog.one(consumers, byId, found.consumer as string) : undefined
       return andThen(owner, (consumer) => {
-        // It was deleted between the two lookups.
-        if (consumer === null) return this.#refuse(request, config, tools, unauthorized)
+        // The consumer was deleted between the two lookups.
+        if (consumer === null) return this.#reject(request, config, tools, unauthorized)
         identifyConsumer(request, consumer ?? null)
         identifyOnRoute(request, found, found[this.#identifier])
         accepted.set(request, { credential: found, table: this.#table })
@@ -129,7 +129,7 @@ export class Authenticator {
     })
   }
 
-  #refuse(
+  #reject(
     request: PluginRequest,
     { anonymous, realm }: AuthenticationConfig,
     { catalog, explain }: Tools,
@@ -137,9 +137,9 @@ export class Authenticator {
   ): undefined | Promise<undefined> {
     if (anonymous === null) {
       const { body, parameter, errorText } = reason instanceof Denial ? reason : { body: reason }
-      const refusal = new Refusal(401, body, challengeHeader(this.#scheme, realm, parameter))
-      if (errorText) withErrorText(refusal.answer, errorText)
-      throw refusal
+      const rejection = new Refusal(401, body, challengeHeader(this.#scheme, realm, parameter))
+      if (errorText) withErrorText(rejection.answer, errorText)
+      throw rejection
     }
     return andThen(findConsumer(catalog, anonymous), (consumer) => {
       if (!consumer) {
@@ -168,20 +168,23 @@ export function challengeHeader(
 export const unauthorized = 'Unauthorized'
 
 /** A credential as it is stored. */
-export interface Accepted {
+export interface AcceptedCredential {
   readonly credential: Row
   /** Undefined for a user of a directory. */
   readonly table: Table | undefined
 }
 
-const accepted = new PerRequest<Accepted>()
+const accepted = new PerRequest<AcceptedCredential>()
 
-export function noteAccepted(request: PluginRequest, origin: Accepted): void {
+export function noteAccepted(request: PluginRequest, origin: AcceptedCredential): void {
   accepted.set(request, origin)
 }
 
-/** Returns the origin of `request.credential`; undefined if a session or a custom plugin has made that. */
-export function originOfCredential(request: PluginRequest): Accepted | undefined {
+/**
+ * Returns the origin of `request.credential`; undefined if a session or a custom plugin has created that
+ * credential.
+ */
+export function originOfCredential(request: PluginRequest): AcceptedCredential | undefined {
   const found = accepted.get(request)
   return found?.credential.id === request.credential?.id ? found : undefined
 }

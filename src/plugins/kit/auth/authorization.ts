@@ -6,10 +6,13 @@ import { PerRequest } from '../per-request.ts'
 
 const names = ['proxy-authorization', 'authorization']
 
-/** Which headers are hidden: all, none, or those with a value that passes the test. */
+/** Which headers are removed from the request: all, none, or those with a value that passes the test. */
 export type Hiding = boolean | ((value: string) => boolean)
 
-/** A credential; false for a wrong one that no other header makes up for. */
+/**
+ * A credential; null to try the next header; false for a wrong credential, after which no other header is
+ * tried.
+ */
 type Verified = Row | null | false
 
 /**
@@ -39,12 +42,12 @@ export function findCredential(
   })
 }
 
-/** Values that are gone from the request, by the name of their header. */
+/** Values that were removed from the request, by the name of their header. */
 const withheld = new PerRequest<ReadonlyMap<string, readonly string[]>>()
 
 /**
  * Removes the values of one scheme from the request. `findCredential` still finds them, also for later
- * plugins: basic-auth may accept a password that a directory has refused.
+ * plugins: basic-auth may accept a password that a directory has rejected.
  */
 export function withholdScheme(request: PluginRequest, scheme: string): void {
   const hasScheme = (value: string) => value.trim().split(/\s/, 1)[0]?.toLowerCase() === scheme.toLowerCase()

@@ -1,3 +1,5 @@
+// Extracts bearer tokens (RFC 6750) from request headers.
+
 import type { PluginRequest } from '../../api/request.ts'
 
 const atStart = /^bearer[ \t]+/i
@@ -14,9 +16,9 @@ export function bearerTokens({ headers }: PluginRequest, name = 'Authorization',
     // On long tokens, one pattern for all is slower than the rest of the plugin.
     const scheme = before.exec(value)?.[0]
     const token = scheme && value.slice(scheme.length)
-    return token && !blanks.some((blank) => token.includes(blank)) ? token : []
+    return token && !whitespace.some((space) => token.includes(space)) ? token : []
   })
 }
 
 /** White space in field values (RFC 9110, 5.5), and the no-break space of Latin-1. */
-const blanks = [' ', '\t', '\xa0']
+const whitespace = [' ', '\t', '\xa0']

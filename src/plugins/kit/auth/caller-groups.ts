@@ -26,7 +26,7 @@ export function callerGroups(
   if (authenticatedGroups && (!consumer || !credential || sources.prefersAuthenticated))
     return authenticatedGroups
   if (!consumer) return []
-  // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
+  // A plugin can invent a consumer whose id is not a UUID, which Postgres would reject in a lookup.
   const entries = sources.acls && isUuid(consumer.id) ? catalog.many(aclTable, byConsumer, consumer.id) : []
   return andThen(entries, (entries) => {
     const names = entries.map(({ group }) => String(group))

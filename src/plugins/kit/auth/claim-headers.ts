@@ -4,7 +4,7 @@ import { described, list, text } from '../../../model/fields.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import type { PluginHeaders } from '../../api/request.ts'
 import { fieldName } from '../schema-fields.ts'
-import { headerValue, removeOwnCopies } from './identity.ts'
+import { headerValue, removeClientCopies } from './identity.ts'
 
 export const claimHeaderFields = {
   upstream_headers_claims: described(list(text()), 'The claims to send to the service as headers.'),
@@ -38,9 +38,9 @@ export function claimHeadersOf(config: ClaimHeaderConfig, claims: JsonObject): H
  * Removes the client's copies of headers that a plugin may set, also from a request that stays anonymous.
  * `Authorization` stays, since it has the credentials for this plugin and others.
  */
-export function removeForgeries(headers: PluginHeaders, names: readonly string[]): void {
-  const own = names.filter((name) => name.toLowerCase() !== 'authorization')
-  if (own.length > 0) removeOwnCopies(headers, own)
+export function removeSpoofedHeaders(headers: PluginHeaders, names: readonly string[]): void {
+  const removable = names.filter((name) => name.toLowerCase() !== 'authorization')
+  if (removable.length > 0) removeClientCopies(headers, removable)
 }
 
 function textOf(value: Json): string {

@@ -11,7 +11,7 @@ export interface CredentialColumns {
   readonly columns: Readonly<Record<string, string>>
   /** The columns whose fields are `unique`. */
   readonly unique?: readonly string[]
-  /** As `once` of the entity. */
+  /** Columns that are unique together, like the entity's `once`. */
   readonly once?: readonly string[]
 }
 

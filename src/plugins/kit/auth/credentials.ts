@@ -40,6 +40,6 @@ export function splitPair(encoded: string): readonly [username: string, password
  * and ldap-auth/access.lua end before it.
  */
 export function withoutLineFeed(password: string): string {
-  // A lone line feed stays, since a directory takes an empty password for an anonymous login.
+  // A lone line feed stays, since a directory treats an empty password as an anonymous login.
   return password.length > 1 && password.endsWith('\n') ? password.slice(0, -1) : password
 }

@@ -18,28 +18,28 @@ const routeConsumerById = lookupBy(routeConsumers, 'id')
  * Identifies the request by the consumer that owns the credential: a consumer of routes if the row has
  * `credentialFields`, or the consumer of APIs in its `consumer_id`.
  *
- * @param gone  makes the refusal for a consumer that was deleted between the two lookups
+ * @param onConsumerDeleted  creates the rejection for a consumer that was deleted between the two lookups
  */
 export function identifyOwner(
   request: PluginRequest,
   credential: Row,
   catalog: View,
-  gone: () => Refusal,
+  onConsumerDeleted: () => Refusal,
 ): undefined | Promise<undefined> {
-  const isOfRoutes = !('consumer_id' in credential) && typeof credential.consumer === 'string'
-  const found = isOfRoutes
+  const isRouteCredential = !('consumer_id' in credential) && typeof credential.consumer === 'string'
+  const found = isRouteCredential
     ? catalog.one(routeConsumers, routeConsumerById, credential.consumer as string)
     : catalog.one(consumerEntity, consumerById, credential.consumer_id as string)
   return andThen(found, (consumer) => {
-    if (!consumer) throw gone()
+    if (!consumer) throw onConsumerDeleted()
     identifyConsumer(request, consumer)
-    if (isOfRoutes) identifyOnRoute(request, credential, credential.id)
+    if (isRouteCredential) identifyOnRoute(request, credential, credential.id)
     else identifyByCredential(request, credential)
     return undefined
   })
 }
 
-/** @param identifier  what the upstream is told of the credential */
+/** @param identifier  the value of `X-Credential-Identifier` for the upstream */
 export function identifyOnRoute(request: PluginRequest, credential: Row, identifier: unknown): void {
   request.credential = credential
   request.headers.remove('X-Anonymous-Consumer')
@@ -54,41 +54,41 @@ export function identifyByCredential(request: PluginRequest, credential: Row): v
 /** Attributes without a value have no header. */
 export function identifyConsumer(request: PluginRequest, consumer: Unchecked<ConsumerRow> | null): void {
   request.consumer = consumer
-  const { id, customId, username } = consumerHeaders(consumer ?? nobody)
-  put(request.headers, 'X-Consumer-ID', id)
-  put(request.headers, 'X-Consumer-Custom-ID', customId)
-  put(request.headers, 'X-Consumer-Username', username)
+  const { id, customId, username } = consumerHeaders(consumer ?? noConsumer)
+  setOrRemove(request.headers, 'X-Consumer-ID', id)
+  setOrRemove(request.headers, 'X-Consumer-Custom-ID', customId)
+  setOrRemove(request.headers, 'X-Consumer-Username', username)
 }
 
-const nobody: Row = {}
+const noConsumer: Row = {}
 
 const consumerHeaders = memoize(({ id, custom_id, username }: Unchecked<ConsumerRow>) => ({
-  id: spelled(id),
-  customId: spelled(custom_id),
-  username: spelled(username),
+  id: toHeaderValue(id),
+  customId: toHeaderValue(custom_id),
+  username: toHeaderValue(username),
 }))
 
 /** Removes the header if `value` is not a string. */
 export function setIdentityHeader(headers: PluginHeaders, name: string, value: unknown): void {
-  put(headers, name, spelled(value))
+  setOrRemove(headers, name, toHeaderValue(value))
 }
 
 /**
- * Removes a client's headers of names that a plugin sets. To CGI and its heirs, `Remote_User` is
- * `Remote-User`.
+ * Removes the client's copies of headers that a plugin sets, also with `_` for `-`: CGI and its successors
+ * treat `Remote_User` as `Remote-User`.
  */
-export function removeOwnCopies(headers: PluginHeaders, names: readonly string[]): void {
-  const plain = (name: string) => name.toLowerCase().replaceAll('_', '-')
-  const removed = names.map(plain)
-  for (const name in headers.toObject()) if (removed.includes(plain(name))) headers.remove(name)
+export function removeClientCopies(headers: PluginHeaders, names: readonly string[]): void {
+  const normalize = (name: string) => name.toLowerCase().replaceAll('_', '-')
+  const removed = names.map(normalize)
+  for (const name in headers.toObject()) if (removed.includes(normalize(name))) headers.remove(name)
 }
 
-function put(headers: PluginHeaders, name: string, value: string | undefined): void {
+function setOrRemove(headers: PluginHeaders, name: string, value: string | undefined): void {
   if (value === undefined) headers.remove(name)
   else headers.set(name, value)
 }
 
-function spelled(value: unknown): string | undefined {
+function toHeaderValue(value: unknown): string | undefined {
   return typeof value === 'string' ? headerValue(value) : undefined
 }
 

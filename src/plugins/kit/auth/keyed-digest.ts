@@ -1,12 +1,12 @@
-// Stands in for passwords in memory: a digest under a random key that lives as long as its thread.
+// A digest that is kept in memory instead of a password. Its key is random, and lives as long as the thread.
 import type { Random } from '../../../base/random.ts'
 import { type Hash, sipHash } from '../../../base/threads/sip-hash.ts'
 
 const keyBytes = 16
 
 /**
- * SipHash with 128 bits, made for short texts and secret keys. In JavaScript it costs less than any call of
- * node:crypto, which also allocates.
+ * SipHash with 128 bits, designed for short strings and secret keys. In JavaScript it costs less than any
+ * call of node:crypto, which also allocates.
  */
 export class KeyedDigest {
   readonly #key: Int32Array
@@ -19,11 +19,11 @@ export class KeyedDigest {
     this.#key = keyOf(random)
   }
 
-  /** Returns eight characters that are distinct for distinct texts. */
+  /** Returns eight characters that are distinct for distinct strings. */
   of(text: string): string {
-    const [one, other] = this.#halves
-    sipHash(this.#key, text, one, other)
-    return textOf(one) + textOf(other)
+    const [first, second] = this.#halves
+    sipHash(this.#key, text, first, second)
+    return textOf(first) + textOf(second)
   }
 }
 

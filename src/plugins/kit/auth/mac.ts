@@ -14,8 +14,8 @@ export function hmacVerifier(
   text: string,
 ): (given: Buffer) => boolean {
   // Converting a latin1 string is faster than having `digest` allocate a buffer.
-  const own = Buffer.from(createHmac(digest, key).update(text, 'latin1').digest('binary'), 'latin1')
-  return (given) => own.length === given.length && timingSafeEqual(own, given)
+  const expected = Buffer.from(createHmac(digest, key).update(text, 'latin1').digest('binary'), 'latin1')
+  return (given) => expected.length === given.length && timingSafeEqual(expected, given)
 }
 
 /** See `hmacVerifier`. */

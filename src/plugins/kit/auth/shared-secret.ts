@@ -7,8 +7,8 @@ import { type AccessTools, Refusal } from '../../api/plugin.ts'
 const fields = { secret: sharedSecret }
 
 /**
- * Returns the credential with the value of a vault in place of a reference, as the same object until one of
- * them changes.
+ * Returns the credential with its vault reference resolved. The result is the same object until the
+ * credential or the vault value changes.
  * @throws {Refusal} 503 if the reference has no value, as no signature can be checked then
  */
 export function withSharedSecret(credential: Row, vaults: AccessTools['vaults']): Row {

@@ -51,7 +51,9 @@ export function publicKeyKind(algorithm: Algorithm): string | undefined {
 
 export type Verify = (signed: string, signature: Buffer) => boolean
 
-/** Of keys that are empty or malformed, or do not fit the algorithm. */
+/**
+ * The verifier for keys that are empty or malformed, or do not fit the algorithm. It rejects every signature.
+ */
 export const unusable: Verify = () => false
 
 /**
@@ -93,14 +95,14 @@ function sharedSecret({ digest }: Family, secret: Buffer): Verify {
  */
 function signatureBy({ digest, key: kind, isPss, numberBytes }: Family, key: KeyObject): Verify {
   // Some signers use the longest salt, which is OpenSSL's default, and Kong accepts it.
-  const how = isPss ? { key, ...pss, saltLength: constants.RSA_PSS_SALTLEN_AUTO } : key
+  const keyInput = isPss ? { key, ...pss, saltLength: constants.RSA_PSS_SALTLEN_AUTO } : key
   const verify: Verify = (signed, signature) =>
-    verifySignature(kind === 'edwards' ? null : digest, Buffer.from(signed), how, signature)
+    verifySignature(kind === 'edwards' ? null : digest, Buffer.from(signed), keyInput, signature)
   if (numberBytes === undefined) return verify
   return (signed, signature) => signature.length === 2 * numberBytes && verify(signed, toDer(signature))
 }
 
-/** @param signature  the two numbers of ECDSA in a row */
+/** @param signature  the two ECDSA numbers, r and s, concatenated */
 function toDer(signature: Buffer): Buffer {
   const half = signature.length / 2
   return sequence(unsignedInteger(signature.subarray(0, half)), unsignedInteger(signature.subarray(half)))
@@ -108,5 +110,5 @@ function toDer(signature: Buffer): Buffer {
 
 const pss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST }
 
-/** An ECDSA signature is its two numbers in a row (RFC 7518, 3.4), not DER. RSA ignores the option. */
+/** An ECDSA signature is its two numbers concatenated (RFC 7518, 3.4), not DER. RSA ignores the option. */
 const joseNumbers = { dsaEncoding: 'ieee-p1363' } as const

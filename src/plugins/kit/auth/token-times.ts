@@ -7,12 +7,12 @@ export function validateTimeClaims(
   names: readonly ('exp' | 'nbf')[],
   nowMs: number,
 ): Readonly<Record<string, string>> | undefined {
-  let faults: Record<string, string> | undefined
+  let errors: Record<string, string> | undefined
   for (const name of names) {
-    const fault = validateTime(name, claims[name], nowMs / 1000)
-    if (fault !== undefined) faults = { ...faults, [name]: fault }
+    const error = validateTime(name, claims[name], nowMs / 1000)
+    if (error !== undefined) errors = { ...errors, [name]: error }
   }
-  return faults
+  return errors
 }
 
 export function isTime(value: Json | undefined): value is number {

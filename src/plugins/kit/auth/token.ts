@@ -15,7 +15,7 @@ export interface Token {
 
 export interface TokenRules {
   readonly algorithms: readonly Algorithm[]
-  /** Whether the member `typ` may name any kind of token, and not only those of `usualTypes`. */
+  /** Whether the member `typ` may name any kind of token, and not only those of `standardTypes`. */
   readonly isAnyType: boolean
   /** Whether claims may be in Latin-1, as some issuers write them. Default false. */
   readonly allowsLatin1?: boolean
@@ -25,7 +25,7 @@ export interface TokenRules {
  * Plain tokens, access tokens (RFC 9068, 2.1) and any compact signature; `application/` is optional (RFC
  * 7515, 4.1.9).
  */
-const usualTypes = /^(?:application\/)?(?:jwt|at\+jwt|jose)$/i
+const standardTypes = /^(?:application\/)?(?:jwt|at\+jwt|jose)$/i
 
 /** The token is malformed, or its algorithm is not supported. */
 export class BadToken extends Error {}
@@ -55,7 +55,7 @@ function parseHeader(
 ): Pick<Token, 'algorithm' | 'header'> {
   const header = parseObject(text, 'header')
   const { typ = 'JWT', alg, crit } = header
-  if (!isAnyType && (typeof typ !== 'string' || !usualTypes.test(typ))) throw new BadToken('invalid typ')
+  if (!isAnyType && (typeof typ !== 'string' || !standardTypes.test(typ))) throw new BadToken('invalid typ')
   if (!isAlgorithm(alg) || !algorithms.includes(alg)) throw new BadToken('invalid alg')
   // `crit` lists extensions that a reader must support (RFC 7515, 4.1.11).
   if (crit !== undefined) throw new BadToken('crit is not supported')

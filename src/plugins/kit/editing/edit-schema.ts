@@ -1,4 +1,5 @@
-// The lists of both transformers, as Kong's schema documents have them (compared in documents.test.ts).
+// The list fields of request-transformer and response-transformer, as Kong's schema documents have them
+// (compared in documents.test.ts).
 
 import { Fault } from '../../../model/fault.ts'
 import { list, required, text } from '../../../model/fields.ts'
@@ -16,7 +17,7 @@ const withColon = new LuaPattern('^[^:]+:.*$')
 
 export const names = list(text(), optional)
 
-export const headerNames = list(text({ format: (pair) => headerName(pairOf(pair)[0]) }), optional)
+export const headerNames = list(text({ format: (pair) => validateHeaderName(pairOf(pair)[0]) }), optional)
 
 /** `name:value` for members of JSON objects. */
 export const memberPairs = list(text({ match: withColon }), withValues)
@@ -40,7 +41,7 @@ export function pairs(value: ValueChecks = {}) {
 
 /** `name:value` for headers. */
 export function headerPairs(value: ValueChecks = {}) {
-  const format: Format = (pair) => header(pair) ?? value.format?.(pairOf(pair)[1])
+  const format: Format = (pair) => validateHeaderPair(pair) ?? value.format?.(pairOf(pair)[1])
   return list(text({ match: withColon, format, ...forPairs(value) }), withValues)
 }
 
@@ -60,19 +61,19 @@ export const headerRenames = list(
     match: withColon,
     format(pair) {
       const [name, to] = pairOf(pair)
-      return headerName(name) ?? header(`${to}:`)
+      return validateHeaderName(name) ?? validateHeaderPair(`${to}:`)
     },
   }),
   optional,
 )
 
 /** @param pair  `name:value` */
-function header(pair: string): Fault | undefined {
+function validateHeaderPair(pair: string): Fault | undefined {
   const [name] = pairOf(pair)
-  const fault = isIgnored(name) ? undefined : (headerName(name) ?? validateHeader(pair))
-  return typeof fault === 'string' ? new Fault('plugin', fault) : fault
+  const error = isIgnored(name) ? undefined : (validateHeaderName(name) ?? validateHeader(pair))
+  return typeof error === 'string' ? new Fault('plugin', error) : error
 }
 
-function headerName(name: string): Fault | undefined {
+function validateHeaderName(name: string): Fault | undefined {
   return isFieldName(name) ? undefined : new Fault('plugin', `'${name}' is not a valid header`)
 }

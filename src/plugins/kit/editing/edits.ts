@@ -56,7 +56,8 @@ export function editsOf(config: JsonObject, kind: string): Edits {
 }
 
 /**
- * Returns the edits of headers for a route. A value can follow the name of one to remove, and does not count.
+ * Returns the edits of headers for a route. An entry in `remove` may have the form `name:value`; its value is
+ * ignored.
  */
 export function headerEditsOf(config: JsonObject): Edits {
   const edits = editsOf(config, 'headers')
@@ -70,7 +71,10 @@ export function headerEditsOf(config: JsonObject): Edits {
   }
 }
 
-/** Files set these for WebSockets, as nginx would need it. The gateway sets them itself. */
+/**
+ * Configuration files set these headers for WebSockets, as nginx would require. The gateway sets them itself,
+ * so such edits are ignored.
+ */
 export function isIgnored(header: string): boolean {
   return /^(?:connection|upgrade)$/i.test(header)
 }

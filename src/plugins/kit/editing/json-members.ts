@@ -43,7 +43,7 @@ export class JsonMembers implements Editable<Scalar> {
     this.#members = members
   }
 
-  /** Returns undefined unless the text is a JSON object. An empty text counts as an empty object. */
+  /** Returns undefined unless the text is a JSON object. An empty string counts as an empty object. */
   static parse(text: string): JsonMembers | undefined {
     if (text === '') return new JsonMembers([])
     if (!/^\s*\{/.test(text)) return undefined
@@ -61,15 +61,15 @@ export class JsonMembers implements Editable<Scalar> {
     return this.#members.some((member) => member.name === name)
   }
 
-  /** Returns the texts of members with that name, also those in a list. */
+  /** Returns the string values of members with that name, also those in a list. */
   values(name: string): string[] {
-    const texts: string[] = []
-    const addIfText = (source: string) => source.startsWith('"') && texts.push(JSON.parse(source))
+    const strings: string[] = []
+    const addIfString = (source: string) => source.startsWith('"') && strings.push(JSON.parse(source))
     for (const { source } of this.#members.filter((member) => member.name === name)) {
-      if (source.startsWith('[')) visitJson(source, (_, element) => addIfText(element))
-      else addIfText(source)
+      if (source.startsWith('[')) visitJson(source, (_, element) => addIfString(element))
+      else addIfString(source)
     }
-    return texts
+    return strings
   }
 
   set(name: string, value: Scalar): void {

@@ -1,4 +1,4 @@
-// Tells by `Content-Type` whether a body is one JSON text.
+// Determines from `Content-Type` whether a body is a single JSON document.
 
 /**
  * The suffix `+json` is that of RFC 6839, 3.1. As in Kong's request-transformer
@@ -7,7 +7,7 @@
  */
 const json = /(?:^|[;,])\s*application\/json|^[^;]*\+json\s*(?:[;,]|$)/i
 
-/** These types are sequences of texts. They may never end, so they must not be buffered. */
+/** These types are sequences of JSON documents. They may never end, so they must not be buffered. */
 const sequence = /^\s*application\/(?:jsonl|json-seq|(?:stream|connect|grpc[\w-]*)\+json)/i
 
 export function isJsonType(contentType: string): boolean {

@@ -88,8 +88,8 @@ export class Multipart implements Editable {
 
 /**
  * Returns the names with their contents as bytes, one character each, or undefined without a boundary. Some
- * servers take a bare line feed for the end of a line and others for content, so a guard gets the parts of
- * both readings. The last boundary may be missing.
+ * servers treat a bare line feed as the end of a line and others as content, so a security plugin gets the
+ * parts of both readings. The last boundary may be missing.
  */
 export function readParts(body: Buffer, contentType: string): NamedContent[] | undefined {
   const boundary = boundaryOf(contentType)

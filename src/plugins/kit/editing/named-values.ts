@@ -19,7 +19,7 @@ export interface NamedValues extends Editable {
 }
 
 /**
- * Parses a body and calls `use`, which must not wait, while the memory for both is reserved. `use` gets
+ * Parses a body and calls `use`, which must be synchronous, while the memory for both is reserved. `use` gets
  * undefined for a malformed body.
  * @throws {ParseRejected}
  */

@@ -10,11 +10,11 @@ export interface ConnectionConfig {
   readonly proxy_url?: string | null
 }
 
-/** A response is held whole. Lambda returns at most 6 MiB. */
+/** A response is buffered completely. Lambda returns at most 6 MiB. */
 const bodyBytesMax = 16 * 1024 * 1024
 
 /** Kong's sockets have this timeout and this idle time unless they are given a positive one. */
-const usualMs = 60_000
+const defaultMs = 60_000
 
 export class FunctionClient {
   readonly #clients: ClientCache
@@ -36,5 +36,5 @@ export class FunctionClient {
 }
 
 function delayOf(ms: number | null): number {
-  return ms !== null && ms > 0 ? Math.min(ms, timerMsMax) : usualMs
+  return ms !== null && ms > 0 ? Math.min(ms, timerMsMax) : defaultMs
 }

@@ -1,4 +1,4 @@
-// The phases of a plugin whose cloud function stands in for the service.
+// The phases of a plugin whose cloud function serves the request in place of the service.
 
 import { ParseRejected } from '../../../base/parsing/parse-memory.ts'
 import { type Phases, Refusal } from '../../api/plugin.ts'
@@ -9,11 +9,11 @@ import {
   type TypedRequest,
   type TypedTools,
 } from '../../api/shipped.ts'
-import { isSourceFinal } from '../../api/stand-in.ts'
+import { isSourceFinal } from '../../api/substitute.ts'
 import { FailureLog } from '../failure-log.ts'
 import type { HttpResult } from '../http/http-client.ts'
-import { answerOf } from './function-answer.ts'
 import { FunctionClient } from './function-client.ts'
+import { toFunctionResponse } from './function-response.ts'
 
 /** The parts of a request as a service would get them. */
 export interface Forwarded {
@@ -32,30 +32,30 @@ export function functionPhases<Config>(
   host: NodeHost,
   invoker: (client: FunctionClient) => Invoke<Config>,
 ): Phases<Config, TypedRequest, TypedTools> {
-  const sentence = 'requests answered 500: the call of a cloud function has failed'
-  const failures = new FailureLog(host, sentence, (requests) => ({ requests }))
+  const message = 'requests answered 500: the call of a cloud function has failed'
+  const failures = new FailureLog(host, message, (requests) => ({ requests }))
   const client = new FunctionClient(host)
   const invoke = invoker(client)
   return {
     access(request, config, tools) {
       if (isSourceFinal(request)) return
-      request.standIn = {
+      request.substitute = {
         kind: 'function',
         plugin: tools.plugin.name,
         async prepare() {
           await request.readBody()
-          // A key may have been revoked during the upload, and a call cannot be taken back.
+          // A key may have been revoked during the upload, and a call cannot be undone.
           attemptOf(tools).resume()
         },
         async call(lines) {
           const names = Object.keys(lines.toObject())
           const headers = Object.fromEntries(names.map((name) => [name, lines.all(name)]))
           try {
-            const answer = answerOf(
+            const response = toFunctionResponse(
               await invoke(request, { headers, body: await request.readBody() }, config),
             )
-            holdBodyOf(request).count(answer.body.length)
-            return answer
+            holdBodyOf(request).count(response.body.length)
+            return response
           } catch (error) {
             if (error instanceof Refusal || error instanceof ParseRejected) throw error
             failures.add(1, error)

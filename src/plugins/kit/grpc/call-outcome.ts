@@ -1,4 +1,4 @@
-// Follows the response to a call of gRPC, for clients that cannot read its trailers.
+// Observes the response to a gRPC call, for clients that cannot read its trailers.
 
 import { describeError } from '../../../base/errors.ts'
 import { type ParseMemory, ParseRejected } from '../../../base/parsing/parse-memory.ts'
@@ -28,11 +28,12 @@ export class CallOutcome implements ResponseObserver {
 
   /** A response without messages can have its status here. */
   onHead(status: number, headers: PluginHeaders): void {
-    // A proxy in front of the service sends plain errors. Clients make a status of gRPC from theirs.
+    // A proxy in front of the service sends plain errors. Clients derive a gRPC status from their HTTP
+    // status.
     this.#hasResponse =
       status === 200 && /^application\/grpc/i.test(headers.get('content-type') ?? 'application/grpc')
     this.#coding = headers.get('grpc-encoding')
-    // In a call that ends at once, the head is the trailers.
+    // In a Trailers-Only response, the head carries the trailers.
     const names = headers.has('grpc-status') ? Object.keys(headers.toObject()) : []
     for (const name of names)
       if (!notMetadata.test(name)) this.#trailers.set(name, headers.all(name).join(','))
@@ -49,8 +50,8 @@ export class CallOutcome implements ResponseObserver {
   }
 
   /**
-   * True once, for a response of gRPC. If that breaks off before its head is sent, the next one is the
-   * gateway's.
+   * Returns true once for a gRPC response. If that is aborted before its head is sent, the next response is
+   * the gateway's own error.
    */
   takeResponse(): boolean {
     const hasResponse = this.#hasResponse
@@ -75,10 +76,11 @@ export class CallOutcome implements ResponseObserver {
   }
 
   /**
-   * Translates the messages to lines of JSON. Only the head can tell of a failure, so nothing is yielded
+   * Translates the messages to lines of JSON. Only the head can report a failure, so nothing is yielded
    * before the end of the call, or before the first message of a stream.
    *
-   * @returns  the `grpc-status` of a call that has failed in time, which is then in `headers` and has no body
+   * @returns  the `grpc-status` of a call that has failed before any output, which is then in `headers` and
+   *   has no body
    */
   async *asJson(
     body: AsyncIterable<Buffer>,
@@ -103,7 +105,7 @@ export class CallOutcome implements ResponseObserver {
   }
 }
 
-/** Gives the head of a response of gRPC the type of its translation. */
+/** Sets the headers of a gRPC response to match its translated body. */
 export function translateHead(headers: PluginHeaders, type: string, isJson: boolean): void {
   headers.set('Content-Type', type)
   if (isJson) headers.remove('grpc-encoding')

@@ -1,10 +1,10 @@
-// The JSON reader skips unknown names of enums when it is told to skip unknown fields. The service would then
-// get the default value, so that a filter vanishes or an update resets a field.
+// The JSON reader skips unknown names of enums when it is configured to skip unknown fields. The service
+// would then get the default value, so that a filter vanishes or an update resets a field.
 import type { Enum, Field, Type } from 'protobufjs'
 
 type Message = Readonly<Record<string, unknown>>
 
-/** These types hold any JSON, whose members are no fields. */
+/** These types hold any JSON, whose members are not fields. */
 const freeTypes = /^\.google\.protobuf\.(?:Struct|Value|ListValue)$/
 
 /**

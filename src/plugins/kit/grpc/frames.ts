@@ -1,11 +1,11 @@
-// Messages of gRPC have a flag and their length in front
+// gRPC messages are prefixed with a compression flag and their length
 // (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
 import { createGunzip, createInflate } from 'node:zlib'
 import { appendChunk, type BodyHold, collectChunks, uncountedHold } from '../../api/body-hold.ts'
 
 const headBytes = 5
 
-/** Of a message that is translated, and so in memory as a whole. gRPC's own clients take 4 MB. */
+/** The limit for a message that is translated, and so buffered completely. gRPC's own clients accept 4 MB. */
 const messageBytesMax = 16 * 1024 * 1024
 
 const inflaters = new Map([
@@ -41,7 +41,7 @@ export async function* readMessages(
   for await (const chunk of body) {
     size += chunk.length
     appendChunk(parts, chunk, size)
-    // A message gets all its room at once, so that it never waits half read.
+    // All memory for a message is reserved at once, so that it never waits half read.
     await hold.need(needed)
     if (size < needed) continue
     let rest = Buffer.concat(parts)

@@ -63,7 +63,7 @@ export async function readMethods(path: string): Promise<JsonMethods> {
         },
         decodeResponse: (message, memory) => {
           using _reservation = costs.reserveToDecode(output, message, memory)
-          return JSON.stringify(output.toObject(output.decode(message), asJson), exact)
+          return JSON.stringify(output.toObject(output.decode(message), asJson), keepPrecision)
         },
       }
       return [`/${service.fullName.slice(1)}/${method.name}`, translator] as const
@@ -77,13 +77,13 @@ export async function readMethods(path: string): Promise<JsonMethods> {
 const fromJson = { ignoreUnknownFields: true }
 
 /**
- * As Kong's clients know it (lua-protobuf with the options of kong/globalpatches.lua): fields have the names
- * of the file, and are there with their default value, too.
+ * The JSON format that Kong's clients expect (lua-protobuf with the options of kong/globalpatches.lua):
+ * fields have their names from the .proto file, and are present even with their default value.
  */
 const asJson: IConversionOptions = { defaults: true, enums: String, bytes: String, longs: BigInt, json: true }
 
-/** 64-bit numbers become text where a number of JavaScript would be another one. */
-function exact(_name: string, value: unknown): unknown {
+/** 64-bit integers become strings if a JavaScript number would round them. */
+function keepPrecision(_name: string, value: unknown): unknown {
   if (typeof value !== 'bigint') return value
   return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
 }
@@ -100,8 +100,8 @@ function writeFloats(type: Type): void {
   type.toObject = (message, options) => shortenFloats(type, plain.call(type, message, options))
 }
 
-const textLike = ['Duration', 'FieldMask', 'ListValue', 'Struct', 'Timestamp', 'Value']
-const boxes = ['Bool', 'Bytes', 'Double', 'Float', 'Int32', 'Int64', 'String', 'UInt32', 'UInt64']
+const customJsonTypes = ['Duration', 'FieldMask', 'ListValue', 'Struct', 'Timestamp', 'Value']
+const wrapperTypes = ['Bool', 'Bytes', 'Double', 'Float', 'Int32', 'Int64', 'String', 'UInt32', 'UInt64']
 
 /** Types that have a form of their own in JSON (https://protobuf.dev/programming-guides/json/). */
 function writeGoogleTypes(root: Root, { toJson }: ProtoJson): void {
@@ -109,8 +109,8 @@ function writeGoogleTypes(root: Root, { toJson }: ProtoJson): void {
     const type = root.lookup(`google.protobuf.${name}`) as Type | null
     if (type) type.toObject = convert(type, type.setup().toObject)
   }
-  for (const name of textLike) replace(name, (type) => (message) => toJson(type, message))
-  for (const name of boxes)
+  for (const name of customJsonTypes) replace(name, (type) => (message) => toJson(type, message))
+  for (const name of wrapperTypes)
     replace(
       `${name}Value`,
       (type, plain) => (message, options) => shortenFloats(type, plain(message, options)).value,

@@ -1,4 +1,4 @@
-// Keeps the digits of numbers between JSON and Protocol Buffers, where the numbers of JavaScript would change
+// Keeps the digits of numbers between JSON and Protocol Buffers, where JavaScript numbers would change
 // them.
 import type { Field, Type } from 'protobufjs'
 import {
@@ -11,13 +11,13 @@ import { countJson, jsonCost, rewriteCost } from '../../../base/parsing/json-cos
 import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 
 /**
- * Turns the integers of 64-bit fields into texts where a number would be rounded. Both forms are valid.
+ * Turns the integers of 64-bit fields into strings where a number would be rounded. Both forms are valid.
  * @throws {SyntaxError} if it is not JSON, {ParseRejected}
  */
 export function quoteLongIntegers(type: Type, json: string, memory: ParseMemory): string {
   if (!/\d{16}/.test(json)) return json
   using _reservation = reserveToParse(memory, json, revivingCost)
-  return JSON.stringify(inMessage(type, JSON.parse(json, keepDigits)), (_name, value) =>
+  return JSON.stringify(quoteInMessage(type, JSON.parse(json, keepDigits)), (_name, value) =>
     typeof value === 'bigint' ? Number(value) : value,
   )
 }
@@ -57,13 +57,14 @@ function keepDigits(_name: string, value: unknown, { source = '' }: { source?: s
   return /^-?\d{16,20}$/.test(source) ? BigInt(source) : value
 }
 
-function inMessage(type: Type, message: unknown): unknown {
+function quoteInMessage(type: Type, message: unknown): unknown {
   if (/^\.google\.protobuf\.U?Int64Value$/.test(type.fullName)) return quoted(message)
   if (typeof message !== 'object' || message === null || type.fullName.startsWith('.google.protobuf.'))
     return message
   for (const field of type.fieldsArray) {
     const inner = field.resolvedType
-    const convert = inner && 'fieldsArray' in inner ? (value: unknown) => inMessage(inner, value) : quoted
+    const convert =
+      inner && 'fieldsArray' in inner ? (value: unknown) => quoteInMessage(inner, value) : quoted
     if (!inner && !field.type.endsWith('64')) continue
     for (const name of new Set([field.name, field.jsonName])) convertMember(message, name, field, convert)
   }
@@ -84,7 +85,7 @@ export function shortenFloats<Message extends object>(type: Type, message: Messa
   return message
 }
 
-/** Nine digits tell all floats apart. */
+/** Nine digits distinguish all floats. */
 function shortestFloat(value: unknown): unknown {
   if (typeof value !== 'number') return value
   for (let digits = 1; digits <= 9; digits++) {

@@ -1,5 +1,5 @@
-// Kong takes two forms that the JSON of Protocol Buffers lacks (kong/tools/grpc.lua): a time without a zone,
-// which Kong also sends, and `{}` for an empty list, as Lua writes it.
+// Kong accepts two forms that the Protocol Buffers JSON mapping lacks (kong/tools/grpc.lua): a time without a
+// zone, which Kong also sends, and `{}` for an empty list, as Lua writes it.
 import type { Type } from 'protobufjs'
 import { isObject } from '../../../base/json.ts'
 import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'

@@ -37,7 +37,7 @@ export class MessageCosts {
     this.#collectionsMax = Math.max(0, ...types.map(collectionsIn))
   }
 
-  /** The cost of parsing JSON, and of making a message of it. */
+  /** The cost of parsing JSON, and of building a message from it. */
   readingCost(json: string): number {
     const counts = countJson(json)
     const { values, members, objects, nameBytes } = counts

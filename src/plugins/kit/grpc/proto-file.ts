@@ -8,8 +8,8 @@ import { codeOf } from '../../../base/errors.ts'
 const { resolve: resolvePackage } = createRequire(import.meta.url)
 
 /**
- * Reads a file and what it imports. Imports are looked for in the folder of the file that has them and in
- * those above it, since their names begin at a folder that only the caller of a compiler knows.
+ * Reads a file and what it imports. Imports are looked for in the folder of the file that imports them and in
+ * those above it, since their names begin at a folder that is normally passed to the compiler.
  *
  * @throws {Error} with the file and the line
  */
@@ -22,7 +22,7 @@ export async function readProto(path: string): Promise<Root> {
   async function add(path: string, source: string): Promise<void> {
     if (sources.has(path)) return
     sources.set(path, source)
-    const { imports = [], weakImports = [] } = located([[path, source]], () =>
+    const { imports = [], weakImports = [] } = withErrorLocation([[path, source]], () =>
       protobuf.parse(source, root, { keepCase: true }),
     )
     for (const name of [...imports, ...weakImports]) {
@@ -34,7 +34,7 @@ export async function readProto(path: string): Promise<Root> {
       }
       const found = await findImport(path, name)
       if (!found)
-        throw new Error(`${placeOf(name, [[path, source]])}: no file ${name} here or in a folder above`)
+        throw new Error(`${locationOf(name, [[path, source]])}: no file ${name} here or in a folder above`)
       await add(...found)
     }
   }
@@ -42,7 +42,7 @@ export async function readProto(path: string): Promise<Root> {
   const source = await readText(path)
   if (source === undefined) throw new Error(`no file ${path}`)
   await add(resolve(path), source)
-  located([...sources], () => root.resolveAll())
+  withErrorLocation([...sources], () => root.resolveAll())
   return root
 }
 
@@ -75,19 +75,21 @@ async function readText(path: string): Promise<string | undefined> {
 
 type Sources = readonly (readonly [path: string, source: string])[]
 
-/** Puts file and line, or the name at fault, in front of an error of protobufjs. */
-function located<T>(sources: Sources, act: () => T): T {
+/** Runs `act`, and prefixes a protobufjs error with its file and line. */
+function withErrorLocation<T>(sources: Sources, act: () => T): T {
   try {
     return act()
   } catch (error) {
     const { message } = error as Error
     const [, what, line] = /^(.*) \((?:.*, )?(line \d+)\)$/s.exec(message) ?? []
-    const place = line ? `${sources[0]?.[0]}, ${line}` : placeOf(/'([^']+)'|\w+$/.exec(message), sources)
-    throw new Error(`${place}: ${what ?? message}`, { cause: error })
+    const location = line
+      ? `${sources[0]?.[0]}, ${line}`
+      : locationOf(/'([^']+)'|\w+$/.exec(message), sources)
+    throw new Error(`${location}: ${what ?? message}`, { cause: error })
   }
 }
 
-function placeOf(match: string | RegExpExecArray | null, sources: Sources): string {
+function locationOf(match: string | RegExpExecArray | null, sources: Sources): string {
   const name = typeof match === 'string' ? match : (match?.[1] ?? match?.[0] ?? '')
   for (const [path, source] of sources) {
     const index = source.split('\n').findIndex((line) => line.split(/[\s"'(){}[\]<>;=,]+/).includes(name))

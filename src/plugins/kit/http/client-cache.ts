@@ -2,7 +2,7 @@
 import QuickLRU from 'quick-lru'
 import { type ClientHost, type ClientLimits, HttpClient } from './http-client.ts'
 
-/** Far more than the proxies and limits in use. A dropped client's connections end when they are idle. */
+/** Far more than the proxies and limits in use. A dropped client's connections close when they are idle. */
 const clientsMax = 100
 
 export class ClientCache {

@@ -31,7 +31,7 @@ export interface HttpCall {
    * true.
    */
   readonly keepsAlive?: boolean
-  /** Ends the call, which then throws a `Refusal`. */
+  /** Aborts the call, which then throws a `Refusal`. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -75,28 +75,28 @@ export class HttpClient {
 
   /**
    * Resolves with a response of any status. It does not follow redirects.
-   * @throws {Error} if the service is away or late, or if its body exceeds 1 MiB
+   * @throws {Error} if the service is unreachable or times out, or if its body exceeds 1 MiB
    * @throws {Refusal} with 503 if the worker has too many calls open to the service, or if `signal` aborts
    */
   async send(call: HttpCall): Promise<HttpResult> {
     return this.#calls ? this.#calls.run(call.url.host, () => this.#send(call)) : this.#send(call)
   }
 
-  /** Calls that are under way fail. */
+  /** Calls in flight fail. */
   close(): void {
     this.#transport.close()
   }
 
   async #send(call: HttpCall): Promise<HttpResult> {
     const { url, method = 'GET', isRepeatable = repeatableMethods.has(method.toUpperCase()) } = call
-    // With a text as body, Node would encode the headers as UTF-8, too.
+    // With a string as the body, Node would encode the headers as UTF-8, too.
     const bytes = typeof call.body === 'string' ? Buffer.from(call.body) : call.body
     const headers = bytes?.length ? withLength(call.headers, bytes.length) : call.headers
     const isEncrypted = url.protocol === 'https:'
     const proxy = this.#proxy?.serves(url) ? this.#proxy : undefined
-    const detour = isEncrypted ? undefined : proxy?.forwarding(url, headers)
+    const proxyOptions = isEncrypted ? undefined : proxy?.forwarding(url, headers)
     const { head, body } = await this.#transport.send({
-      request: { ...urlToHttpOptions(url), method, headers, maxHeaderSize: headBytesMax, ...detour },
+      request: { ...urlToHttpOptions(url), method, headers, maxHeaderSize: headBytesMax, ...proxyOptions },
       body: bytes,
       tls: isEncrypted ? this.#trustFor(call) : undefined,
       tunnel: isEncrypted ? proxy : undefined,
@@ -115,7 +115,7 @@ export class HttpClient {
 }
 
 /**
- * Node sends the body of a GET or DELETE without a length, so the server would take it for the next request.
+ * Node sends the body of a GET or DELETE without a length, so the server would read it as the next request.
  */
 function withLength(headers: HttpCall['headers'], bytes: number): HttpCall['headers'] {
   const isFramed = Object.keys(headers ?? {}).some((name) =>

@@ -28,11 +28,11 @@ export interface Exchange {
   readonly isRepeatable: boolean
   /** False opens a connection for this request alone. Default: true. */
   readonly keepsAlive?: boolean
-  /** Ends the exchange and closes its connection. */
+  /** Aborts the exchange and closes its connection. */
   readonly signal?: AbortSignal | undefined
   /**
-   * One limit for the whole exchange, one for each attempt, or limits for connecting and for each silence of
-   * the server.
+   * One limit for the whole exchange, one for each attempt, or limits for connecting and for each gap between
+   * the server's bytes.
    */
   readonly timeout:
     | { readonly totalMs: number }
@@ -40,7 +40,7 @@ export interface Exchange {
     | { readonly connectMs: number; readonly silenceMs: number }
   readonly bodyBytesMax: number
   /**
-   * True returns the start of a body that is too large, late or cut off. Default: such a body fails the
+   * True returns the start of a body that is too large, too slow or truncated. Default: such a body fails the
    * exchange.
    */
   readonly acceptsPartialBody?: boolean
@@ -75,17 +75,18 @@ export class HttpTransport {
   readonly #clock: Clock
   readonly #idleMs: number
   /**
-   * By the kind of connection: one that was not verified must not serve a request that asks for verification.
+   * The agents by kind of connection: an unverified connection must not serve a request that requires
+   * verification.
    */
   readonly #agents = new Map<string, Agent>()
-  readonly #silent: UnresponsiveAddresses
+  readonly #unresponsive: UnresponsiveAddresses
   #timesClosed = 0
 
   /** @param idleMs  how long an unused connection stays open; 0 closes each connection after its request */
   constructor(clock: Clock, idleMs = defaultIdleMs, lookup?: LookupFunction) {
     this.#clock = clock
     this.#idleMs = idleMs
-    this.#silent = new UnresponsiveAddresses(clock, sharedLookup(lookup))
+    this.#unresponsive = new UnresponsiveAddresses(clock, sharedLookup(lookup))
   }
 
   /**
@@ -99,7 +100,7 @@ export class HttpTransport {
     let attempt = new HttpAttempt(
       exchange,
       this.#agentFor(exchange, keepsAlive),
-      this.#silent.dial(),
+      this.#unresponsive.dial(),
       this.#clock,
     )
     const timer =
@@ -111,9 +112,14 @@ export class HttpTransport {
     try {
       return await attempt.reply
     } catch (error) {
-      if (!isRepeatable || !attempt.hasMetClosedConnection || this.#timesClosed > timesClosed) throw error
+      if (!isRepeatable || !attempt.failedOnStaleConnection || this.#timesClosed > timesClosed) throw error
       if (signal?.aborted) throw new ClientLeft()
-      attempt = new HttpAttempt(exchange, this.#agentFor(exchange, false), this.#silent.dial(), this.#clock)
+      attempt = new HttpAttempt(
+        exchange,
+        this.#agentFor(exchange, false),
+        this.#unresponsive.dial(),
+        this.#clock,
+      )
       return await attempt.reply
     } finally {
       timer?.cancel()
@@ -121,7 +127,7 @@ export class HttpTransport {
     }
   }
 
-  /** Exchanges that are under way fail, and are not repeated. */
+  /** Exchanges in flight fail, and are not repeated. */
   close(): void {
     this.#timesClosed++
     for (const agent of this.#agents.values()) agent.destroy()
@@ -141,7 +147,7 @@ export class HttpTransport {
 /** One request on one connection. */
 class HttpAttempt {
   /** True if the attempt has failed because the server closed a reused connection without a response. */
-  hasMetClosedConnection = false
+  failedOnStaleConnection = false
   readonly #outcome = Promise.withResolvers<Reply>()
   readonly #exchange: Exchange
   readonly #clock: Clock
@@ -188,7 +194,7 @@ class HttpAttempt {
     const { acceptsPartialBody, wrapUnsent } = this.#exchange
     if (error instanceof ServerLate) this.#dial.onSilent()
     const isReset = codeOf(error) === 'ECONNRESET' || codeOf(error) === 'EPIPE'
-    this.hasMetClosedConnection = isReset && this.#request.reusedSocket && !this.#head
+    this.failedOnStaleConnection = isReset && this.#request.reusedSocket && !this.#head
     if (this.#head && acceptsPartialBody) this.#succeed(this.#head)
     else this.#outcome.reject(wrapUnsent && !this.#isConnected ? wrapUnsent(error) : error)
     this.#end()

@@ -19,10 +19,10 @@ export class OutgoingProxy {
   readonly #login: Readonly<Record<string, string>>
   readonly #exceptAddresses: AddressList
   readonly #exceptDomains: readonly string[]
-  readonly #silent: UnresponsiveAddresses
+  readonly #unresponsive: UnresponsiveAddresses
 
   constructor({ url, exceptions }: OutgoingProxyOptions, lookup?: LookupFunction) {
-    this.#silent = new UnresponsiveAddresses(systemClock, lookup)
+    this.#unresponsive = new UnresponsiveAddresses(systemClock, lookup)
     const isRange = (text: string) => validateRange(text) === undefined
     this.#url = new URL(url)
     const { username, password } = this.#url
@@ -47,11 +47,13 @@ export class OutgoingProxy {
     return this.#requestFor(`${origin}${pathname}${search}`, { host, ...headers })
   }
 
-  /** Asks the proxy for a tunnel. `done` gets either the reason of the failure, or the socket. */
+  /**
+   * Requests a CONNECT tunnel from the proxy. `done` gets either the reason of the failure, or the socket.
+   */
   connect(authority: string, signal: AbortSignal, done: (result: Error | Duplex) => void): ClientRequest {
     const fail = (reason: string) => done(new Error(`the outgoing proxy at ${this.#url.host} ${reason}`))
     const options = this.#requestFor(authority, { host: authority, connection: 'keep-alive' })
-    const { lookup, onSilent } = this.#silent.dial()
+    const { lookup, onSilent } = this.#unresponsive.dial()
     return http
       .request({ ...options, method: 'CONNECT', agent: false, lookup, signal })
       .on('error', (error) => {
@@ -78,7 +80,9 @@ export class OutgoingProxy {
 }
 
 export interface TunnelledOptions extends https.RequestOptions {
-  /** Ends the wait for a tunnel. A request's own `signal` takes effect only once the request has a socket. */
+  /**
+   * Aborts the wait for a tunnel. A request's own `signal` takes effect only once the request has a socket.
+   */
   readonly tunnelSignal: AbortSignal
 }
 

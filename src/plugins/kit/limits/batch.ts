@@ -1,5 +1,6 @@
-// Requests from workers to count for all nodes. A request covers several calls of one client, and a batch
-// several requests. DESIGN.md follows them to the store and back.
+// The messages with which workers update cluster-wide rate limit counters in a store (Postgres or Redis). A
+// call is one client request to be counted. A `CountRequest` covers several calls for one counter, and a
+// batch has several requests. DESIGN.md follows them to the store and back.
 import { periods, perPeriod } from '../../../base/calendar.ts'
 
 export interface Counter {
@@ -11,31 +12,40 @@ export interface Counter {
   readonly limits: readonly (number | null)[]
   /** The seconds of windows that take the place of the periods, in `limits` and in the result. */
   readonly sizes?: readonly number[]
-  /** True if the window before counts in part, see base/window-count.ts. Only with `sizes`. */
+  /**
+   * True if the windows slide, so that the previous window counts in part, see base/window-count.ts. Only
+   * with `sizes`.
+   */
   readonly slides?: boolean
-  /** As in `WindowAsk`. */
+  /** As in `WindowRequest`. */
   readonly isTransient?: boolean
 }
 
 export interface CountRequest extends Counter {
   /**
-   * When the calls arose, in ms since 1970 by the store's clock. They are judged and counted in the windows
-   * of that time. Data planes before 0.7.0 send none, which stands for the present.
+   * When the calls were made, in ms since 1970 by the store's clock. They are checked and counted in the
+   * windows of that time. Data planes before 0.7.0 send none, which means now.
    */
   readonly at?: number
   /** Calls to count only while the limits allow it. */
   readonly wanted: number
   /** Calls to count first, regardless of limits. A negative number gives calls back. */
   readonly forced: number
-  /** The store restores the counter from it first, if `floorFor` says so. */
-  readonly floor?: Floor | undefined
-  /** The store counts nothing if it has seen this number, or a higher one of the same sender. */
+  /** A lower bound from which the store first restores the counter, if `lowerBoundFor` returns it. */
+  readonly floor?: LowerBound | undefined
+  /**
+   * For deduplication: the store counts nothing if it has seen this number, or a higher one of the same
+   * sender.
+   */
   readonly serial?: Serial | undefined
   /** From a data plane: the marker of its last result. The control plane that wrote it may have stopped. */
   readonly marker?: NodeMarker | undefined
 }
 
-/** The number that a node has written to its marker in Postgres. */
+/**
+ * The number that a node has written to its marker in Postgres. It rises with each batch, so a lower number
+ * shows data loss.
+ */
 export interface NodeMarker {
   readonly name: string
   readonly epoch: number
@@ -54,34 +64,40 @@ export const serialSeconds = 7200
 /** How long a store keeps the time of a counter's last correction. It outlasts every calendar period. */
 export const correctionSeconds = 400 * 86_400
 
-/** What a node knows about a counter in the windows of `at`; see known-counts.ts. */
-export interface Floor {
+/**
+ * A lower bound for a counter in the windows of `at`: the last counts that a node has seen. After data loss,
+ * the store is raised to it. See known-counts.ts.
+ */
+export interface LowerBound {
   /** In the order of `limits`. */
   readonly counts: readonly number[]
-  /** For each of `sizes`: the count of the window before, and the marks. Empty if they are unknown. */
+  /**
+   * For each of `sizes`: the count of the previous window, followed by the buckets (see `WindowCount`). Empty
+   * if they are unknown.
+   */
   readonly windows?: readonly (readonly number[])[]
   /** The store's epoch when it reported the counts, or `noEpoch`. */
   readonly epoch: number
   /**
    * The last correction that the counts include, in ms since 1970, or 0. If the store has the same time, it
    * raises the counter to them. If it has an earlier one, they replace the counter. Otherwise they are
-   * outdated.
+   * stale.
    */
   readonly correctedAt: number
 }
 
-/** No store has this epoch, so a floor with it always applies. */
+/** No store has this epoch, so a lower bound with it always applies. */
 export const noEpoch = -1
 
 export interface CountResult {
   /** Number of `wanted` calls that were counted. */
   readonly granted: number
   /**
-   * Count in the window of each period, including these calls. With `sizes`, the counts of the windows before
-   * follow, and then the marks of each window.
+   * Count in the window of each period, including these calls. With `sizes`, the counts of the previous
+   * windows follow, and then the buckets of each window.
    */
   readonly used: readonly number[]
-  /** Remaining time of each window; 0 if it has ended since the calls arose. */
+  /** Remaining time of each window; 0 if it has ended since the calls were made. */
   readonly leftMs: readonly number[]
   /** The store's time in ms since 1970, if its clock decides about the windows. */
   readonly now?: number
@@ -96,11 +112,11 @@ export interface CountResult {
 /** Plain data, since it passes between threads. */
 export interface CountFailure {
   readonly message: string
-  /** True if the store has certainly counted nothing, and may take the same request later. */
+  /** True if the store has certainly counted nothing, and may accept the same request later. */
   readonly isRepeatable: boolean
   /** True if the store may have counted the request, and would then recognize its `serial`. */
   readonly isNumbered?: boolean
-  /** The present state of the counter, if an earlier result shows that a limit is used up. */
+  /** The current state of the counter, if an earlier result shows that a limit is used up. */
   readonly usedUp?: CountResult | undefined
 }
 
@@ -108,22 +124,22 @@ export type CountOutcome = CountResult | CountFailure
 
 /**
  * Returns the outcomes in the order of the requests.
- * @param onLate  called once the store has exceeded its time. The outcomes still follow, since they tell what
- *   was counted.
+ * @param onLate  called once the store has exceeded its timeout. The outcomes still follow, since they show
+ *   what was counted.
  */
 export type CountBatch = (
   requests: readonly CountRequest[],
   onLate: (failures: readonly CountFailure[]) => void,
 ) => Promise<readonly CountOutcome[]>
 
-/** Returns the request's floor if it has something to restore, and the store has lost data since. */
-export function floorFor({ floor }: CountRequest, epoch: number): Floor | undefined {
+/** Returns the request's lower bound if it has something to restore, and the store has lost data since. */
+export function lowerBoundFor({ floor }: CountRequest, epoch: number): LowerBound | undefined {
   if (!floor || floor.epoch === epoch) return undefined
   const numbers = [floor.correctedAt, ...floor.counts, ...(floor.windows?.flat() ?? [])]
   return numbers.some((number) => number > 0) ? floor : undefined
 }
 
-/** The longest windows of the periods. */
+/** The maximum length of each calendar period, in seconds. */
 export const periodSeconds = perPeriod([1, 60, 3600, 86_400, 31 * 86_400, 366 * 86_400])
 
 /** Returns the seconds for which a call can count toward one of the counter's limits. */

@@ -1,5 +1,5 @@
-// A worker's copy of one cluster counter: the last result from the datastore, plus calls that have passed
-// since.
+// A worker's copy of one cluster counter: the last result from the datastore, plus the calls (client
+// requests) that were admitted since.
 import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import { type WindowCount, windowAfter, withAdded } from '../../../base/window-count.ts'
 import type { Counter, CountRequest, CountResult } from './batch.ts'
@@ -29,7 +29,7 @@ export class CachedCounts {
     return nowMs - this.requestedAtMs
   }
 
-  /** True if a limit has no room for `cost` further calls. */
+  /** True if a limit cannot fit `cost` further calls. */
   isLimitReached(limits: CountRequest['limits'], nowMs: number, cost = 1): boolean {
     return limits.some((limit, i) => limit !== null && this.#usedIn(i, nowMs) + cost > Math.ceil(limit))
   }

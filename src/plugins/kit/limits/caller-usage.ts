@@ -11,7 +11,7 @@ import {
 } from '../../../model/limit-usage.ts'
 import type { Correction, CounterStore } from '../../api/correcting.ts'
 import type { Ask } from '../../api/host.ts'
-import type { WindowAsk } from '../../api/shipped.ts'
+import type { WindowRequest } from '../../api/shipped.ts'
 import { CountersAway } from './errors.ts'
 
 /** One caller's counts for one limit. */
@@ -26,17 +26,17 @@ export interface UsageCounter {
  * Returns undefined if the store cannot be reached.
  * @param counters  must not be fault tolerant, so that an operator never gets a node's estimate
  */
-export async function answerUsage(
+export async function reportUsage(
   counters: readonly UsageCounter[],
   requested: UsageCorrection | undefined,
 ): Promise<PeriodUsages | undefined> {
-  const answer = async (counter: UsageCounter) => {
+  const correctAndRead = async (counter: UsageCounter) => {
     const correction = requested && correctionOf(counter, requested)
     if (correction) await counter.correct(correction)
     return counter.read()
   }
   try {
-    return Object.assign({}, ...(await Promise.all(counters.map(answer))))
+    return Object.assign({}, ...(await Promise.all(counters.map(correctAndRead))))
   } catch (error) {
     if (error instanceof CountersAway) return undefined
     throw error
@@ -58,7 +58,8 @@ function correctionOf({ periods }: UsageCounter, requested: UsageCorrection): Co
   if (!chosen) return undefined
   return (used) => {
     const change = spent - (used[periods.indexOf(chosen)] as number)
-    // Penalties can leave more in a short window than in a long one, and a reset must clear both.
+    // Counting rejected requests (penalties) can leave more in a short window than in a long one, and a reset
+    // must clear both.
     return periods.map(({ size }, i) =>
       Math.min((used[i] as number) + change, size < chosen.size ? spent : Number.POSITIVE_INFINITY),
     )
@@ -66,18 +67,23 @@ function correctionOf({ periods }: UsageCounter, requested: UsageCorrection): Co
 }
 
 /** @param limitName  for a plugin with several limits */
-export function periodCounter(store: CounterStore, ask: Ask, clock: Clock, limitName?: string): UsageCounter {
-  const exact = { ...ask, ahead: false }
+export function periodCounter(
+  store: CounterStore,
+  request: Ask,
+  clock: Clock,
+  limitName?: string,
+): UsageCounter {
+  const exact = { ...request, ahead: false }
   return {
     periods: periods.map((period, size) => ({
-      name: ask.limits[period] === undefined ? undefined : periodName(period, limitName),
+      name: request.limits[period] === undefined ? undefined : periodName(period, limitName),
       size,
     })),
     correct: (correction) => store.correct(exact, correction),
     async read() {
       const used = await store.read(exact)
       const entries = periods.flatMap((period) => {
-        const limit = ask.limits[period]
+        const limit = request.limits[period]
         const endsAt = windowEndsAt(period, clock.now())
         return limit === undefined
           ? []
@@ -88,14 +94,14 @@ export function periodCounter(store: CounterStore, ask: Ask, clock: Clock, limit
   }
 }
 
-export function windowCounter(store: CounterStore, ask: WindowAsk, clock: Clock): UsageCounter {
-  const exact = { ...ask, ahead: false }
+export function windowCounter(store: CounterStore, request: WindowRequest, clock: Clock): UsageCounter {
+  const exact = { ...request, ahead: false }
   return {
-    periods: ask.windows.map(({ seconds }) => ({ name: windowName(seconds), size: seconds })),
+    periods: request.windows.map(({ seconds }) => ({ name: windowName(seconds), size: seconds })),
     correct: (correction) => store.correctWindows(exact, correction),
     async read() {
       const counts = await store.readWindows(exact)
-      const entries = ask.windows.map(({ seconds, limit }, i) => {
+      const entries = request.windows.map(({ seconds, limit }, i) => {
         const endsAt = (Math.floor(clock.now() / (seconds * 1000)) + 1) * seconds * 1000
         return [windowName(seconds), usageOf(limit, usedOf(counts[i] as WindowCount), endsAt)]
       })

@@ -1,12 +1,12 @@
-// Counts calls for all nodes, in Postgres or in Redis. It answers from a recent result where it can, and
-// leaves the rest to count-sender.ts.
+// Counts calls (client requests) against cluster-wide rate limits, in Postgres or in Redis. It decides from a
+// recent cached result where it can, and otherwise queries the store through count-sender.ts.
 import QuickLRU from 'quick-lru'
 import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { remainingOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
 import type { Correcting, Correction } from '../../api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
-import type { KnownRecordTable, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
+import type { KnownRecordTable, WindowCounting, WindowRequest, WindowResult } from '../../api/shipped.ts'
 import { type Counter, type CountResult, counterKey, noEpoch } from './batch.ts'
 import { CachedCounts } from './cached-counts.ts'
 import { CountSender, type CountSenderOptions } from './count-sender.ts'
@@ -16,22 +16,23 @@ import { StoreClock } from './store-clock.ts'
 import { windowCounterOf, windowCountsOf } from './window-batch.ts'
 
 /**
- * Lifetime of a result. Longer means fewer requests for clients above their limit, and later notice of calls
- * that passed at other workers.
+ * Minimum lifetime of a cached result. Longer means fewer requests for clients above their limit, and later
+ * notice of calls that passed at other workers.
  */
-const leastCachedMs = 1000
+const cachedMsMin = 1000
 
 const defaultCollectMs = 100
 
 /**
- * Enough for three statements: a call can wait for that of another worker, its worker's last, and its own.
+ * Enough for three statements: a call can wait for another worker's statement, for its own worker's previous
+ * one, and for its own.
  */
 const defaultTimeoutMs = 6000
 
 /** Cached results, at about 500 bytes each. */
 const cachedMax = 10_000
 
-/** Counters per batch of `readAgain`. Calls of requests wait for one such batch at most. */
+/** Counters per batch of `readAgain`. Calls from client requests wait for one such batch at most. */
 const rereadsMax = 100
 
 export interface ClusterCountersOptions
@@ -48,15 +49,15 @@ export interface ClusterCountersOptions
 }
 
 export class ClusterCounters implements Counting, WindowCounting, Correcting {
-  /** Follows the counters that known-counting.ts uses. */
+  /** The node's records of the store's counters, which known-counting.ts uses. */
   readonly known: KnownCounts | undefined
   readonly clock: Clock
   readonly #sender: CountSender
   readonly #cachedMs: number
   readonly #cached = new QuickLRU<string, CachedCounts>({ maxSize: cachedMax })
-  /** The store's epoch in the last result. */
+  /** The store's epoch in the last result. It changes when the store has lost data. */
   #epoch: number | undefined
-  /** Numbers the calls of `readAgain`. Only the last one goes on. */
+  /** Numbers the calls of `readAgain`. Only the last one continues. */
   #rereads = 0
 
   constructor({ collectMs = defaultCollectMs, records, ...options }: ClusterCountersOptions) {
@@ -65,7 +66,7 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
     this.known = records && new KnownCounts(records.table, records.storeName, storeClock)
     this.clock = clock
     // The next batch has to arrive before the last result is too old.
-    this.#cachedMs = Math.max(leastCachedMs, 2 * collectMs)
+    this.#cachedMs = Math.max(cachedMsMin, 2 * collectMs)
     this.#sender = new CountSender({
       startTimeout: (onTimeout) =>
         clock.after(defaultTimeoutMs, () => onTimeout(`no result within ${defaultTimeoutMs} ms`)),
@@ -73,10 +74,10 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
       collectMs,
       storeClock,
       known: this.known,
-      onResult: (key, counter, result, sentMs, owed) => {
+      onResult: (key, counter, result, sentMs, pending) => {
         // The result of a late batch can follow that of a newer one.
         if (sentMs >= (this.#cached.get(key)?.requestedAtMs ?? sentMs))
-          this.#cached.set(key, new CachedCounts(counter, result, sentMs, owed))
+          this.#cached.set(key, new CachedCounts(counter, result, sentMs, pending))
         // Other nodes would grant a lost count again if it waited for the caller's next request to this node.
         const hasLostData = this.#epoch !== undefined && this.#epoch !== result.epoch
         this.#epoch = result.epoch
@@ -85,86 +86,88 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
     })
   }
 
-  take(ask: Ask): Tally | Promise<Tally> {
-    const counter = counterOf(ask)
+  take(request: Ask): Tally | Promise<Tally> {
+    const counter = counterOf(request)
     const key = counterKey(counter)
     const now = this.clock.monotonic()
-    const { cost = 1 } = ask
+    const { cost = 1 } = request
     const cached = this.#recent(key, now)
     const seemsFull = cached?.isLimitReached(counter.limits, now, cost)
-    // Reservations come back within their window, so only the store can refuse another one.
+    // A cost above 1 is a reservation that may be refunded within its window, so only the store can reject
+    // it.
     if (cached && seemsFull && cost === 1) return { counted: false, used: cached.used(now) }
-    if (ask.ahead && !seemsFull && cached?.covers(counter.limits, now)) {
+    if (request.ahead && !seemsFull && cached?.covers(counter.limits, now)) {
       cached.add(cost)
-      this.#sender.owe(key, counter, cost)
+      this.#sender.addPending(key, counter, cost)
       return { counted: true, used: cached.used(now) }
     }
-    // A store grants a part of a cost, which others lack until it is back. So a hopeless ask only reads.
-    const isHopeless = cost > 1 && counter.limits.some((limit) => limit !== null && cost > limit)
+    // A store may grant part of a cost, which other callers then lack until it is refunded. So a cost above
+    // the limit only reads the counter.
+    const canNeverFit = cost > 1 && counter.limits.some((limit) => limit !== null && cost > limit)
     return this.#sender
-      .ask(key, counter, { wants: !isHopeless, cost, failsClosed: ask.failsClosed })
+      .call(key, counter, { wants: !canNeverFit, cost, failsClosed: request.failsClosed })
       .then(({ result, counted, after }) => ({ counted, used: perPeriod(result.used.map((n) => n - after)) }))
   }
 
-  read(ask: Ask): PerPeriod<number> | Promise<PerPeriod<number>> {
-    const counter = counterOf(ask)
+  read(request: Ask): PerPeriod<number> | Promise<PerPeriod<number>> {
+    const counter = counterOf(request)
     const key = counterKey(counter)
     const now = this.clock.monotonic()
-    const cached = ask.ahead ? this.#recent(key, now) : undefined
+    const cached = request.ahead ? this.#recent(key, now) : undefined
     if (cached?.covers(counter.limits, now)) return cached.used(now)
-    return this.#sender.ask(key, counter, { wants: false }).then(({ result }) => perPeriod(result.used))
+    return this.#sender.call(key, counter, { wants: false }).then(({ result }) => perPeriod(result.used))
   }
 
-  add(ask: Ask, times: number, at?: number): void {
-    this.#add(counterOf(ask), ask, times, at)
+  add(request: Ask, times: number, at?: number): void {
+    this.#add(counterOf(request), request, times, at)
   }
 
-  takeWindows(ask: WindowAsk): WindowTally | Promise<WindowTally> {
-    const counter = windowCounterOf(ask)
+  takeWindows(request: WindowRequest): WindowResult | Promise<WindowResult> {
+    const counter = windowCounterOf(request)
     const key = counterKey(counter)
-    const { cost = 1 } = ask
-    const counts = ask.ahead && this.#cachedWindows(key, counter)
+    const { cost = 1 } = request
+    const counts = request.ahead && this.#cachedWindows(key, counter)
     if (counts) {
-      if (remainingOf(counts, ask.windows) < cost) return { counted: false, counts }
+      if (remainingOf(counts, request.windows) < cost) return { counted: false, counts }
       this.#cached.get(key)?.add(cost)
-      this.#sender.owe(key, counter, cost)
+      this.#sender.addPending(key, counter, cost)
       return { counted: true, counts: withAdded(counts, cost) }
     }
     return this.#sender
-      .ask(key, counter, { wants: true, cost, failsClosed: ask.failsClosed })
+      .call(key, counter, { wants: true, cost, failsClosed: request.failsClosed })
       .then(({ result, counted, after }) => ({
         counted,
         counts: withAdded(windowCountsOf(counter.sizes, result), -after),
       }))
   }
 
-  readWindows(ask: WindowAsk): readonly WindowCount[] | Promise<readonly WindowCount[]> {
-    const counter = windowCounterOf(ask)
+  readWindows(request: WindowRequest): readonly WindowCount[] | Promise<readonly WindowCount[]> {
+    const counter = windowCounterOf(request)
     const key = counterKey(counter)
     return (
-      (ask.ahead && this.#cachedWindows(key, counter)) ||
+      (request.ahead && this.#cachedWindows(key, counter)) ||
       this.#sender
-        .ask(key, counter, { wants: false })
+        .call(key, counter, { wants: false })
         .then(({ result }) => windowCountsOf(counter.sizes, result))
     )
   }
 
-  addWindows(ask: WindowAsk, times: number, at?: number): void {
-    this.#add(windowCounterOf(ask), ask, times, at)
+  addWindows(request: WindowRequest, times: number, at?: number): void {
+    this.#add(windowCounterOf(request), request, times, at)
   }
 
-  correct(ask: Ask, correction: Correction): Promise<void> {
-    return this.#correct(counterOf(ask), ({ used }) => correction(used))
+  correct(request: Ask, correction: Correction): Promise<void> {
+    return this.#correct(counterOf(request), ({ used }) => correction(used))
   }
 
-  correctWindows(ask: WindowAsk, correction: Correction): Promise<void> {
-    const counter = windowCounterOf(ask)
+  correctWindows(request: WindowRequest, correction: Correction): Promise<void> {
+    const counter = windowCounterOf(request)
     return this.#correct(counter, (result) => correction(windowCountsOf(counter.sizes, result).map(usedOf)))
   }
 
   /**
    * Reads and so restores all recent counters, the latest first, until the store fails.
-   * @param idleMsMax  nothing is read after so long without a request
+   * @param idleMsMax  nothing is read after this long without a request
    */
   async readAgain(idleMsMax = Number.POSITIVE_INFINITY): Promise<void> {
     if (!this.known || this.#sender.idleMs >= idleMsMax) return
@@ -173,7 +176,7 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
     while (recent.length > 0 && number === this.#rereads) {
       const reads = recent
         .splice(0, rereadsMax)
-        .map(([key, { counter }]) => this.#sender.ask(key, counter, { wants: false, isUpkeep: true }))
+        .map(([key, { counter }]) => this.#sender.call(key, counter, { wants: false, isBackground: true }))
       if ((await Promise.allSettled(reads)).some(({ status }) => status === 'rejected')) return
     }
   }
@@ -186,24 +189,24 @@ export class ClusterCounters implements Counting, WindowCounting, Correcting {
   /** The store gets values instead of a difference, so a second, equal correction changes nothing. */
   async #correct(counter: Counter, countsOf: (result: CountResult) => readonly number[]): Promise<void> {
     const key = counterKey(counter)
-    const { result } = await this.#sender.ask(key, counter, { wants: false })
+    const { result } = await this.#sender.call(key, counter, { wants: false })
     if (result.correctedAt === undefined)
       throw new CountersAway('the control plane is too old for corrections')
-    const floor = {
+    const corrected = {
       counts: countsOf(result).map((count) => Math.max(0, count)),
       epoch: noEpoch,
       correctedAt: Math.max(Math.floor(this.clock.now()), result.correctedAt + 1),
     }
-    await this.#sender.ask(key, counter, { wants: false, floor })
+    await this.#sender.call(key, counter, { wants: false, floor: corrected })
   }
 
-  #add(counter: Counter, { ahead }: Ask | WindowAsk, times: number, at = this.clock.now()): void {
+  #add(counter: Counter, { ahead }: Ask | WindowRequest, times: number, at = this.clock.now()): void {
     const key = counterKey(counter)
     const cached = this.#cached.get(key)
     // Calls from before the cached result may belong to an earlier window.
     if (cached && cached.ageMs(this.clock.monotonic()) >= this.clock.now() - at) cached.add(times)
-    this.#sender.owe(key, counter, times, at)
-    if (!ahead) this.#sender.paySoon()
+    this.#sender.addPending(key, counter, times, at)
+    if (!ahead) this.#sender.flushSoon()
   }
 
   #recent(key: string, now: number): CachedCounts | undefined {

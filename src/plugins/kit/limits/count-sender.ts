@@ -1,16 +1,17 @@
-// Sends a worker's calls to a store in batches, and settles what the store has counted with what has passed.
+// Sends a worker's calls (client requests to be counted) to a store in batches, and reconciles what the store
+// has counted with what the worker has admitted.
 //
-// A call belongs to the window in which it arose. For each counter and window, the worker owes the store the
-// calls that have passed, less those that the store has counted (debts.ts). So:
+// A call belongs to the window in which it was made. For each counter and window, the worker keeps a pending
+// count: the calls that it has admitted, minus those that the store has counted (pending-counts.ts). So:
 //
-// - A call that times out leaves the queue. It becomes a debt if its request passes.
-// - A request that was refused, and counted after all, becomes a negative debt. So does a grant that
-//   covers only a part of a call's cost.
-// - The debts of a failed batch return if the store certainly has not counted it. If the store may have, they
-//   are sent again with the same numbers (serials.ts). So no call counts twice.
+// - A call that times out leaves the queue. It becomes a pending count if its request is admitted.
+// - A request that was rejected, but counted after all, becomes a negative pending count. So does a grant
+//   that covers only a part of a call's cost.
+// - The pending counts of a failed batch are restored if the store certainly has not counted it. If the store
+//   may have, they are sent again with the same serial numbers (serials.ts). So no call counts twice.
 //
-// One batch of waiting calls and one of debts can be under way. A batch for which no call waits any more
-// delays no other.
+// One batch of waiting calls and one of pending counts can be in flight. A batch for which no call waits any
+// more delays no other.
 import type { Clock, Timer } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
 import { LogThrottle } from '../../../base/logs/log-throttle.ts'
@@ -23,12 +24,12 @@ import type {
   CountOutcome,
   CountRequest,
   CountResult,
-  Floor,
+  LowerBound,
   Serial,
 } from './batch.ts'
-import { type Debt, Debts, debtorsMax, slotOf } from './debts.ts'
 import { CountersAway } from './errors.ts'
 import type { KnownCounts } from './known-counts.ts'
+import { type PendingCount, PendingCounts, pendingCountersMax, slotOf } from './pending-counts.ts'
 import { Serials } from './serials.ts'
 import type { StoreClock } from './store-clock.ts'
 
@@ -36,33 +37,36 @@ import type { StoreClock } from './store-clock.ts'
 const batchSizeMax = 200
 
 /**
- * While the store fails, each call has a batch of its own. It takes along at most this many unconfirmed
- * requests, at about 20 µs each. More wait for the next attempt to pay, or until a batch has succeeded.
+ * While the store fails, each call has a batch of its own. It includes at most this many unconfirmed
+ * requests, at about 20 µs each. More wait for the next flush, or until a batch has succeeded.
  */
 const outageResendsMax = 10
 
-/** Time between attempts to pay a store that fails. Until one succeeds, other nodes grant too much. */
+/**
+ * Time between attempts to flush pending counts to a store that fails. Until one succeeds, other nodes grant
+ * too much.
+ */
 const retryMs = 1000
 
 /**
- * Without calls, the time between attempts grows to this share of the time since the last call. The
- * configuration may name another store or password by now, and a debt can last for a year.
+ * Without calls, the time between attempts grows to this fraction of the time since the last call. The
+ * configuration may specify another store or password by now, and a pending count can last for a year.
  */
-const idleRetryShare = 0.1
+const idleRetryFraction = 0.1
 
 export interface CountSenderOptions {
   readonly count: CountBatch
   /** Starts the timer that ends the wait of one call. */
   readonly startTimeout: (onTimeout: (message: string) => void) => Timer
-  /** Time to collect debts. */
+  /** Time to collect pending counts before they are flushed. */
   readonly collectMs: number
-  /** @param owed  the calls that have passed since, and are not part of the result */
+  /** @param pending  the calls that were admitted since, and are not part of the result */
   readonly onResult: (
     key: string,
     counter: Counter,
     result: CountResult,
     sentMs: number,
-    owed: number,
+    pending: number,
   ) => void
   readonly known: KnownCounts | undefined
   readonly storeClock: StoreClock
@@ -78,16 +82,16 @@ export interface CountCall {
   readonly cost?: number
   /** As in `Ask`. */
   readonly failsClosed?: boolean | undefined
-  /** True if no request has caused the call. */
-  readonly isUpkeep?: boolean
-  /** A correction. It is sent in place of the counts that the node knows. */
-  readonly floor?: Floor | undefined
+  /** True for a background call that no client request has caused. */
+  readonly isBackground?: boolean
+  /** A correction. It is sent in place of the node's last known counts. */
+  readonly floor?: LowerBound | undefined
 }
 
 export interface Reply {
   readonly result: CountResult
   readonly counted: boolean
-  /** The calls in `result` that came after this one, or that go back to the store. */
+  /** The calls in `result` that came after this one, or that are refunded to the store. */
   readonly after: number
 }
 
@@ -96,19 +100,19 @@ export class CountSender {
   readonly #storeClock: StoreClock
   readonly #logThrottle: LogThrottle
   /** Calls that wait for a batch, by the key of their counter. */
-  readonly #queue = new Map<string, { readonly counter: Counter; readonly calls: Set<PendingCall> }>()
-  readonly #debts = new Debts()
+  readonly #queue = new Map<string, { readonly counter: Counter; readonly calls: Set<QueuedCall> }>()
+  readonly #pending = new PendingCounts()
   readonly #serials = new Serials<SentEntry>()
   /** Calls that are sent and still wait. */
   #awaited = 0
-  /** The batches that are under way and not late. Each resolves when it has ended or is late. */
+  /** The batches that are in flight and not late. Each resolves when it has ended or is late. */
   readonly #sending = new Set<Promise<void>>()
-  #isPaying = false
+  #isFlushing = false
   /** True if the last batch had a failure that is worth repeating. */
   #isFailing = false
-  /** The last call and the last batch of debts, in monotonic time. */
+  /** The last call and the last batch of pending counts, in monotonic time. */
   #calledAtMs = 0
-  #paidAtMs = 0
+  #flushedAtMs = 0
   #timer: Timer | undefined
   #isStopped = false
 
@@ -124,16 +128,16 @@ export class CountSender {
   }
 
   /** @throws {CountersAway} */
-  ask(key: string, counter: Counter, asked: CountCall): Promise<Reply> {
-    const { wants, cost = 1, failsClosed, isUpkeep, floor } = asked
-    if (!isUpkeep) this.#calledAtMs = this.#options.clock.monotonic()
+  call(key: string, counter: Counter, options: CountCall): Promise<Reply> {
+    const { wants, cost = 1, failsClosed, isBackground, floor } = options
+    if (!isBackground) this.#calledAtMs = this.#options.clock.monotonic()
     const { promise, resolve, reject } = Promise.withResolvers<Reply>()
     const timer = this.#options.startTimeout((message) => {
       this.#fail(call, { message, isRepeatable: false })
       queueMicrotask(() => this.#sendCalls())
     })
     const at = this.#options.clock.now()
-    const call: PendingCall = {
+    const call: QueuedCall = {
       key,
       counter,
       at,
@@ -155,43 +159,60 @@ export class CountSender {
     return promise
   }
 
-  /** @param at  when the calls arose, by this node's clock. Default: now. */
-  owe(key: string, counter: Counter, times: number, at?: number): void {
+  /**
+   * Adds `times` admitted calls to the counter's pending count.
+   * @param at  when the calls were made, by this node's clock. Default: now.
+   */
+  addPending(key: string, counter: Counter, times: number, at?: number): void {
     this.#calledAtMs = this.#options.clock.monotonic()
-    this.#addDebt(key, counter, { at: this.#storeClock.timeOf(at), times, unreported: times > 0 ? 1 : 0 })
-    // A long `collectMs` must not fill the room that an outage needs.
-    if (this.#debts.size > debtorsMax / 10) this.paySoon()
+    this.#enqueuePending(key, counter, {
+      at: this.#storeClock.timeOf(at),
+      times,
+      unreported: times > 0 ? 1 : 0,
+    })
+    // A long `collectMs` must not use up the capacity that an outage needs.
+    if (this.#pending.size > pendingCountersMax / 10) this.flushSoon()
   }
 
-  /** Sends the debts without collecting further ones, unless the store fails. */
-  paySoon(): void {
-    if (!this.#isFailing) queueMicrotask(() => this.#pay())
+  /** Sends the pending counts without collecting further ones, unless the store fails. */
+  flushSoon(): void {
+    if (!this.#isFailing) queueMicrotask(() => this.#flush())
   }
 
-  /** Resolves once the debts are paid, or the store has failed to take them. */
+  /** Resolves once the pending counts are flushed, or the store has failed to accept them. */
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#timer?.cancel()
     do {
       this.#sendCalls()
-      this.#pay()
+      this.#flush()
       while (this.#sending.size > 0) await Promise.all(this.#sending)
-    } while (this.#debts.size > 0 && !this.#isFailing)
-    for (const [key, counter] of this.#debts.counters()) this.#lose(this.#takeDebts(key, counter))
-    this.#lose(this.#takeUnconfirmed())
+    } while (this.#pending.size > 0 && !this.#isFailing)
+    for (const [key, counter] of this.#pending.counters()) this.#abandon(this.#takePending(key, counter))
+    this.#abandon(this.#takeUnconfirmed())
   }
 
-  /** The debts of a counter go ahead of its calls, since these are judged by them. */
+  /**
+   * A counter's pending counts go ahead of its calls, since the store must include them when it checks the
+   * limits.
+   */
   #sendCalls(): void {
     if (this.#awaited > 0 || this.#queue.size === 0) return
     const batch: Entry[] = []
     for (const [key, { counter, calls }] of this.#queue) {
       if (batch.length >= batchSizeMax) break
       this.#queue.delete(key)
-      batch.push(...this.#takeDebts(key, counter))
-      const timeOf = ({ at }: PendingCall) => this.#storeClock.timeOf(at)
-      for (const same of Map.groupBy(calls, (call) => slotOf(counter, timeOf(call))).values())
-        batch.push({ key, counter, at: timeOf(same[0] as PendingCall), times: 0, unreported: 0, calls: same })
+      batch.push(...this.#takePending(key, counter))
+      const timeOf = ({ at }: QueuedCall) => this.#storeClock.timeOf(at)
+      for (const sameSpan of Map.groupBy(calls, (call) => slotOf(counter, timeOf(call))).values())
+        batch.push({
+          key,
+          counter,
+          at: timeOf(sameSpan[0] as QueuedCall),
+          times: 0,
+          unreported: 0,
+          calls: sameSpan,
+        })
       for (const call of calls) call.state = 'sent'
       this.#awaited += calls.size
     }
@@ -199,59 +220,59 @@ export class CountSender {
     this.#send([...(resends ? this.#takeUnconfirmed() : []), ...batch], () => this.#sendCalls())
   }
 
-  #pay(): void {
-    if (this.#isPaying) return
+  #flush(): void {
+    if (this.#isFlushing) return
     const batch: Entry[] = this.#takeUnconfirmed()
-    for (const [key, counter] of this.#debts.counters()) {
+    for (const [key, counter] of this.#pending.counters()) {
       if (batch.length >= batchSizeMax) break
-      batch.push(...this.#takeDebts(key, counter))
+      batch.push(...this.#takePending(key, counter))
     }
     if (batch.length === 0) return
-    this.#isPaying = true
-    this.#paidAtMs = this.#options.clock.monotonic()
+    this.#isFlushing = true
+    this.#flushedAtMs = this.#options.clock.monotonic()
     this.#send(batch, () => {
-      this.#isPaying = false
-      if (batch.length >= batchSizeMax) this.paySoon()
-      this.#payLater()
+      this.#isFlushing = false
+      if (batch.length >= batchSizeMax) this.flushSoon()
+      this.#flushLater()
     })
   }
 
-  #payLater(): void {
-    if (this.#timer || this.#isStopped || this.#debts.size + this.#serials.size === 0) return
+  #flushLater(): void {
+    if (this.#timer || this.#isStopped || this.#pending.size + this.#serials.size === 0) return
     const { clock, collectMs } = this.#options
     this.#timer = clock.after(this.#isFailing ? retryMs : collectMs, () => {
       this.#timer = undefined
       const nowMs = clock.monotonic()
-      const isTooSoon = nowMs - this.#paidAtMs < (nowMs - this.#calledAtMs) * idleRetryShare
-      if (this.#isFailing && isTooSoon) this.#payLater()
-      else this.#pay()
+      const isTooSoon = nowMs - this.#flushedAtMs < (nowMs - this.#calledAtMs) * idleRetryFraction
+      if (this.#isFailing && isTooSoon) this.#flushLater()
+      else this.#flush()
     })
   }
 
-  #takeDebts(key: string, counter: Counter): Entry[] {
-    return this.#debts
+  #takePending(key: string, counter: Counter): Entry[] {
+    return this.#pending
       .take(key, this.#storeClock.timeOf())
-      .map((debt) => ({ key, counter, ...debt, calls: [] }))
+      .map((pendingCount) => ({ key, counter, ...pendingCount, calls: [] }))
   }
 
   #takeUnconfirmed(): SentEntry[] {
     if (this.#serials.size === 0) return []
     const { due = [], expired = [] } = this.#serials.take(this.#options.clock.monotonic())
-    this.#lose(expired)
+    this.#abandon(expired)
     return due
   }
 
-  /** Gives up debts. The node's known counts still have them. */
-  #lose(debts: readonly Entry[]): void {
-    for (const { counter, at, times } of debts) this.#options.known?.lose(counter, at, times)
+  /** Abandons pending counts. The node's known counts still include them. */
+  #abandon(entries: readonly Entry[]): void {
+    for (const { counter, at, times } of entries) this.#options.known?.abandon(counter, at, times)
   }
 
-  #addDebt(key: string, counter: Counter, debt: Debt): void {
-    if (debt.times === 0) return
-    if (this.#debts.add(key, counter, debt, this.#storeClock.timeOf())) this.#payLater()
+  #enqueuePending(key: string, counter: Counter, pendingCount: PendingCount): void {
+    if (pendingCount.times === 0) return
+    if (this.#pending.add(key, counter, pendingCount, this.#storeClock.timeOf())) this.#flushLater()
     else {
-      this.#options.known?.lose(counter, debt.at, debt.times)
-      this.#report('too many callers to keep their counts for the store', debt.unreported)
+      this.#options.known?.abandon(counter, pendingCount.at, pendingCount.times)
+      this.#report('too many callers to keep their counts for the store', pendingCount.unreported)
     }
   }
 
@@ -270,7 +291,7 @@ export class CountSender {
         firstSentMs: sent.ms,
         ...entry,
         serial,
-        floor: this.#options.known?.floorOf(counter, at, refunded),
+        floor: this.#options.known?.lowerBoundOf(counter, at, refunded),
       }
     })
     const done = Promise.withResolvers<void>()
@@ -304,7 +325,9 @@ export class CountSender {
       })
   }
 
-  /** The grants go first to the calls that have passed without a reply, and then in the order of arrival. */
+  /**
+   * The grants go first to the calls that were admitted without a reply, and then in the order of arrival.
+   */
   #settle(
     { key, counter, at, calls, floor }: SentEntry,
     request: DatedRequest,
@@ -321,38 +344,38 @@ export class CountSender {
       this.#end(call, 'answered')
       call.resolve({ result, counted, after: call.wants ? Math.max(0, spare) : 0 })
     }
-    this.#addDebt(key, counter, { at, times: -spare, unreported: 0 })
-    if (spare > 0) this.paySoon()
-    this.#options.onResult(key, counter, result, sent.ms, this.#debts.timesSince(key, at))
+    this.#enqueuePending(key, counter, { at, times: -spare, unreported: 0 })
+    if (spare > 0) this.flushSoon()
+    this.#options.onResult(key, counter, result, sent.ms, this.#pending.timesSince(key, at))
   }
 
   #settleFailure(entry: SentEntry, failure: CountFailure): void {
     const { key, counter, at, times, unreported, calls, isResent } = entry
     for (const call of calls) this.#fail(call, failure)
     if (unreported > 0) this.#report(failure.message, unreported)
-    const debt = { at, times: times + passedOf(calls), unreported: 0 }
-    if (debt.times === 0) return
-    const again = { ...entry, ...debt, calls: [], isResent: true }
-    // The refusal of a resent request proves nothing about its first attempt.
-    if (failure.isRepeatable && !isResent) this.#addDebt(key, counter, debt)
-    else if ((failure.isRepeatable || failure.isNumbered) && this.#serials.keep(again)) this.#payLater()
-    else this.#lose([again])
+    const pendingCount = { at, times: times + passedOf(calls), unreported: 0 }
+    if (pendingCount.times === 0) return
+    const again = { ...entry, ...pendingCount, calls: [], isResent: true }
+    // The rejection of a resent request proves nothing about its first attempt.
+    if (failure.isRepeatable && !isResent) this.#enqueuePending(key, counter, pendingCount)
+    else if ((failure.isRepeatable || failure.isNumbered) && this.#serials.keep(again)) this.#flushLater()
+    else this.#abandon([again])
   }
 
   /** Ends the wait of a call without a result of the store. */
-  #fail(call: PendingCall, { message, usedUp }: CountFailure): void {
+  #fail(call: QueuedCall, { message, usedUp }: CountFailure): void {
     const { key, counter, state, failsClosed } = call
     const at = this.#storeClock.timeOf(call.at)
     if (state !== 'queued' && state !== 'sent') return
-    const fate = usedUp || failsClosed ? 'refused' : failsClosed === false ? 'passed' : 'unknown'
-    this.#end(call, fate)
-    if (state === 'queued') this.#addDebt(key, counter, { at, times: passedOf([call]), unreported: 0 })
+    const outcome = usedUp || failsClosed ? 'refused' : failsClosed === false ? 'passed' : 'unknown'
+    this.#end(call, outcome)
+    if (state === 'queued') this.#enqueuePending(key, counter, { at, times: passedOf([call]), unreported: 0 })
     if (usedUp) call.resolve({ result: usedUp, counted: false, after: 0 })
     else call.reject(new CountersAway(message))
     this.#report(message, 0)
   }
 
-  #end(call: PendingCall, state: PendingCall['state']): void {
+  #end(call: QueuedCall, state: QueuedCall['state']): void {
     call.timer.cancel()
     if (call.state === 'sent') this.#awaited--
     if (call.state === 'queued') {
@@ -366,33 +389,39 @@ export class CountSender {
   #report(message: string, uncountedRequests: number): void {
     const { logger, pluginCounters } = this.#options
     pluginCounters?.add('uncountedRequests', uncountedRequests)
-    this.#logThrottle.log('failed', (keptBack) =>
-      logger.warn('requests could not be counted', { error: new CountersAway(message), keptBack }),
+    this.#logThrottle.log('failed', (suppressed) =>
+      logger.warn('requests could not be counted', {
+        error: new CountersAway(message),
+        keptBack: suppressed,
+      }),
     )
   }
 }
 
-interface PendingCall extends CountCall {
+interface QueuedCall extends CountCall {
   readonly cost: number
   readonly key: string
   readonly counter: Counter
-  /** By this node's clock, since the result of the batch before may correct that of the store. */
+  /**
+   * By this node's clock, since the result of the previous batch may adjust the estimate of the store's
+   * clock.
+   */
   readonly at: number
   readonly resolve: (reply: Reply) => void
   readonly reject: (error: Error) => void
   readonly timer: Timer
   /**
-   * The last three tell what has become of a request whose call has failed. It is unknown for a plugin that
-   * leaves out `failsClosed`; its call then counts if the store grants it.
+   * The last three states record what happened to a request whose call has failed. It is unknown for a plugin
+   * that leaves out `failsClosed`; its call then counts if the store grants it.
    */
   state: 'queued' | 'sent' | 'answered' | 'passed' | 'refused' | 'unknown'
 }
 
-/** One request of a batch: a debt, or the calls of one slot. */
-interface Entry extends Readonly<Debt> {
+/** One request of a batch: a pending count, or the calls of one time slot (see `slotOf`). */
+interface Entry extends Readonly<PendingCount> {
   readonly key: string
   readonly counter: Counter
-  readonly calls: readonly PendingCall[]
+  readonly calls: readonly QueuedCall[]
   readonly serial?: Serial | undefined
   readonly isResent?: boolean
 }
@@ -400,8 +429,8 @@ interface Entry extends Readonly<Debt> {
 interface SentEntry extends Entry {
   /** In monotonic time. */
   readonly firstSentMs: number
-  /** What the node knew about the counter when it sent the entry. */
-  readonly floor: Floor | undefined
+  /** The node's lower bound for the counter when it sent the entry. */
+  readonly floor: LowerBound | undefined
 }
 
 type DatedRequest = CountRequest & { readonly at: number }
@@ -418,10 +447,10 @@ function requestOf({ counter, at, times, calls, serial, floor: known }: SentEntr
   }
 }
 
-function passedOf(calls: readonly PendingCall[]): number {
+function passedOf(calls: readonly QueuedCall[]): number {
   return wantedOf(calls.filter(({ state }) => state === 'passed'))
 }
 
-function wantedOf(calls: readonly PendingCall[]): number {
+function wantedOf(calls: readonly QueuedCall[]): number {
   return calls.reduce((sum, { wants, cost }) => sum + (wants ? cost : 0), 0)
 }

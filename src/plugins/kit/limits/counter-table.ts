@@ -57,7 +57,7 @@ function createTable(name: string): string {
 
 /**
  * Nodes before 0.7.0 count by `count_<table>(asks)`. Newer ones call `tally_periods` of
- * migrations/gateway/0030_dated_counts.ts, which describes the asks and the locks.
+ * migrations/gateway/0030_dated_counts.ts, which describes the argument `asks` and the locks.
  */
 function createFunction(name: string): string {
   return `

@@ -3,7 +3,7 @@ import { type PerPeriod, periods, perPeriod } from '../../../base/calendar.ts'
 import { usedOf, type WindowCount } from '../../../base/window-count.ts'
 import type { Correcting, Correction } from '../../api/correcting.ts'
 import type { Ask, Counting, Tally } from '../../api/host.ts'
-import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
+import type { NodeHost, WindowCounting, WindowRequest, WindowResult } from '../../api/shipped.ts'
 import type { Counter } from './batch.ts'
 import { ClusterCounters, counterOf } from './cluster-counters.ts'
 import type { KnownCount, KnownCounts } from './known-counts.ts'
@@ -12,17 +12,21 @@ import { higherOf, windowCounterOf } from './window-batch.ts'
 type Host = Pick<NodeHost, 'pluginCounters'>
 
 /** The steps of a decision that differ between calendar periods and windows of any size. */
-interface Steps<T> {
+interface DecisionSteps<T> {
   take(failsClosed: boolean): T | Promise<T>
-  /** Reads the store. The result makes a refusal from the node's own calls, since headers need all limits. */
+  /**
+   * Reads the store. Returns a function that builds a rejection from the node's own calls. The read is needed
+   * because the response headers show all limits.
+   */
   read(): Promise<(passed: KnownCount['passed']) => T>
   /** Returns the decision that the node has made without the store. */
-  alone(counted: boolean, estimate: KnownCount['estimate']): T
+  decideLocally(counted: boolean, estimate: KnownCount['estimate']): T
 }
 
 /**
  * Returns `store` itself if it keeps no records, as outside of a node.
- * @param isTolerant  decides by the known counts while the store fails, instead of failing too
+ * @param isTolerant  if true, decides by the node's last known counts while the store fails, instead of
+ *   failing too
  */
 export function withKnownCounts<T>(host: Host, store: T, isTolerant: boolean): T | KnownCounting {
   return store instanceof ClusterCounters && store.known
@@ -43,70 +47,70 @@ class KnownCounting implements Counting, WindowCounting, Correcting {
     this.#isTolerant = isTolerant
   }
 
-  take(ask: Ask): Tally | Promise<Tally> {
-    return this.#take<Tally>(counterOf(ask), ask.cost ?? 1, {
-      take: (failsClosed) => this.store.take({ ...ask, failsClosed }),
+  take(request: Ask): Tally | Promise<Tally> {
+    return this.#take<Tally>(counterOf(request), request.cost ?? 1, {
+      take: (failsClosed) => this.store.take({ ...request, failsClosed }),
       read: async () => {
-        const stored = await this.store.read({ ...ask, ahead: true })
+        const stored = await this.store.read({ ...request, ahead: true })
         return (passed) => ({ counted: false, used: periodsOf(passed, stored) })
       },
-      alone: (counted, estimate) => ({ counted, used: periodsOf(estimate) }),
+      decideLocally: (counted, estimate) => ({ counted, used: periodsOf(estimate) }),
     })
   }
 
-  takeWindows(ask: WindowAsk): WindowTally | Promise<WindowTally> {
-    return this.#take<WindowTally>(windowCounterOf(ask), ask.cost ?? 1, {
-      take: (failsClosed) => this.store.takeWindows({ ...ask, failsClosed }),
+  takeWindows(request: WindowRequest): WindowResult | Promise<WindowResult> {
+    return this.#take<WindowResult>(windowCounterOf(request), request.cost ?? 1, {
+      take: (failsClosed) => this.store.takeWindows({ ...request, failsClosed }),
       read: async () => {
-        const stored = await this.store.readWindows(ask.penalizes ? ask : { ...ask, ahead: true })
+        const stored = await this.store.readWindows(request.penalizes ? request : { ...request, ahead: true })
         return (passed) => ({ counted: false, counts: higherOf(passed, stored), stored })
       },
-      alone: (counted, counts) => ({ counted, counts, isEstimate: true }),
+      decideLocally: (counted, counts) => ({ counted, counts, isEstimate: true }),
     })
   }
 
-  read(ask: Ask): PerPeriod<number> | Promise<PerPeriod<number>> {
-    return this.#read(counterOf(ask), () => this.store.read(ask), periodsOf)
+  read(request: Ask): PerPeriod<number> | Promise<PerPeriod<number>> {
+    return this.#read(counterOf(request), () => this.store.read(request), periodsOf)
   }
 
-  readWindows(ask: WindowAsk): readonly WindowCount[] | Promise<readonly WindowCount[]> {
-    return this.#read(windowCounterOf(ask), () => this.store.readWindows(ask), higherOf)
+  readWindows(request: WindowRequest): readonly WindowCount[] | Promise<readonly WindowCount[]> {
+    return this.#read(windowCounterOf(request), () => this.store.readWindows(request), higherOf)
   }
 
-  add(ask: Ask, times: number, at = this.store.clock.now()): void {
-    this.#known.add(counterOf(ask), at, times)
-    this.store.add(ask, times, at)
+  add(request: Ask, times: number, at = this.store.clock.now()): void {
+    this.#known.add(counterOf(request), at, times)
+    this.store.add(request, times, at)
   }
 
-  addWindows(ask: WindowAsk, times: number, at = this.store.clock.now()): void {
-    this.#known.add(windowCounterOf(ask), at, times)
-    this.store.addWindows(ask, times, at)
+  addWindows(request: WindowRequest, times: number, at = this.store.clock.now()): void {
+    this.#known.add(windowCounterOf(request), at, times)
+    this.store.addWindows(request, times, at)
   }
 
-  correct(ask: Ask, correction: Correction): Promise<void> {
-    return this.store.correct(ask, correction)
+  correct(request: Ask, correction: Correction): Promise<void> {
+    return this.store.correct(request, correction)
   }
 
-  correctWindows(ask: WindowAsk, correction: Correction): Promise<void> {
-    return this.store.correctWindows(ask, correction)
+  correctWindows(request: WindowRequest, correction: Correction): Promise<void> {
+    return this.store.correctWindows(request, correction)
   }
 
-  #take<T extends { counted: boolean }>(counter: Counter, cost: number, steps: Steps<T>) {
+  #take<T extends { counted: boolean }>(counter: Counter, cost: number, steps: DecisionSteps<T>) {
     const at = this.store.clock.now()
     const reserved = this.#known.reserve(counter, at, cost)
     if (reserved) return this.#takeReserved(counter, at, cost, reserved, steps)
     // The node's calls alone use up a limit, but the store may have been reset since.
     const before = this.#known.read(counter, at)
     return steps.read().then(
-      (refuse) => {
+      (reject) => {
         const { isCurrent, passed } = this.#known.read(counter, at)
         const freed = isCurrent && this.#known.reserve(counter, at, cost)
         if (freed) return this.#takeReserved(counter, at, cost, freed, steps)
-        return refuse(isCurrent ? passed : before.passed)
+        return reject(isCurrent ? passed : before.passed)
       },
       (error) => {
         if (!this.#isTolerant) throw error
-        return steps.alone(false, before.estimate)
+        return steps.decideLocally(false, before.estimate)
       },
     )
   }
@@ -117,25 +121,25 @@ class KnownCounting implements Counting, WindowCounting, Correcting {
     at: number,
     cost: number,
     { estimate }: KnownCount,
-    steps: Steps<T>,
+    steps: DecisionSteps<T>,
   ): T | Promise<T> {
     const fits = estimate.every((count, i) => usedOf(count) <= Math.ceil(counter.limits[i] ?? Infinity))
-    const passesAlone = this.#isTolerant && fits
-    const follow = (tally: T) => {
-      if (!tally.counted) this.#known.add(counter, at, -cost)
-      return tally
+    const passesLocally = this.#isTolerant && fits
+    const refundIfRejected = (result: T) => {
+      if (!result.counted) this.#known.add(counter, at, -cost)
+      return result
     }
-    const shared = steps.take(!passesAlone)
-    if (!(shared instanceof Promise)) return follow(shared)
-    return shared.then(follow, (error) => {
-      if (passesAlone) {
+    const shared = steps.take(!passesLocally)
+    if (!(shared instanceof Promise)) return refundIfRejected(shared)
+    return shared.then(refundIfRejected, (error) => {
+      if (passesLocally) {
         this.#host.pluginCounters?.add('uncountedRequests')
-        return steps.alone(true, estimate)
+        return steps.decideLocally(true, estimate)
       }
       const without = estimate.map((count) => ({ ...count, current: Math.max(0, count.current - cost) }))
-      const refusal = follow(steps.alone(false, without))
+      const rejection = refundIfRejected(steps.decideLocally(false, without))
       if (!this.#isTolerant) throw error
-      return refusal
+      return rejection
     })
   }
 
@@ -147,7 +151,7 @@ class KnownCounting implements Counting, WindowCounting, Correcting {
   ): T | Promise<T> {
     const at = this.store.clock.now()
     const before = this.#known.read(counter, at)
-    // Responses go on during the wait, but a later window is not that of this request.
+    // Other calls are counted during the wait, but a later window is not that of this request.
     const latest = () => {
       const known = this.#known.read(counter, at)
       return known.isCurrent ? known : before

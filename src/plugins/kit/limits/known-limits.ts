@@ -1,18 +1,22 @@
-// Lays out the records of known-counts.ts, and moves them to the present windows. As with `policy: local`,
-// all calendar periods of a caller share one record, and each window size has its own.
+// Defines the layout of the node's rate limit records (known-counts.ts), and advances them to the current
+// windows. As with `policy: local`, all calendar periods of a caller share one record, and each window size
+// has its own.
 import { periods, windowEndsAt, windowsAt } from '../../../base/calendar.ts'
 import { type WindowCount, windowAfter, windowParts } from '../../../base/window-count.ts'
 import type { KnownRecord, KnownRecordTable } from '../../api/shipped.ts'
 import type { Counter } from './batch.ts'
 import type { StoreClock } from './store-clock.ts'
 
-/** The workers' estimates of the store's clock differ by less. A longer step back is a corrected clock. */
+/**
+ * The workers' estimates of the store's clock differ by less than this. A longer step back means that the
+ * clock was corrected.
+ */
 const skewMs = 1000
 
 export interface KnownWindow {
-  /** The calls that this node has passed or reserved since the last reset. */
+  /** The calls that this node has admitted or reserved since the last reset. */
   passed: number
-  /** Those of `passed` that the node no longer owes the store. */
+  /** How many of `passed` are no longer pending: they were sent to the store, or abandoned. */
   sent: number
   /** The last count that the store reported. */
   stored: number
@@ -22,13 +26,13 @@ export interface KnownLimit {
   readonly current: KnownWindow
   /** Undefined for a calendar period. */
   readonly previous?: KnownWindow
-  /** The window in which the calls arose, unless it is forgotten. */
-  readonly arisen: KnownWindow | undefined
-  /** The time since the calls arose. */
+  /** The window in which the calls were made: `current`, `previous`, or undefined if it is no longer kept. */
+  readonly callWindow: KnownWindow | undefined
+  /** The time since the calls were made. */
   readonly ageMs: number
   readonly seconds: number
   readonly leftMs: number
-  /** The `marks` of the estimated count; see `WindowCount`. */
+  /** The buckets of the estimated count; see `WindowCount`. */
   marks: readonly number[]
 }
 
@@ -68,14 +72,14 @@ export class KnownLimits {
 
   #changePeriods(record: KnownRecord, limits: Counter['limits'], at: number, change: Change): void {
     const now = this.#nowOf(record)
-    const forgotten = endedPeriods(record.at, now)
+    const expired = endedPeriods(record.at, now)
     const ended = endedPeriods(Math.min(at, now), now)
-    record.counts.fill(0, 0, 3 * forgotten)
+    record.counts.fill(0, 0, 3 * expired)
     record.at = now
     for (const [i, limit] of limits.entries()) {
       if (limit === null) continue
       const current = readWindow(record, i)
-      change({ current, arisen: i < ended ? undefined : current, ageMs: 0, ...fixed }, i, record)
+      change({ current, callWindow: i < ended ? undefined : current, ageMs: 0, ...fixed }, i, record)
       writeWindow(record, i, current)
     }
     record.weight = Math.max(...record.counts)
@@ -83,7 +87,10 @@ export class KnownLimits {
     if (longest) record.expiresAt = Math.max(record.expiresAt, windowEndsAt(longest, now))
   }
 
-  /** The current and the previous window are followed by the marks. */
+  /**
+   * `record.counts` holds three numbers for the current window, three for the previous one, and then the
+   * buckets.
+   */
   #changeSize(record: KnownRecord, seconds: number, at: number, change: (known: KnownLimit) => void): void {
     const now = this.#nowOf(record)
     const sizeMs = seconds * 1000
@@ -114,7 +121,7 @@ export class KnownLimits {
     record.expiresAt = now + known.leftMs + (estimateOf(current) > 0 ? sizeMs : 0)
   }
 
-  /** After a correction of the clock, the counts stay in the present windows. */
+  /** After a correction of the clock, the counts stay in the current windows. */
   #nowOf(record: KnownRecord): number {
     const now = Math.floor(this.#clock.timeOf())
     if (record.at - now >= skewMs) record.at = now
@@ -122,13 +129,13 @@ export class KnownLimits {
   }
 }
 
-/** Returns the count by which a node decides while the store is away. */
+/** Returns the count by which a node decides while the store is unreachable. */
 export function estimateOf(window: KnownWindow): number {
-  return floorOf(window) + window.passed - window.sent
+  return lowerBoundOf(window) + window.passed - window.sent
 }
 
-/** Returns the least count that the store has unless it has lost calls. */
-export function floorOf({ stored, sent }: KnownWindow): number {
+/** Returns the minimum count that the store has unless it has lost calls. */
+export function lowerBoundOf({ stored, sent }: KnownWindow): number {
   return Math.max(stored, sent)
 }
 
@@ -147,7 +154,7 @@ export function countOf(
   return { seconds, current, previous, leftMs, marks }
 }
 
-export function forgetUnlimited({ counts }: KnownRecord, { limits }: Counter): void {
+export function clearUnlimitedPeriods({ counts }: KnownRecord, { limits }: Counter): void {
   for (const [i, limit] of limits.entries()) if (limit === null) counts.fill(0, 3 * i, 3 * i + 3)
 }
 

@@ -9,7 +9,10 @@ export type Subject = (typeof subjects)[number]
 type Caller = Pick<TypedRequest, 'consumer' | 'credential' | 'clientAddress'>
 
 /** Returns the ID of the subject, or the client's address. */
-export function addressOr({ consumer, credential, clientAddress }: Caller, limitBy: Subject): string {
+export function subjectIdOrAddress(
+  { consumer, credential, clientAddress }: Caller,
+  limitBy: Subject,
+): string {
   if (limitBy === 'ip') return clientAddress
   return callerIdOf({ consumer: limitBy === 'consumer' ? consumer : null, credential }) ?? clientAddress
 }

@@ -41,8 +41,8 @@ export const limitsOf = memoize((config: JsonObject): Limits => {
   return Object.fromEntries(set.map((period) => [period, Math.ceil(Number(config[period]))]))
 })
 
-/** Returns the fault of a limit that a shorter period's limit exceeds. */
-export function orderFault(config: JsonObject, article: 'The' | 'the'): Fault | undefined {
+/** Returns an error if a period's limit is lower than that of a shorter period. */
+export function validateLimitOrder(config: JsonObject, article: 'The' | 'the'): Fault | undefined {
   const limits = limitsOf(config)
   const contradiction = findContradiction(limits)
   if (!contradiction) return undefined
@@ -60,7 +60,9 @@ export function findContradiction(limits: Limits): readonly [longer: Period, sho
   return undefined
 }
 
-/** Returns the requests that pass within `seconds`, if they come evenly. A window may have no limit. */
+/**
+ * Returns the number of requests that pass within `seconds`, if they come evenly. A window may have no limit.
+ */
 export function allowanceOf(
   windows: readonly (readonly [limit: unknown, seconds: number])[],
   seconds: number,

@@ -6,8 +6,8 @@ import type { EntityCheck } from '../../../model/schema.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import { spellingIn } from '../header-spelling.ts'
 import { fieldName } from '../schema-fields.ts'
-import { addressOr } from './limit-key.ts'
-import { refusalFields } from './limit-refusal.ts'
+import { subjectIdOrAddress } from './limit-key.ts'
+import { rejectionFields } from './limit-rejection.ts'
 import { faultTolerant, hideClientHeaders, periodFields, policyField } from './limits.ts'
 import type { PolicyConfig } from './policy-counters.ts'
 import { redis, redisChecks } from './redis-fields.ts'
@@ -36,7 +36,7 @@ export const periodLimitFields = {
   fault_tolerant: faultTolerant,
   redis,
   hide_client_headers: hideClientHeaders,
-  ...refusalFields,
+  ...rejectionFields,
   sync_rate: described(
     { type: 'number', ...required, default: -1 },
     "If greater than 0, each worker admits requests based on its last known count, without a round trip. As in Kong, a burst can then reach the limit once per worker in the cluster. With `policy: redis`, the value is the number of seconds between a worker's writes to Redis; with `policy: cluster`, any positive value makes workers write to Postgres in the background. If 0 or less, each request is counted in Redis or Postgres before it is admitted.",
@@ -82,11 +82,11 @@ export function identifierOf(
       return isPath && path !== null ? path : request.clientAddress
     }
     default:
-      return addressOr(request, limit_by ?? 'consumer')
+      return subjectIdOrAddress(request, limit_by ?? 'consumer')
   }
 }
 
-/** Like `identifierOf`, for a caller that an operator names. */
+/** Like `identifierOf`, for a caller that an operator specifies in the Admin API. */
 export function identifierOfCaller(caller: string, { limit_by, policy }: KeyConfig): string {
   return limit_by === 'header' ? identifierOfHeader(caller, policy) : caller
 }

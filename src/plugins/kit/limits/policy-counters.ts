@@ -1,4 +1,4 @@
-// Chooses the counters that a configuration for a route names: of this node, in Postgres or in Redis.
+// Chooses the counter store for a route plugin's `policy`: this node's memory, Postgres or Redis.
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { CounterStore } from '../../api/correcting.ts'
@@ -15,10 +15,10 @@ export interface PolicyConfig extends RedisConfig {
   readonly fault_tolerant: boolean
 }
 
-const everywhere = '00000000-0000-0000-0000-000000000000'
+const globalScopeId = '00000000-0000-0000-0000-000000000000'
 
-const redisPlace = memoize(
-  ({ route, service }: Unchecked<PluginRow>) => `${route ?? everywhere}:${service ?? everywhere}`,
+const redisScopeOf = memoize(
+  ({ route, service }: Unchecked<PluginRow>) => `${route ?? globalScopeId}:${service ?? globalScopeId}`,
 )
 
 export class PolicyCounters {
@@ -28,13 +28,13 @@ export class PolicyCounters {
   /** @param keyPrefix  starts each key that `redisKey` returns */
   constructor(host: NodeHost, plugin: string, keyPrefix: string, redisKey: RedisKey) {
     this.#host = host
-    const makeCount = (): CountInRedis => {
+    const createCount = (): CountInRedis => {
       const countPeriods = countPeriodsInRedis(keyPrefix, redisKey, host.clock)
       const countWindows = countWindowsInRedis(`${keyPrefix}:reserved`)
       return (run, request, hasMarkers) =>
         (request.sizes ? countWindows : countPeriods)(run, request, hasMarkers)
     }
-    this.#redis = new RedisCounters(host, { plugin, keyPrefix, prelude: preludes.strings, makeCount })
+    this.#redis = new RedisCounters(host, { plugin, keyPrefix, prelude: preludes.strings, createCount })
   }
 
   readonly of = memoize((config: PolicyConfig): Counting => {
@@ -60,8 +60,8 @@ export class PolicyCounters {
    * Returns `Ask.api` for a plugin's row. A configuration that is for all routes of a service, or for all
    * routes, counts their requests together.
    */
-  placeOf(plugin: Unchecked<PluginRow>, { policy }: PolicyConfig): string {
-    return policy === 'redis' ? redisPlace(plugin) : String(plugin.route ?? plugin.service ?? everywhere)
+  scopeOf(plugin: Unchecked<PluginRow>, { policy }: PolicyConfig): string {
+    return policy === 'redis' ? redisScopeOf(plugin) : String(plugin.route ?? plugin.service ?? globalScopeId)
   }
 
   stop(): Promise<void> {

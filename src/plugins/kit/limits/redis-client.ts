@@ -63,8 +63,8 @@ export async function openClient(
 }
 
 /**
- * Ends the connection if the reply is late. The limit of ioredis begins again with each byte, which a
- * dripping server defeats.
+ * Closes the connection if the reply is late. The timeout of ioredis restarts with each byte, so a server
+ * that trickles bytes would defeat it.
  */
 export async function replyInTime<T>(
   reply: Promise<T>,
@@ -84,7 +84,7 @@ export async function replyInTime<T>(
 }
 
 /**
- * As in Kong (kong/plugins/rate-limiting/policies/init.lua passes it to nginx), 0 stands for a default.
+ * As in Kong (kong/plugins/rate-limiting/policies/init.lua passes it to nginx), 0 means the default.
  * ioredis would wait for 0 ms.
  */
 export function timeoutOf({ timeout }: RedisSettings): number {
@@ -101,7 +101,7 @@ const fixedOptions = {
   protocol: 2,
   disableClientInfo: true,
   enableReadyCheck: false,
-  // They may have run, and would count twice.
+  // Unanswered commands may have run, and would count twice if they were resent.
   autoResendUnfulfilledCommands: false,
   retryStrategy: null,
 } as const satisfies RedisOptions

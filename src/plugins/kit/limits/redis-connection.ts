@@ -1,4 +1,4 @@
-// Runs scripts on a Redis server. It connects when it is first needed, and again after an outage or a
+// Runs Lua scripts on a Redis server. It connects when it is first needed, and again after an outage or a
 // failover.
 import type { Redis } from 'ioredis'
 import type { Timer } from '../../../base/clock.ts'
@@ -9,23 +9,25 @@ import { isReplyError, loadLibrary, openClient, timeoutOf } from './redis-client
 import type { RedisSettings } from './redis-fields.ts'
 import { hasWrittenNothing, missingCommandOf } from './redis-script.ts'
 
-/** Time between attempts to reach a server that is away. No request waits for them. */
+/** Time between attempts to reach an unreachable server. No request waits for them. */
 const retryMs = 1000
 
-/** Time until a lost connection is replaced without a request. It keeps a failing server from a busy loop. */
+/**
+ * Time until a lost connection is replaced without a request. It prevents a busy loop with a failing server.
+ */
 const reconnectMs = 100
 
-/** A server that is not used for this long is left alone: the settings may have changed. */
+/** A server that is not used for this long is disconnected: the settings may have changed. */
 export const idleMs = 60_000
 
 /**
- * A connection that is given up stays open this long for its replies, since only they tell what the server
+ * A connection that is abandoned stays open this long for its replies, since only they show what the server
  * has counted.
  */
 const lingerMs = 30_000
 
-/** Replies of a server that has become a replica. */
-const ofReplica = /\b(?:READONLY|MASTERDOWN)\b/
+/** Error replies of a server that has become a replica. */
+const replicaErrorPattern = /\b(?:READONLY|MASTERDOWN)\b/
 
 type Host = Pick<NodeHost, 'clock' | 'authorities' | 'lookup'>
 
@@ -38,14 +40,14 @@ export class ServerIsReplica extends ScriptNotRun {}
 export interface Session {
   /**
    * Returns the numbers that the script returns.
-   * @param ask  the script gets it as JSON
+   * @param scriptArgs  the script gets it as JSON
    * @param onLate  called if the reply exceeds the timeout. Further batches then get a new session.
    * @throws {ScriptNotRun} or any other error if the script may have written something
    */
   run(
     script: string,
     keys: readonly string[],
-    ask: object,
+    scriptArgs: object,
     onLate: (message: string) => void,
   ): Promise<readonly number[]>
 }
@@ -60,17 +62,17 @@ export interface ConnectionListener {
 export class RedisConnection {
   readonly #settings: RedisSettings
   readonly #host: Host
-  readonly #silent: UnresponsiveAddresses
+  readonly #unresponsive: UnresponsiveAddresses
   readonly #listener: ConnectionListener
   #client: Promise<Redis> | undefined
   readonly #sessions = new WeakMap<Redis, Session>()
-  /** The last script that has lacked a command. */
+  /** The last script that failed because a command was denied or missing. */
   #deniedScript: string | undefined
   /** True from the end of a connection that was not closed here until the next one has opened. */
   #isLost = false
-  /** The connections that are given up, with the timers that end them. */
+  /** The connections that are abandoned, with the timers that close them. */
   readonly #lingering = new Map<Redis, Timer>()
-  /** This is set while the server is known to be away. */
+  /** This is set while the server is known to be unreachable. */
   #outage: ScriptNotRun | undefined
   /** The error that ended the last connection. */
   #cause: unknown
@@ -84,12 +86,13 @@ export class RedisConnection {
     this.#listener = listener
     this.#settings = settings
     this.#host = host
-    this.#silent = new UnresponsiveAddresses(host.clock, host.lookup)
+    this.#unresponsive = new UnresponsiveAddresses(host.clock, host.lookup)
   }
 
   /**
    * Runs `work` on the open connection, and once more on a new one if it throws {ServerIsReplica}: after a
-   * failover, the same address leads to the new primary. Fails at once while the server is known to be away.
+   * failover, the same address leads to the new primary. Fails at once while the server is known to be
+   * unreachable.
    * @throws {ScriptNotRun} or the error of `work`
    */
   async use<T>(work: (session: Session) => Promise<T>): Promise<T> {
@@ -139,14 +142,14 @@ export class RedisConnection {
   }
 
   async #run(opened: Promise<Redis>, client: Redis, ...args: Parameters<Session['run']>): Promise<number[]> {
-    const [script, keys, ask, onLate] = args
+    const [script, keys, scriptArgs, onLate] = args
     const timer = this.#afterTimeout((message) => {
       this.#close(opened, client)
       onLate(message)
     })
     try {
       gatherWrites(client)
-      const reply = await client.eval(script, keys.length, ...keys, JSON.stringify(ask))
+      const reply = await client.eval(script, keys.length, ...keys, JSON.stringify(scriptArgs))
       if (script === this.#deniedScript) this.#reportDenied(undefined)
       return reply as number[]
     } catch (error) {
@@ -155,7 +158,7 @@ export class RedisConnection {
       const message = this.#describe(command ? this.#denialOf(command) : error)
       if (command) this.#reportDenied(script, message)
       if (!hasWrittenNothing(error)) throw new Error(message)
-      if (!ofReplica.test(message)) throw new ScriptNotRun(message)
+      if (!replicaErrorPattern.test(message)) throw new ScriptNotRun(message)
       this.#close(opened, client)
       throw new ServerIsReplica(message)
     } finally {
@@ -182,9 +185,14 @@ export class RedisConnection {
 
   #connect(): Promise<Redis> {
     this.#cause = undefined
-    const opened: Promise<Redis> = openClient(this.#settings, this.#host, this.#silent.dial(), (error) => {
-      this.#cause = error
-    }).then(
+    const opened: Promise<Redis> = openClient(
+      this.#settings,
+      this.#host,
+      this.#unresponsive.dial(),
+      (error) => {
+        this.#cause = error
+      },
+    ).then(
       (client) => {
         const isRestored = this.#isLost
         this.#outage = undefined
@@ -203,8 +211,8 @@ export class RedisConnection {
   }
 
   /**
-   * A server may close connections that work, so this is no outage. If it has restarted, other nodes grant
-   * its lost counts again until this one is back.
+   * A server may close connections that work, so this is not an outage. If it has restarted, other nodes
+   * grant its lost counts again until this one is back.
    */
   #onEnded(opened: Promise<Redis>): void {
     if (opened !== this.#client) return
@@ -246,7 +254,10 @@ export class RedisConnection {
     return this.#client ? error : this.#beginOutage(error)
   }
 
-  /** Without requests the attempts end, and the next request waits for a connection as the first one did. */
+  /**
+   * Without requests the reconnection attempts stop, and the next request waits for a connection as the first
+   * one did.
+   */
   #beginOutage(error: ScriptNotRun): ScriptNotRun {
     this.#outage = error
     this.#connectAfter(retryMs)

@@ -1,4 +1,5 @@
-// Keeps a connection and its batches for each Redis server that the configurations of a plugin name.
+// Keeps a connection and its batches for each Redis server that the configurations of a rate limit plugin
+// use.
 import type { Timer } from '../../../base/clock.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { NodeHost } from '../../api/shipped.ts'
@@ -11,7 +12,7 @@ import { RedisStore } from './redis-store.ts'
 
 export interface RedisConfig {
   readonly redis: RedisSettings
-  /** Seconds between writes to Redis. Not above 0: each request is counted there before it passes. */
+  /** Seconds between writes to Redis. If 0 or less, each request is counted there before it passes. */
   readonly sync_rate?: number | null
 }
 
@@ -20,14 +21,14 @@ export interface RedisLayout {
   readonly plugin: string
   /** Starts each of the plugin's keys. */
   readonly keyPrefix: string
-  /** One of `preludes`, with the commands that the plugin has always needed. */
+  /** One of `preludes`, using only the Redis commands that the plugin has always needed. */
   readonly prelude: string
   /** Called once for each server. */
-  readonly makeCount: () => CountInRedis
+  readonly createCount: () => CountInRedis
 }
 
-/** Shorter intervals cost more than they tell. */
-const leastSyncMs = 20
+/** Shorter sync intervals would cost more than they gain in accuracy. */
+const syncMsMin = 20
 
 /** A missing command is reported for this long after its last use. The server may be out of use by then. */
 const problemMs = 600_000
@@ -65,7 +66,7 @@ export class RedisCounters {
 
   #open(redis: RedisSettings, syncSeconds: number): RedisServer {
     const { clock, logger, pluginCounters, windowCounters } = this.#host
-    const { plugin, keyPrefix, prelude, makeCount } = this.#layout
+    const { plugin, keyPrefix, prelude, createCount } = this.#layout
     const storeName = redisNameOf({ redis })
     const table = windowCounters?.local
     const connection: RedisConnection = new RedisConnection(redis, this.#host, {
@@ -76,7 +77,7 @@ export class RedisCounters {
     const name = `${storeName} ${plugin}`
     const store = new RedisStore({
       connection,
-      count: makeCount(),
+      count: createCount(),
       marker: table && new RedisMarker({ prelude, keyPrefix, name, table, clock }),
       onLoss: () => void counters.readAgain(),
     })
@@ -87,7 +88,7 @@ export class RedisCounters {
       count: store.count,
       records: table && { table, storeName },
       startTimeout: (onTimeout) => connection.startTimeout(onTimeout),
-      ...(syncSeconds > 0 && { collectMs: Math.max(leastSyncMs, syncSeconds * 1000) }),
+      ...(syncSeconds > 0 && { collectMs: Math.max(syncMsMin, syncSeconds * 1000) }),
     })
     return { counters, connection }
   }
@@ -95,17 +96,17 @@ export class RedisCounters {
   /** @param reason  undefined if the connection no longer lacks a command */
   #report(connection: RedisConnection, reason: string | undefined): void {
     const { clock, reportFault } = this.#host
-    const former = this.#problem
-    if (reason === undefined && former?.connection !== connection) return
-    former?.end.cancel()
+    const previous = this.#problem
+    if (reason === undefined && previous?.connection !== connection) return
+    previous?.end.cancel()
     const end = () => this.#report(connection, undefined)
     this.#problem = reason ? { connection, reason, end: clock.after(problemMs, end) } : undefined
-    if (reason !== former?.reason)
+    if (reason !== previous?.reason)
       reportFault?.(this.#layout.plugin, reason ? { reason, closes: false, isOfStore: true } : undefined)
   }
 }
 
-/** Names the place of the counts. A new password or timeout leaves it the same. */
+/** Identifies the Redis database that holds the counts. A new password or timeout does not change it. */
 export function redisNameOf({ redis }: RedisConfig): string {
   return `${redis.host}:${redis.port}/${redis.database}`
 }

@@ -30,7 +30,7 @@ export const redis = record(fields)
 
 export type RedisSettings = ValuesOf<typeof fields>
 
-/** Only `policy: redis` uses the references of a limit, which are its login to Redis. */
+/** Only `policy: redis` uses a rate limit's vault references, which are its Redis login. */
 export function usesRedis(_path: string, { policy }: JsonObject): boolean {
   return policy === 'redis'
 }
@@ -40,7 +40,7 @@ export const redisChecks: readonly EntityCheck[] = ['host', 'port', 'timeout'].m
   when('config.policy', { eq: 'redis' }, `config.redis.${name}`, required),
 )
 
-export const formerRedisFields: Readonly<Record<string, Field>> = Object.fromEntries(
+export const legacyRedisFields: Readonly<Record<string, Field>> = Object.fromEntries(
   Object.entries<Field>(fields).map(([name, { type, len_min }]) => [
     `redis_${name}`,
     {

@@ -1,5 +1,5 @@
-// Finds out whether Redis has lost data. After each batch, a node's workers advance a marker in Redis. If it
-// is then missing or older, the node begins a new epoch, and so restores its counts.
+// Detects whether Redis has lost data. After each batch, a node's workers advance a marker (a rising number)
+// in Redis. If it is then missing or older, the node begins a new epoch, and so restores its counts.
 import type { Clock } from '../../../base/clock.ts'
 import { systemRandom } from '../../../base/random.ts'
 import type { KnownRecordTable } from '../../api/shipped.ts'
@@ -9,10 +9,21 @@ import { deniesKey, type RunScript } from './redis-script.ts'
 const graceSeconds = 60
 
 /**
- * Advances the marker unless it is below `written`, and returns its number before and after. The server's id
- * follows if it is needed, and is 0 if the user may not run INFO. An outdated marker is written too, so that
- * a replica that is merely behind fails instead of showing a loss. A server that is out of memory cannot
+ * Lua script that advances the node's marker, unless it is below `written`. A stale marker is written too, so
+ * that a replica that is merely behind fails instead of showing a loss. A server that is out of memory cannot
  * write the marker, but still serves reads.
+ *
+ * Arguments, of which `ask` is the JSON in `ARGV[1]` (see redis-script.ts):
+ * - `KEYS[1]`: the marker's key; absent if the user's ACL excludes it.
+ * - `ask.written`: the highest marker number that Redis has confirmed to this node.
+ * - `ask.seconds`: the marker's new time to live.
+ * - `ask.isNewConnection`: true for the first check on a connection.
+ *
+ * Returns the marker's number before (`held`) and after. If the marker is missing or the connection is new,
+ * the server's id follows; it is 0 if the user may not run INFO.
+ *
+ * Example: with `written` 41 and a stored marker of 41, the script stores 42 and returns [41, 42]. If a
+ * failover has left 38, it returns [38, 38], and the node begins a new epoch.
  */
 const body = `
 local held = KEYS[1] and readMarker(KEYS[1]) or 0
@@ -46,7 +57,7 @@ interface MarkerState {
   written: number
   /** The server that has confirmed it, or 0. */
   serverId: number
-  /** When the last of the node's counts ends, in ms since 1970. */
+  /** When the last of the node's counts expires, in ms since 1970. */
   expiresAt: number
 }
 

@@ -16,16 +16,26 @@ import {
 export type RedisKey = (request: CountRequest, startsAt: number, period: Period) => string
 
 /**
- * A key outlives its window by the default timeout, so that calls that are on their way still find it. Kong's
+ * A key outlives its window by the default timeout, so that calls that are in flight still find it. Kong's
  * keys expire a day too soon in a long month and in a leap year.
  */
 const graceSeconds = 2
 
 /**
- * Counts `forced` calls, then as many of the wanted ones as the limits allow. Each key has an entry in
- * `ask.limits`, `ask.lifetimes` and `floor.counts`. Returns the granted calls and the count of each key.
+ * Lua script that counts `forced` calls, then as many of the `wanted` ones as the limits allow. TTL only
+ * finds keys that an operator has set without an expiry, so a user may lack that command.
  *
- * TTL only finds keys that an operator has set without an expiry, so a user may lack that command.
+ * Arguments, besides those that `countingScript` describes. Each list has one entry per limited period:
+ * - `KEYS[i]`: the counter of the period's window.
+ * - `ask.limits[i]`: its limit.
+ * - `ask.lifetimes[i]`: the time to live of a new key, in seconds.
+ * - `ask.floor.counts[i]`: a lower bound to which the counter is raised first; optional.
+ *
+ * Returns the granted calls, the new count of each key, and the time of the last correction.
+ *
+ * Example: the limits are [10, 100], the keys hold 7 and 50, `forced` is 1 and `wanted` is 5. The forced call
+ * makes 8 and 51, so the first limit allows 2 more. The keys become 10 and 53, and the reply is [2, 10, 53,
+ * 0].
  */
 const script = countingScript(
   preludes.strings,
@@ -73,9 +83,9 @@ interface Counted {
 export function countPeriodsInRedis(prefix: string, keyOf: RedisKey, clock: Clock): CountInRedis {
   let isSharded = false
   const count = async (run: RunScript, counters: readonly Counter[], calls: Calls): Promise<Counted> => {
-    if (isSharded) return countInTurn(run, counters, calls)
+    if (isSharded) return countSequentially(run, counters, calls)
     try {
-      return await countAtOnce(run, counters, calls)
+      return await countAtomically(run, counters, calls)
     } catch (error) {
       if (!spansShards(error)) throw error
       isSharded = true
@@ -96,7 +106,7 @@ export function countPeriodsInRedis(prefix: string, keyOf: RedisKey, clock: Cloc
       }
     })
     const { granted, counts, correctedAt } = await (hasMarkers
-      ? countAtOnce(run, counters, request, markerKeysOf(prefix, request))
+      ? countAtomically(run, counters, request, markerKeysOf(prefix, request))
       : count(run, counters, request))
     const used = new Map(counters.map(({ period }, i) => [period, counts[i]]))
     return {
@@ -108,7 +118,7 @@ export function countPeriodsInRedis(prefix: string, keyOf: RedisKey, clock: Cloc
   }
 }
 
-async function countAtOnce(
+async function countAtomically(
   run: RunScript,
   counters: readonly Counter[],
   { wanted, forced, floor, serial }: Calls,
@@ -127,21 +137,22 @@ async function countAtOnce(
 }
 
 /**
- * Uses one key per script. Each counter is asked for the calls that the one before it has granted, and gives
- * back those that a later one refuses. So no limit is ever exceeded, and refused calls do not stay counted.
+ * For a sharded server: uses one key per script. Each counter gets the calls that the previous one has
+ * granted, and refunds those that a later one rejects. So no limit is ever exceeded, and rejected calls do
+ * not stay counted.
  */
-async function countInTurn(
+async function countSequentially(
   run: RunScript,
   [counter, ...later]: readonly Counter[],
   calls: Calls,
 ): Promise<Counted> {
   if (!counter) return { granted: calls.wanted, counts: [], correctedAt: 0 }
-  const own = await countAtOnce(run, [counter], calls)
+  const first = await countAtomically(run, [counter], calls)
   try {
-    const { granted, counts } = await countInTurn(run, later, { ...calls, wanted: own.granted })
-    const refused = own.granted - granted
-    if (refused > 0) await countAtOnce(run, [counter], { wanted: 0, forced: -refused })
-    return { granted, counts: [(own.counts[0] ?? 0) - refused, ...counts], correctedAt: 0 }
+    const { granted, counts } = await countSequentially(run, later, { ...calls, wanted: first.granted })
+    const rejected = first.granted - granted
+    if (rejected > 0) await countAtomically(run, [counter], { wanted: 0, forced: -rejected })
+    return { granted, counts: [(first.counts[0] ?? 0) - rejected, ...counts], correctedAt: 0 }
   } catch (cause) {
     // The first key has the calls, so the request must not be repeated.
     throw new Error('only some periods were counted', { cause })

@@ -3,7 +3,7 @@ import { describeError } from '../../../base/errors.ts'
 import { type CountRequest, type CountResult, correctionSeconds, serialSeconds } from './batch.ts'
 
 /** Returns the numbers that the script returns. It fails as `Session.run` does. */
-export type RunScript = (script: string, keys: readonly string[], ask: object) => Promise<readonly number[]>
+export type RunScript = (script: string, keys: readonly string[], args: object) => Promise<readonly number[]>
 
 /**
  * @param hasMarkers  false if the server does not let a script use other keys beside a counter's. Then the
@@ -17,9 +17,10 @@ export type CountInRedis = (
 ) => Promise<CountResult>
 
 /**
- * Redis does not roll back a script that fails, so the error tells whether it has written anything. Numbers
- * are formatted here, since Redis 7.2.0 to 7.2.4 would pass 100000000 as 1e+8, which INCRBY rejects
- * (https://github.com/redis/redis/pull/13115).
+ * Lua code at the start of every script. It decodes the arguments into the table `args`, and defines `call`,
+ * a wrapper for `redis.pcall`. Redis does not roll back a script that fails, so the error of `call` states
+ * whether anything was written. Numbers are formatted here, since Redis 7.2.0 to 7.2.4 would pass 100000000
+ * as 1e+8, which INCRBY rejects (https://github.com/redis/redis/pull/13115).
  */
 const basics = `
 local ask, stage = cjson.decode(ARGV[1]), 'before'
@@ -36,7 +37,11 @@ local function call(command, ...)
   return reply
 end`
 
-/** Starts a script. Its markers need only the commands that its counters need, since an ACL may list them. */
+/**
+ * Starts a script, and defines `readMarker(key)` and `writeMarker(key, held, number, seconds)`, which changes
+ * a marker from `held` to `number` and sets its time to live. A marker is a number kept next to the counters
+ * (DESIGN.md). Each variant uses only the commands that its counters need, since an ACL may list them.
+ */
 export const preludes = {
   strings: `${basics}
 local function readMarker(key) return tonumber(call('GET', key) or 0) end
@@ -53,9 +58,23 @@ end`,
 } as const
 
 /**
- * Returns a script that counts a request at most once. `KEYS` has one key for each of `ask.limits`, and then
- * those of `markerKeysOf`. The serial is written before the counts, so a failure never lets them rise twice.
- * @param read   Lua code that reads the counters. It may use `wanted`, `forced`, `floor` and `replaces`.
+ * Returns a Lua script that counts a request at most once. The serial is written before the counts, so a
+ * failure never lets them rise twice.
+ *
+ * Arguments of the script:
+ * - `KEYS`: one counter for each of `ask.limits`, then the optional keys of `markerKeysOf`: the counter's
+ *   last correction, and the sender's last serial number.
+ * - `ask.wanted`: calls to count as far as the limits allow.
+ * - `ask.forced`: calls to count first, regardless of limits; negative for a refund.
+ * - `ask.serial`: the request's serial number. If the sender's last one is not lower, nothing is counted.
+ * - `ask.floor`: optional lower bound for the counts. It is ignored if its `correctedAt` is older than the
+ *   stored correction. If it is newer, `replaces` is true and it overwrites the counts.
+ *
+ * Example: a request with `serial` 8 and `wanted` 3 finds the stored serial 7, stores 8 and counts up to 3
+ * calls. If the reply is lost and the request is resent, it finds 8, and only reads the counts.
+ *
+ * @param read   Lua code that reads the counters. It may use `wanted`, `forced`, `floor` and `replaces` as
+ *   locals.
  * @param write  Lua code that writes them and sets `reply`. The last correction's time is appended.
  */
 export function countingScript(prelude: string, read: string, write: string): string {
@@ -89,13 +108,15 @@ export function markerKeysOf(prefix: string, { api, identifier, serial }: CountR
  * Replies to a script that the server has not started. See
  * https://redis.io/docs/latest/develop/reference/protocol-spec/#simple-errors
  */
-const refusals =
+const notStartedPattern =
   /^(?:NOPERM|NOAUTH|LOADING|BUSY|OOM|READONLY|MASTERDOWN|MISCONF|NOREPLICAS|MOVED|ASK|TRYAGAIN|CROSSSLOT|CLUSTERDOWN|ERR unknown command)\b/
 
 /** True if an error reply proves that its script has written nothing. */
 export function hasWrittenNothing(reply: unknown): boolean {
   const text = describeError(reply)
-  return refusals.test(text) || text.includes(' failed before the first write: ') || spansShards(reply)
+  return (
+    notStartedPattern.test(text) || text.includes(' failed before the first write: ') || spansShards(reply)
+  )
 }
 
 /** True for the reply of a server that spreads keys over shards, to a script with keys of several shards. */

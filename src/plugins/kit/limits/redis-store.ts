@@ -5,8 +5,8 @@ import {
   type CountFailure,
   type CountOutcome,
   type CountRequest,
-  floorFor,
   lifetimeOf,
+  lowerBoundFor,
 } from './batch.ts'
 import { type RedisConnection, ScriptNotRun, ServerIsReplica, type Session } from './redis-connection.ts'
 import type { RedisMarker } from './redis-marker.ts'
@@ -23,9 +23,12 @@ export interface RedisStoreOptions {
 
 export class RedisStore {
   readonly #options: RedisStoreOptions
-  /** The sessions on which the marker has been checked, with true if the last check has succeeded. */
+  /**
+   * The sessions on which the node's marker (redis-marker.ts), which detects data loss, has been checked,
+   * with true if the last check has succeeded.
+   */
   readonly #checked = new WeakMap<Session, boolean>()
-  /** False once the server has refused a script because of its markers' keys. */
+  /** False once the server has rejected a script because of its markers' keys. */
   #hasMarkers = true
 
   constructor(options: RedisStoreOptions) {
@@ -45,7 +48,7 @@ export class RedisStore {
 
   /**
    * The marker follows the counts in the same round trip. A new connection checks it first as well, since a
-   * restart or a failover usually ends the connections.
+   * restart or a failover usually closes the connections.
    * @throws only if nothing was counted
    */
   async #countOn(session: Session, run: RunScript, requests: readonly CountRequest[]) {
@@ -81,9 +84,9 @@ export class RedisStore {
     }
   }
 
-  async #countOne(run: RunScript, asked: CountRequest, epoch: number): Promise<CountOutcome> {
+  async #countOne(run: RunScript, original: CountRequest, epoch: number): Promise<CountOutcome> {
     const { count } = this.#options
-    const request = { ...asked, floor: floorFor(asked, epoch) }
+    const request = { ...original, floor: lowerBoundFor(original, epoch) }
     if (this.#hasMarkers)
       try {
         return { ...(await count(run, request, true)), epoch }

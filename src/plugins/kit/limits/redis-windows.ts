@@ -3,11 +3,34 @@ import { windowParts } from '../../../base/window-count.ts'
 import { type CountInRedis, countingScript, markerKeysOf, preludes } from './redis-script.ts'
 
 /**
- * Does the same as `tally_windows` in migrations/gateway/0030_dated_counts.ts, with a hash for each size. The
- * server's clock decides, so that all nodes agree on the window. `ask` has the fields of a `CountRequest`.
- * Returns the time and the granted calls, then the counts, the previous counts, the marks and the times left.
+ * Lua script that does the same as `tally_windows` in migrations/gateway/0030_dated_counts.ts, with a hash
+ * for each window size. The server's clock decides, so that all nodes agree on the window. Each window has 8
+ * buckets (`parts` in the script); base/window-count.ts explains the method.
  *
- * Nodes of 0.4.0 count without marks. So `marked` names the window and the count that the marks belong to.
+ * Arguments, besides those that `countingScript` describes. Each list has one entry per window size:
+ * - `KEYS[i]`: the caller's hash for that size.
+ * - `ask.sizes[i]`, `ask.limits[i]`: the window's length in seconds, and its limit.
+ * - `ask.slides`: true if the previous window counts in part.
+ * - `ask.at`: when the calls were made, in ms since 1970.
+ * - `ask.floor.counts[i]`, `ask.floor.windows[i]`: optional lower bounds for the count, and for the previous
+ *   count followed by the buckets.
+ *
+ * Fields of a hash:
+ * - `number`: the window's index since 1970.
+ * - `current`, `previous`: the counts of this window and of the one before.
+ * - `marks`: for each bucket, its window's count when the bucket last ended.
+ * - `part`: the bucket index at the last write.
+ * - `marked`: the window and the count that `marks` belongs to, since nodes of 0.4.0 count without buckets.
+ *
+ * In the script, `arose` is the bucket index of `ask.at` (negative in the previous window), `tally` is the
+ * new count of that window, and `overlap` is the part of the previous window that still counts.
+ *
+ * Returns the time and the granted calls, then the counts, the previous counts, the buckets, the times left,
+ * and the time of the last correction.
+ *
+ * Example: a sliding window of 60 s has the limit 100 and is 15 s old, so it is in bucket 2. `current` is 47.
+ * `previous` is 80, of which 30 came by the end of bucket 2. Then `overlap` is the lower of 59 (almost 45/60
+ * of 80) and 50 (80 - 30). Of 5 wanted calls, 100 - 47 - 50 = 3 are granted, and `current` becomes 50.
  */
 const script = countingScript(
   preludes.hashes,

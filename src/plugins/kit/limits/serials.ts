@@ -1,7 +1,7 @@
 // Numbers a worker's requests, so that one whose reply was lost can be sent again and still counts once.
 //
 // The store keeps the last number of each sender, and counts no request up to that number. That needs a
-// sender's requests to arrive in order. So a sender has one batch under way, and gets no new requests once
+// sender's requests to arrive in order. So a sender has one batch in flight, and gets no new requests once
 // the outcome of one is unknown.
 import { systemRandom } from '../../../base/random.ts'
 import { type Serial, serialSeconds } from './batch.ts'
@@ -30,7 +30,7 @@ export class Serials<Request extends { readonly firstSentMs: number }> {
     return this.#unconfirmed.length
   }
 
-  /** Returns a sender without a batch under way. */
+  /** Returns a sender without a batch in flight. */
   acquire(): Sender {
     return this.#idle.pop() ?? new Sender()
   }
@@ -40,7 +40,7 @@ export class Serials<Request extends { readonly firstSentMs: number }> {
     this.#idle.push(sender)
   }
 
-  /** Returns false if there is no room for the request. */
+  /** Keeps a request for resending. Returns false if too many are waiting already. */
   keep(request: Request): boolean {
     if (this.size >= unconfirmedMax) return false
     this.#unconfirmed.push(request)

@@ -1,5 +1,5 @@
-// Follows the clock of a store that decides about the windows, so that a call can name the time at which it
-// arose. An age would not do, since it does not grow while the call is on its way.
+// Estimates the clock of the counter store, which defines the rate limit windows, so that a call can carry
+// the time at which it was made. An age would not do, since it does not grow while the call is in transit.
 import type { Clock } from '../../../base/clock.ts'
 
 export class StoreClock {

@@ -1,6 +1,6 @@
 // Translates between windows of any size and the batches of batch.ts.
 import { usedOf, type WindowCount, windowParts } from '../../../base/window-count.ts'
-import type { WindowAsk } from '../../api/shipped.ts'
+import type { WindowRequest } from '../../api/shipped.ts'
 import type { Counter, CountResult } from './batch.ts'
 
 /** Selects `tally_windows` of migrations/gateway/0030_dated_counts.ts. */
@@ -9,7 +9,12 @@ export const windowsTable = 'windows'
 /** The key alone identifies a counter, so all rows have the same `api_id`. */
 const api = '00000000-0000-0000-0000-000000000000'
 
-export function windowCounterOf({ key, windows, slides, isTransient = false }: WindowAsk): Required<Counter> {
+export function windowCounterOf({
+  key,
+  windows,
+  slides,
+  isTransient = false,
+}: WindowRequest): Required<Counter> {
   const limits = windows.map(({ limit }) => limit)
   return {
     table: windowsTable,

@@ -12,7 +12,7 @@ import type { ConnectionTimes, SenderHost } from './record-queues.ts'
 export interface HttpSenderOptions extends ConnectionTimes, SenderHost {
   readonly endpoint: string
   readonly method: string
-  /** Names and values, one after the other, besides `Content-Length` and the credentials of the endpoint. */
+  /** Alternating names and values, besides `Content-Length` and the credentials of the endpoint. */
   readonly headers: readonly string[]
   /** Default: each record is a request, and up to 32 are open at once. */
   readonly queue?: QueueOptions
@@ -23,7 +23,7 @@ export interface HttpSenderOptions extends ConnectionTimes, SenderHost {
 /** Higher values help with distant receivers; each is a connection from every worker of every node. */
 const requestsMax = 32
 
-/** Makes the body of one request. */
+/** Builds the body of one request. */
 export type BodyOf = (records: readonly string[]) => Buffer
 
 export const jsonList: BodyOf = (records) => Buffer.from(`[${records.join(',')}]`)
@@ -32,7 +32,7 @@ const singleRecord: BodyOf = ([record = '']) => Buffer.from(record)
 
 /**
  * Reads the body of a response with the status 2xx.
- * @throws {Rejected} if the body says that records were refused
+ * @throws {Rejected} if the body reports that records were rejected
  */
 export type ResponseCheck = (body: Buffer) => void
 
@@ -91,7 +91,7 @@ export class HttpSender implements RecordSender {
     if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
     const { head, body } = await this.#transport.send(this.#exchangeOf(this.#bodyOf(records)))
     const status = head.statusCode ?? 0
-    if (status < 200 || status > 299) throw this.#refusalOf(status, head.headers['retry-after'])
+    if (status < 200 || status > 299) throw this.#rejectionOf(status, head.headers['retry-after'])
     this.#check?.(body)
   }
 
@@ -100,7 +100,7 @@ export class HttpSender implements RecordSender {
     this.#transport.close()
   }
 
-  #refusalOf(status: number, retryAfter: string | undefined): Rejected {
+  #rejectionOf(status: number, retryAfter: string | undefined): Rejected {
     const { clock, retriedStatuses } = this.#options
     const message = `the receiver returned status ${status}`
     if (retriedStatuses?.includes(status) === false) return new RejectedForGood(message)
@@ -109,10 +109,10 @@ export class HttpSender implements RecordSender {
   }
 
   #exchangeOf(body: Buffer): Exchange {
-    const { method, headers: own, timeoutMs } = this.#options
+    const { method, headers: configured, timeoutMs } = this.#options
     const { protocol, hostname, port, pathname, search } = this.#endpoint
     const host = unbracketed(hostname)
-    const headers = [...own, 'Content-Length', String(body.length), ...authorizationOf(this.#endpoint)]
+    const headers = [...configured, 'Content-Length', String(body.length), ...authorizationOf(this.#endpoint)]
     return {
       request: { host, port, method, path: pathname + search, headers, setHost: false },
       body,

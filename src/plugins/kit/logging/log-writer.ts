@@ -1,5 +1,5 @@
-// Writes the lines of the access logs and of file-log. A node has one writer, in its agent, to which all
-// workers send.
+// Writes the lines of the access logs and of file-log. A node has one writer, in its main thread, to which
+// all workers send.
 
 import type { LogTarget, WriteLines } from '../../../base/logs/line-buffer.ts'
 import { LineSink, type LineSource } from '../../../base/logs/line-sink.ts'
@@ -8,19 +8,19 @@ import { outputName, StandardStream } from '../../../base/logs/standard-stream.t
 import type { Backlog } from '../../../base/threads/memory-budget.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { FailureLog } from '../failure-log.ts'
-import { droppedSentence, memoryIsTight } from './record-queue.ts'
+import { droppedMessage, lowMemoryMessage } from './record-queue.ts'
 import { RotatedFile } from './rotated-file.ts'
 
 type Services = Pick<PluginHost, 'clock' | 'logger'>
 
-/** Bytes that wait for one slow reader: some 10,000 records, or 100,000 lines of an access log. */
+/** Bytes that wait for one slow reader: about 10,000 records, or 100,000 lines of an access log. */
 export const waitingBytesMax = 16 * 1024 * 1024
 
 /** Time that a stop gives a slow reader or disk, as it does the receivers of other logs. */
 const stopWithinMs = 5000
 
 /** Idle files are closed when a new one opens, as configurations change. */
-const forgottenAfterMs = 60_000
+const idleCloseMs = 60_000
 
 const readerLags = 'the reader is too slow'
 
@@ -63,7 +63,7 @@ export class LogWriter implements Backlog {
   /** Each destination keeps an equal part, so that one slow reader does not cost the others their lines. */
   shrinkTo(bytes: number): void {
     const waiting = [...this.#outputs.values()].filter(({ sink }) => !sink.isEmpty)
-    for (const { sink, source } of waiting) sink.dropOldest(source, bytes / waiting.length, memoryIsTight)
+    for (const { sink, source } of waiting) sink.dropOldest(source, bytes / waiting.length, lowMemoryMessage)
   }
 
   /** Begins new files at once, in place of the ones that were moved away. */
@@ -71,14 +71,14 @@ export class LogWriter implements Backlog {
     for (const path of this.#outputs.keys()) this.write({ path, reopen: true }, new Uint8Array())
   }
 
-  /** Writes the waiting lines as far as their readers take them, and reports the others. */
+  /** Writes the waiting lines as far as their readers take them, and logs the rest as dropped. */
   async stop(): Promise<void> {
     await Promise.all([...this.#outputs].map(([name, output]) => this.#close(name, output)))
   }
 
   #open(name: string): Output {
     this.#closeIdle()
-    const dropped = new FailureLog(this.#services, droppedSentence, (dropped) => ({ path: name, dropped }))
+    const dropped = new FailureLog(this.#services, droppedMessage, (dropped) => ({ path: name, dropped }))
     const source: LineSource = {
       waitingBytesMax,
       keepsLinesOnError: false,
@@ -93,8 +93,8 @@ export class LogWriter implements Backlog {
   }
 
   /**
-   * The node writes its own lines synchronously, so a file is not shared: a slow disk would hold up the
-   * agent.
+   * The node writes its own log synchronously, so that sink is not shared if it is a file: a slow disk would
+   * block the main thread.
    */
   #sinkFor(name: string): LineSink {
     const { clock } = this.#services
@@ -106,7 +106,7 @@ export class LogWriter implements Backlog {
   #closeIdle(): void {
     const now = this.#services.clock.monotonic()
     for (const [name, output] of this.#outputs)
-      if (output.sink.isEmpty && now - output.usedAt >= forgottenAfterMs) void this.#close(name, output)
+      if (output.sink.isEmpty && now - output.usedAt >= idleCloseMs) void this.#close(name, output)
   }
 
   async #close(name: string, output: Output): Promise<void> {

@@ -15,7 +15,7 @@ const measurements = {
   kong_latency: { stat: 'kong_latency', path: ['latencies', 'kong'] },
 } as const
 
-/** Where the records of connections have these values. */
+/** The paths of these values in the records of TCP and TLS connections. */
 const sessionPaths: Readonly<Record<string, readonly string[]>> = {
   latency: ['latencies', 'session'],
   request_size: ['session', 'received'],
@@ -59,7 +59,7 @@ export function lineEnd({ stat_type, sample_rate }: MetricSettings): string {
   return `|${types[stat_type]}${rate}`
 }
 
-/** Leaves out what the server makes up for by the rate that the lines tell it. */
+/** Decides whether to send a line. The server scales the counts up by the sample rate in each line. */
 export function isSampled({ sample_rate }: MetricSettings, random: Random): boolean {
   return sample_rate === null || sample_rate >= 1 || random.fraction() < sample_rate
 }
@@ -74,13 +74,13 @@ export function consumerOf(
   return typeof value === 'string' ? value : undefined
 }
 
-/** Of a service: its name, else its host. */
+/** Returns the service's name, or else its host. */
 export function serviceName(record: LogRecord): string | undefined {
   const value = recordMember(record, 'service', 'name') ?? recordMember(record, 'service', 'host')
   return typeof value === 'string' ? value : undefined
 }
 
-/** A server counts the requests of each line by the rate. */
+/** Counters and gauges require `sample_rate`, by which the server scales each line. */
 export const needsRate = when('stat_type', { one_of: ['counter', 'gauge'] }, 'sample_rate', required)
 
 /** Lines fill datagrams up to the size of an Ethernet frame. */

@@ -4,7 +4,7 @@ import type { ValuesOf } from '../../../model/values.ts'
 import { positive } from './receiver-fields.ts'
 import type { QueuePolicy } from './record-queue.ts'
 
-const usual = {
+const defaults = {
   max_batch_size: 1,
   max_coalescing_delay: 1,
   max_entries: 10_000,
@@ -17,15 +17,15 @@ const usual = {
 export const queueFields = {
   queue: record({
     max_batch_size: described(
-      integer(1, 1_000_000, { default: usual.max_batch_size }),
+      integer(1, 1_000_000, { default: defaults.max_batch_size }),
       'The maximum number of records per batch.',
     ),
     max_coalescing_delay: described(
-      number(0, 3600, { default: usual.max_coalescing_delay }),
+      number(0, 3600, { default: defaults.max_coalescing_delay }),
       'Seconds to wait for a batch to fill before it is sent.',
     ),
     max_entries: described(
-      integer(1, 1_000_000, { default: usual.max_entries }),
+      integer(1, 1_000_000, { default: defaults.max_entries }),
       'The maximum number of queued records. When the queue is full, the oldest records are dropped.',
     ),
     max_bytes: described(
@@ -33,19 +33,19 @@ export const queueFields = {
       'The maximum size of the queue in bytes. If not set, the limit is 16 MB.',
     ),
     max_retry_time: described(
-      { type: 'number', default: usual.max_retry_time },
+      { type: 'number', default: defaults.max_retry_time },
       'Seconds after which records that could not be sent are dropped.',
     ),
     initial_retry_delay: described(
-      number(0.001, 1_000_000, { default: usual.initial_retry_delay }),
+      number(0.001, 1_000_000, { default: defaults.initial_retry_delay }),
       'Seconds before the first retry. The delay doubles with each retry.',
     ),
     max_retry_delay: described(
-      number(0.001, 1_000_000, { default: usual.max_retry_delay }),
+      number(0.001, 1_000_000, { default: defaults.max_retry_delay }),
       'The maximum delay between retries, in seconds.',
     ),
     concurrency_limit: described(
-      { type: 'integer', default: usual.concurrency_limit, one_of: [-1, 1] },
+      { type: 'integer', default: defaults.concurrency_limit, one_of: [-1, 1] },
       'With 1, batches are sent one at a time. With -1, each record is sent immediately, without batching.',
     ),
   }),
@@ -64,10 +64,10 @@ export interface QueueOptions extends QueuePolicy {
 /** @param recordsPerRequest  how many records the sender puts into one request. The limits count requests. */
 export function queueOptions(config: ValuesOf<typeof queueFields>, recordsPerRequest = 1): QueueOptions {
   const given = Object.entries(config.queue).filter(([, value]) => value !== null)
-  const queue: Readonly<Record<keyof typeof usual, number>> = { ...usual, ...Object.fromEntries(given) }
+  const queue: Readonly<Record<keyof typeof defaults, number>> = { ...defaults, ...Object.fromEntries(given) }
   const { queue_size, flush_timeout } = config
   const isConcurrent = queue.concurrency_limit === -1
-  // Former names count unless they have their former defaults.
+  // The legacy fields apply unless they have their old default values.
   const requests = queue_size === null || queue_size === 1 ? queue.max_batch_size : queue_size
   const gatherS = flush_timeout === null || flush_timeout === 2 ? queue.max_coalescing_delay : flush_timeout
   return {

@@ -6,7 +6,7 @@ import { described, integer, type KnownAttributes, text } from '../../../model/f
 import type { Format } from '../../../model/schema.ts'
 import { defaultKeepaliveMs, defaultTimeoutMs } from './record-queues.ts'
 
-const hostAlone: Format = (value) =>
+const hostOnly: Format = (value) =>
   parseHost(value) === undefined
     ? new Fault(
         'plugin',
@@ -15,10 +15,10 @@ const hostAlone: Format = (value) =>
     : undefined
 
 export function host<const Given extends KnownAttributes<Given>>(attributes: Given) {
-  return text<Given>({ format: hostAlone, ...attributes })
+  return text<Given>({ format: hostOnly, ...attributes })
 }
 
-/** Kong takes 0 as well (kong/db/schema/typedefs.lua), and then sends nothing. */
+/** Kong accepts 0 as well (kong/db/schema/typedefs.lua), and then sends nothing. */
 export function port<const Given extends KnownAttributes<Given>>(attributes: Given) {
   return integer<Given>(0, 65_535, { check: positive, ...attributes })
 }

@@ -7,14 +7,14 @@ import { Throttle } from '../../../base/throttle.ts'
 import type { NodeHost } from '../../api/shipped.ts'
 import { FailureLog } from '../failure-log.ts'
 
-/** Queued text while a receiver is slow or unreachable: some 10,000 records. Further records are dropped. */
+/** Queued text while a receiver is slow or unreachable: about 10,000 records. Further records are dropped. */
 const charsKeptByDefault = 16 * 1024 * 1024
 
 /** Pause after a failure. Constant retries would also delay other DNS lookups. */
 const pause: BackoffOptions = { initialMs: 100, maxMs: 5000 }
 
-/** Bounds the pause that a receiver asks for, so that a wrong header cannot stop the records for days. */
-const askedPauseMsMax = 300_000
+/** Bounds the pause that a receiver requests, so that a wrong header cannot stop the records for days. */
+const requestedPauseMsMax = 300_000
 
 /** Interval between log lines about a backlog. */
 const logIntervalMs = 10_000
@@ -22,27 +22,27 @@ const logIntervalMs = 10_000
 const closeWithinMs = 5000
 
 /**
- * Time in which `close` goes on trying a receiver that fails, if the queue retries. It is part of
+ * Time in which `close` keeps trying a receiver that fails, if the queue retries. It is part of
  * `closeWithinMs`.
  */
 const retryAtCloseMs = 1000
 
 /**
- * Part of a full queue that makes room at once: removing single records from the beginning would cost too
- * much.
+ * The fraction of a full queue that is dropped at once: removing single records from the beginning would cost
+ * too much.
  */
-const roomPart = 0.01
+const dropFraction = 0.01
 
-export const droppedSentence = 'log records dropped: receiver does not accept them'
+export const droppedMessage = 'log records dropped: receiver does not accept them'
 
-const fullEntries = 'the queue is full: see queue.max_entries, and queue.max_batch_size to send faster'
-const fullBytes = 'the queue is full: see queue.max_bytes'
+const entryLimitMessage = 'the queue is full: see queue.max_entries, and queue.max_batch_size to send faster'
+const byteLimitMessage = 'the queue is full: see queue.max_bytes'
 
-export const memoryIsTight = 'the node is low on memory'
+export const lowMemoryMessage = 'the node is low on memory'
 
 /** Transport to one receiver. */
 export interface RecordSender<Item = string> {
-  /** Log fields that name the receiver. */
+  /** Log fields that identify the receiver. */
   readonly receiver: LogFields
   /** Sends in progress at once. */
   readonly concurrency: number
@@ -53,8 +53,8 @@ export interface RecordSender<Item = string> {
   readonly charsKept?: number | undefined
   readonly policy?: QueuePolicy | undefined
   /**
-   * Resolves once the records are sent, as far as the protocol tells.
-   * @throws {NotSent} if no record left this machine; {Rejected} if the receiver refused them; any other
+   * Resolves once the records are sent, as far as the protocol can confirm.
+   * @throws {NotSent} if no record left this machine; {Rejected} if the receiver rejected them; any other
    *   error if they may have arrived
    */
   send(records: readonly Item[]): Promise<void>
@@ -63,12 +63,12 @@ export interface RecordSender<Item = string> {
 }
 
 /**
- * What users configure for a queue (queue-fields.ts). With it, the oldest records make room when the queue is
- * full, and every failed send is repeated, so the receiver may get records twice.
+ * What users configure for a queue (queue-fields.ts). With it, the oldest records are dropped when the queue
+ * is full, and every failed send is repeated, so the receiver may get records twice.
  */
 export interface QueuePolicy {
   readonly recordsMax: number
-  /** A send waits for so many records, at most `gatherMs`. */
+  /** A send waits for this many records, at most `gatherMs`. */
   readonly batch: number
   readonly gatherMs: number
   readonly pause: BackoffOptions
@@ -84,22 +84,22 @@ export class NotSent extends Error {
   }
 }
 
-/** The receiver refused the records. */
+/** The receiver rejected the records. */
 export class Rejected extends Error {
   override readonly name = 'Rejected'
 }
 
-/** The receiver asks for a pause. */
+/** The receiver requests a pause. */
 export class Throttled extends Rejected {
   readonly pauseMs: number
 
   constructor(message: string, pauseMs: number) {
     super(message)
-    this.pauseMs = Math.min(pauseMs, askedPauseMsMax)
+    this.pauseMs = Math.min(pauseMs, requestedPauseMsMax)
   }
 }
 
-/** The receiver would refuse the records again, so even a queue with a policy drops them. */
+/** The receiver would reject the records again, so even a queue with a policy drops them. */
 export class RejectedForGood extends Rejected {}
 
 /** The receiver has kept all records but `count`, so the send must not be repeated. */
@@ -112,7 +112,7 @@ export class PartlyRejected extends RejectedForGood {
   }
 }
 
-/** A record is a text, or another value whose `length` stands for its size. */
+/** A record is a string, or another value whose `length` is its size. */
 export class RecordQueue<Item extends { readonly length: number } = string> {
   #sender: RecordSender<Item>
   /** Replaced senders stay open until no send is in progress. */
@@ -122,7 +122,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   readonly #charsKept: number
   readonly #policy: QueuePolicy | undefined
   readonly #waiting: Throttle
-  readonly #leaveBudget: (() => void) | undefined
+  readonly #unregisterBacklog: (() => void) | undefined
   #queued: Item[] = []
   /** Text queued and being sent. */
   #chars = 0
@@ -147,7 +147,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     this.#policy = policy
     this.#sender = sender
     this.#host = host
-    this.#dropped = new FailureLog(host, droppedSentence, (dropped) => ({
+    this.#dropped = new FailureLog(host, droppedMessage, (dropped) => ({
       ...this.#sender.receiver,
       dropped,
     }))
@@ -157,7 +157,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     })
     // A size that the user has set wins over the memory budget.
     const backlog = { size: () => this.#chars, shrinkTo: (chars: number) => this.#shrinkTo(chars) }
-    this.#leaveBudget =
+    this.#unregisterBacklog =
       policy && sender.charsKept !== undefined ? undefined : host.memory?.addBacklog(backlog)
   }
 
@@ -176,7 +176,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   }
 
   /** True if a record of this length would cause no drop. */
-  hasRoom(length: number): boolean {
+  hasCapacity(length: number): boolean {
     return this.waiting < (this.#policy?.recordsMax ?? Infinity) && this.#chars + length <= this.#charsKept
   }
 
@@ -212,7 +212,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     this.#dispatch()
     await this.#closing.promise
     late.cancel()
-    this.#leaveBudget?.()
+    this.#unregisterBacklog?.()
     this.#sender.close()
     this.#dropped.log()
   }
@@ -222,10 +222,10 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
   }
 
   #enqueue(record: Item): void {
-    if (this.#policy) this.#makeRoom(record, this.#policy)
+    if (this.#policy) this.#dropOldestToFit(record, this.#policy)
     if (this.#closing || this.#chars + record.length > this.#charsKept) {
       this.#host.pluginCounters?.add('recordsDropped')
-      this.#dropped.add(1, this.#policy && !this.#closing ? fullBytes : undefined)
+      this.#dropped.add(1, this.#policy && !this.#closing ? byteLimitMessage : undefined)
       return
     }
     this.#queued.push(record)
@@ -233,12 +233,12 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     this.#host.pluginCounters?.add('recordsQueued')
   }
 
-  #makeRoom({ length }: Item, { recordsMax }: QueuePolicy): void {
+  #dropOldestToFit({ length }: Item, { recordsMax }: QueuePolicy): void {
     while (this.#queued.length > 0) {
-      const hasMany = this.#queued.length >= recordsMax
-      if (!hasMany && this.#chars + length <= this.#charsKept) return
-      const oldest = this.#queued.splice(0, Math.ceil(this.#queued.length * roomPart))
-      this.#drop(oldest, hasMany ? fullEntries : fullBytes)
+      const isAtRecordLimit = this.#queued.length >= recordsMax
+      if (!isAtRecordLimit && this.#chars + length <= this.#charsKept) return
+      const oldest = this.#queued.splice(0, Math.ceil(this.#queued.length * dropFraction))
+      this.#drop(oldest, isAtRecordLimit ? entryLimitMessage : byteLimitMessage)
     }
   }
 
@@ -246,7 +246,7 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     let count = 0
     for (let chars = this.#chars; chars > charsMax && count < this.#queued.length; count++)
       chars -= (this.#queued[count] as Item).length
-    if (count > 0) this.#drop(this.#queued.splice(0, count), memoryIsTight)
+    if (count > 0) this.#drop(this.#queued.splice(0, count), lowMemoryMessage)
   }
 
   #dispatch(): void {
@@ -333,11 +333,11 @@ export class RecordQueue<Item extends { readonly length: number } = string> {
     return now < this.#retryUntil
   }
 
-  #startPause(askedMs: number): void {
+  #startPause(requestedMs: number): void {
     this.#waiting.call()
     if (this.#pause || (this.#closing && this.#queued.length === 0)) return
     const { clock, random } = this.#host
-    const ms = Math.max(askedMs, backoffMs(this.#pauses++, this.#policy?.pause ?? pause, random))
+    const ms = Math.max(requestedMs, backoffMs(this.#pauses++, this.#policy?.pause ?? pause, random))
     const leftMs = this.#closing ? (this.#retryUntil as number) - clock.monotonic() : ms
     this.#pause = clock.after(Math.min(ms, leftMs), () => {
       this.#pause = undefined

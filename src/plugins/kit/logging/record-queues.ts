@@ -1,4 +1,4 @@
-// What logging plugins share: the times of their connections, and the queues of one worker.
+// What logging plugins share: their connection timeouts, and the queues of one worker.
 
 import { timerMsMax } from '../../../base/clock.ts'
 import type { Json, JsonObject } from '../../../base/json.ts'
@@ -28,7 +28,7 @@ export function connectionTimes({ timeout, keepalive }: JsonObject): ConnectionT
   }
 }
 
-/** Without blanks and the brackets of an IPv6 address. */
+/** Returns the host without whitespace, and without the brackets of an IPv6 address. */
 export function receiverHost(value: Json | undefined): string {
   return parseHost(String(value)) ?? String(value)
 }
@@ -39,20 +39,20 @@ export function boundedMs(ms: Json | undefined): number {
 }
 
 /** Idle queues are closed when a new one opens, as configurations change. */
-const forgottenAfterMs = 60_000
+const idleCloseMs = 60_000
 
 /**
  * Returns the phases of a plugin that sends the records of requests to a receiver.
  *
  * @param optionsOf  options of the sender; configurations with equal ones share a queue. With vault
  *   references, equal configurations share one, and it sends with their newest values.
- * @param textsOf    what is sent for a record; default: its JSON
+ * @param serialize    what is sent for a record; default: its JSON
  */
 export function sendRecords<Config extends object, Options extends object>(
   host: NodeHost,
   optionsOf: (config: Config) => Options,
   open: (options: Options & SenderHost) => RecordSender,
-  textsOf: (
+  serialize: (
     record: LogRecord,
     config: NoInfer<Config>,
     request?: TypedRequest,
@@ -61,13 +61,13 @@ export function sendRecords<Config extends object, Options extends object>(
 ): Phases<Config, TypedRequest> {
   const queues = new Map<string, { readonly queue: RecordQueue; options: string }>()
   const describe = memoize((config: Config) => {
-    const [options, written] = [JSON.stringify(optionsOf(config)), writtenFormOf(config)]
-    return { key: written ? JSON.stringify(written) : options, options }
+    const [options, unresolved] = [JSON.stringify(optionsOf(config)), writtenFormOf(config)]
+    return { key: unresolved ? JSON.stringify(unresolved) : options, options }
   })
   const senderFor = (config: Config) => open({ ...optionsOf(config), clock: host.clock, lookup: host.lookup })
   const openFor = (config: Config) => {
     for (const [key, { queue }] of queues) {
-      if (queue.idleMs < forgottenAfterMs) continue
+      if (queue.idleMs < idleCloseMs) continue
       queues.delete(key)
       void queue.close()
     }
@@ -85,11 +85,11 @@ export function sendRecords<Config extends object, Options extends object>(
   }
   return {
     log(record, config, request, times) {
-      // A request that began before a secret changed must not bring the former one back.
+      // A request that began before a secret changed must not bring the previous value back.
       const queue = queueFor(newestFormOf(config))
-      const texts = textsOf(record, config, request, times)
-      if (typeof texts === 'string') queue.append(texts)
-      else queue.append(...texts)
+      const messages = serialize(record, config, request, times)
+      if (typeof messages === 'string') queue.append(messages)
+      else queue.append(...messages)
     },
     async stop() {
       await Promise.all([...queues.values()].map(({ queue }) => queue.close()))

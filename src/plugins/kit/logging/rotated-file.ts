@@ -1,4 +1,4 @@
-// A file for the lines of requests, which is begun again when it was moved away. It is written in the thread
+// A request log file that is reopened after log rotation has moved it away. It is written in the thread
 // pool, so a slow disk holds up one thread of the pool and nothing else.
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { Clock } from '../../../base/clock.ts'
@@ -25,7 +25,7 @@ export class RotatedFile implements LogDestination {
       const { bytesWritten } = await (await this.#current()).writev(chunks)
       return bytesWritten
     } catch (error) {
-      // The reader of a named pipe would take a close for the end.
+      // The reader of a named pipe would treat a close as end of file.
       if (codeOf(error) !== 'EAGAIN') await this.close()
       throw error
     }
@@ -53,8 +53,8 @@ export class RotatedFile implements LogDestination {
   }
 
   async #isMoved(handle: FileHandle): Promise<boolean> {
-    const held = await handle.stat()
-    const named = await stat(this.#path).catch(() => undefined)
-    return held.ino !== named?.ino || held.dev !== named.dev
+    const opened = await handle.stat()
+    const atPath = await stat(this.#path).catch(() => undefined)
+    return opened.ino !== atPath?.ino || opened.dev !== atPath.dev
   }
 }

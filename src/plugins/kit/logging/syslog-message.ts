@@ -15,7 +15,7 @@ export const defaultSeverity = 'info'
 const facility = 1 * 8
 
 /** The fields that choose the severity of a record, and the least urgent one that is sent. */
-export function severityTexts<const Given extends KnownAttributes<Given>>(attributes: Given) {
+export function severityFields<const Given extends KnownAttributes<Given>>(attributes: Given) {
   const severity = { ...text({ default: defaultSeverity, one_of: severities.toReversed() }), ...attributes }
   return {
     log_level: { ...severity, description: 'The minimum severity to send.' },
@@ -53,13 +53,13 @@ export function syslogMessages(
 
 /** Returns undefined for a severity below `log_level`. */
 export function severityOf(record: JsonObject, config: JsonObject): number | undefined {
-  const words: readonly string[] = severities
-  const numberOf = (name: string) => words.indexOf(String(config[name] ?? defaultSeverity))
+  const names: readonly string[] = severities
+  const numberOf = (name: string) => names.indexOf(String(config[name] ?? defaultSeverity))
   const severity = numberOf(severityFieldOf(record))
   return severity > numberOf('log_level') ? undefined : severity
 }
 
-function severityFieldOf(record: JsonObject): keyof ReturnType<typeof severityTexts> {
+function severityFieldOf(record: JsonObject): keyof ReturnType<typeof severityFields> {
   const status = Number(recordStatus(record))
   if (status >= 500) return 'server_errors_severity'
   return status >= 400 ? 'client_errors_severity' : 'successful_severity'

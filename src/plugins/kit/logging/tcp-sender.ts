@@ -27,8 +27,8 @@ export class TcpSender implements RecordSender {
   readonly charsKept: number | undefined
   readonly policy: QueueOptions | undefined
   readonly #options: TcpSenderOptions
-  readonly #silent: UnresponsiveAddresses
-  /** That of the last connection. */
+  readonly #unresponsive: UnresponsiveAddresses
+  /** The address lookup of the last connection attempt. */
   #dial: Dial | undefined
   /** Undefined without a usable connection. */
   #socket: Socket | undefined
@@ -40,14 +40,14 @@ export class TcpSender implements RecordSender {
     this.charsKept = options.queue?.bytesMax
     this.policy = options.queue
     this.#options = options
-    this.#silent = new UnresponsiveAddresses(options.clock, options.lookup)
+    this.#unresponsive = new UnresponsiveAddresses(options.clock, options.lookup)
   }
 
   async send(records: readonly string[]): Promise<void> {
     this.#idle?.cancel()
     const { lineEnd } = this.#options
     const socket = this.#socket ?? (await this.#open())
-    await this.#inTime(socket, write(socket, records.map((record) => record + lineEnd).join('')))
+    await this.#withStepTimeout(socket, write(socket, records.map((record) => record + lineEnd).join('')))
     this.#idle = this.#options.clock.after(this.#options.keepaliveMs, () => {
       this.#dropSocket(socket)
       socket.destroySoon()
@@ -63,7 +63,7 @@ export class TcpSender implements RecordSender {
   async #open(): Promise<Socket> {
     if (this.#closed) throw new NotSent(new Error('the log sender is closed'))
     const { tls } = this.#options
-    this.#dial = this.#silent.dial()
+    this.#dial = this.#unresponsive.dial()
     const { lookup } = this.#dial
     const socket = tls ? this.#connectTls(tls, lookup) : connect({ ...this.#address, lookup })
     this.#socket = socket
@@ -71,7 +71,7 @@ export class TcpSender implements RecordSender {
     // Incoming data must be consumed to notice that the receiver closes.
     socket.resume()
     try {
-      await this.#inTime(socket, once(socket, tls ? 'secureConnect' : 'connect'))
+      await this.#withStepTimeout(socket, once(socket, tls ? 'secureConnect' : 'connect'))
     } catch (error) {
       throw new NotSent(error)
     }
@@ -90,7 +90,7 @@ export class TcpSender implements RecordSender {
   }
 
   /** Closes the connection if the step fails or times out. */
-  async #inTime(socket: Socket, step: Promise<unknown>): Promise<void> {
+  async #withStepTimeout(socket: Socket, step: Promise<unknown>): Promise<void> {
     const { clock, timeoutMs } = this.#options
     const late = () => new Error(`no progress within ${timeoutMs} ms`)
     try {
@@ -108,7 +108,7 @@ export class TcpSender implements RecordSender {
   }
 }
 
-/** Resolves once the system has taken the text; TCP does not tell whether the receiver has read it. */
+/** Resolves once the system has accepted the text; TCP does not report whether the receiver has read it. */
 function write(socket: Socket, text: string): Promise<void> {
   return new Promise((resolve, reject) => {
     socket.write(text, (error) => (error ? reject(error) : resolve()))

@@ -34,7 +34,7 @@ export interface Packing {
   readonly charsKept?: number
 }
 
-const alone: Packing = { recordsAtOnce: 1, charsAtOnce: 0 }
+const oneRecordPerDatagram: Packing = { recordsAtOnce: 1, charsAtOnce: 0 }
 
 /** Lifetime of a DNS result: UDP has no other sign that a receiver moved. */
 const resolvedForMs = 60_000
@@ -51,12 +51,12 @@ export class UdpSender implements RecordSender {
   /** Undefined without a socket. */
   #openedAt: number | undefined
   /** Error that the system reported for an earlier datagram. */
-  #refusal: Error | undefined
+  #socketError: Error | undefined
   /** Rejects the current step. */
   #cancel: (error: Error) => void = () => {}
   #closed = false
 
-  constructor(options: UdpSenderOptions, packing: Packing = alone) {
+  constructor(options: UdpSenderOptions, packing: Packing = oneRecordPerDatagram) {
     const { recordsAtOnce, charsAtOnce, charsKept } = packing
     this.receiver = { receiver: formatAddress(options) }
     this.recordsPerSend = recordsAtOnce
@@ -69,7 +69,7 @@ export class UdpSender implements RecordSender {
   async send(records: readonly string[]): Promise<void> {
     try {
       const socket = await this.#current()
-      await this.#inTime(send(socket, records.join('\n')))
+      await this.#withStepTimeout(send(socket, records.join('\n')))
     } catch (error) {
       if (isTooLong(error)) throw error
       this.#dropSocket()
@@ -84,22 +84,22 @@ export class UdpSender implements RecordSender {
   }
 
   async #current(): Promise<Socket> {
-    const refusal = this.#refusal
-    this.#refusal = undefined
-    if (refusal) throw refusal
+    const socketError = this.#socketError
+    this.#socketError = undefined
+    if (socketError) throw socketError
     if (this.#closed) throw new Error('the log sender is closed')
     const now = this.#options.clock.monotonic()
     if (this.#socket && now - (this.#openedAt as number) < resolvedForMs) return this.#socket
     this.#dropSocket()
     this.#openedAt = now
-    this.#socket = await this.#inTime(this.#open(now))
+    this.#socket = await this.#withStepTimeout(this.#open(now))
     return this.#socket
   }
 
-  /** Only connected sockets learn about closed ports. */
+  /** Only connected sockets get errors for closed ports. */
   async #open(openedAt: number): Promise<Socket> {
     const { host, port, lookup = systemLookup as LookupFunction } = this.#options
-    // UDP can't tell which of several addresses works, and many receivers listen on IPv4 only.
+    // UDP can't detect which of several addresses works, and many receivers listen on IPv4 only.
     const address = await new Promise<string>((resolve, reject) => {
       lookup(host, { order: 'ipv4first' }, (error, found) =>
         error ? reject(error) : resolve(found as string),
@@ -107,7 +107,7 @@ export class UdpSender implements RecordSender {
     })
     const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4').unref()
     socket.on('error', (error) => {
-      this.#refusal = error
+      this.#socketError = error
     })
     socket.connect(port, address)
     try {
@@ -117,12 +117,12 @@ export class UdpSender implements RecordSender {
       return socket
     } catch (error) {
       socket.close()
-      this.#refusal = undefined
+      this.#socketError = undefined
       throw error
     }
   }
 
-  #inTime<T>(step: Promise<T>): Promise<T> {
+  #withStepTimeout<T>(step: Promise<T>): Promise<T> {
     const { clock, timeoutMs } = this.#options
     const late = () => new Error(`the datagram was not sent within ${timeoutMs} ms`)
     return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
-/** The issuer gives no usable answer, which says nothing about the caller. */
+/** The issuer is unreachable or gives no usable response. This does not mean that the caller is invalid. */
 export class IssuerAway extends Error {}
 
 /**
- * The issuer has refused a code or a refresh token, or its tokens are invalid. The message has no secrets.
+ * The issuer has rejected a code or a refresh token, or its tokens are invalid. The message has no secrets.
  */
 export class GrantRefused extends Error {}

@@ -10,7 +10,7 @@ import { GrantRefused, IssuerAway } from './errors.ts'
 import { clientIdOf, endpointsOf, type IssuerSettings } from './issuer-settings.ts'
 import type { Issuers } from './issuers.ts'
 
-/** The secrets that tie the issuer's answer to the browser that began the sign-in. */
+/** The secrets that tie the issuer's response to the browser that began the sign-in. */
 export interface SignInAttempt {
   readonly state: string
   readonly nonce: string
@@ -21,7 +21,7 @@ export interface SignInAttempt {
 export interface Caller {
   readonly claims: JsonObject
   readonly accessToken: string
-  /** Only sessions have these three. */
+  /** Only sessions have this field and the next two. */
   readonly idToken?: string
   readonly userInfo?: JsonObject | undefined
   /** True if the issuer has no endpoint for user info, so that no claims are missing without it. */
@@ -31,7 +31,7 @@ export interface Caller {
 export interface Grant extends Caller {
   readonly idToken: string
   readonly refreshToken: string | undefined
-  /** Of the access token, or of an ID token that the service gets, if that is shorter. */
+  /** The lifetime of the access token, or of an ID token that the service gets, if that is shorter. */
   readonly lifeSeconds: number
 }
 
@@ -53,7 +53,9 @@ export class IssuerClient {
   readonly #settings: IssuerSettings
   readonly #signal: AbortSignal | undefined
 
-  /** @param signal  ends the calls. Default: they run to their end, since their result must not be lost. */
+  /**
+   * @param signal  aborts the calls. Default: they run to completion, since their result must not be lost.
+   */
   constructor(issuers: Issuers, settings: IssuerSettings, signal?: AbortSignal) {
     this.#signal = signal
     this.#issuers = issuers
@@ -81,7 +83,7 @@ export class IssuerClient {
     })
   }
 
-  /** @param search  the query that the browser has brought */
+  /** @param search  the query of the browser's callback request */
   async redeem(
     { state, nonce, verifier }: SignInAttempt,
     redirectUri: string,
@@ -98,12 +100,12 @@ export class IssuerClient {
       return library.authorizationCodeGrant(client, callback, checks)
     }
     // The library would send the URI without its own query, and the issuer compares the whole text.
-    return this.#grantOf(await this.#askForTokens(grant, { redirect_uri: redirectUri }))
+    return this.#grantOf(await this.#requestTokens(grant, { redirect_uri: redirectUri }))
   }
 
   async refresh(old: Grant): Promise<Grant> {
     const token = old.refreshToken as string
-    const tokens = await this.#askForTokens((library, client) => library.refreshTokenGrant(client, token))
+    const tokens = await this.#requestTokens((library, client) => library.refreshTokenGrant(client, token))
     return this.#grantOf(tokens, old)
   }
 
@@ -119,11 +121,11 @@ export class IssuerClient {
   }
 
   /**
-   * The library knows one name of the issuer. If the ID token has another allowed name, it validates the same
-   * response again under that one.
+   * The library accepts only one name of the issuer. If the ID token has another allowed name, it validates
+   * the same response again under that one.
    * @param fields  replace the same fields in the library's form
    */
-  async #askForTokens(grant: Call<Tokens>, fields: Record<string, string> = {}): Promise<Tokens> {
+  async #requestTokens(grant: Call<Tokens>, fields: Record<string, string> = {}): Promise<Tokens> {
     let response: Response | undefined
     let text: string | undefined
     const fetchingOnce: Call<Tokens> = (library, client) => {
@@ -132,8 +134,8 @@ export class IssuerClient {
         response ??= await this.#fetch(url, options, sentOnce)
         text ??= await response.text()
         if (!(await isTokenResponse(response.status, text)))
-          throw this.#issuers.away(url, `status ${response.status} without tokens or an OAuth error`)
-        // With a challenge, the library would not read the body, which names the fault.
+          throw this.#issuers.outageError(url, `status ${response.status} without tokens or an OAuth error`)
+        // With a challenge, the library would not read the body, which describes the error.
         response.headers.delete('www-authenticate')
         return new Response(text || null, response)
       }
@@ -167,9 +169,9 @@ export class IssuerClient {
       ? undefined
       : await this.#userInfo(tokens.access_token, String(identity.sub), old)
     const refreshToken = tokens.refresh_token ?? old?.refreshToken
-    // Some issuers write 0 for a token without an end. Such a session would be over at once, and the sign-ins
-    // would loop.
-    const accessSeconds = tokens.expires_in || lifeSecondsOf(access) || lifeSecondsOf(identity)
+    // Some issuers write 0 for a token that never expires. Such a session would be over at once, and the
+    // sign-ins would loop.
+    const accessSeconds = tokens.expires_in || lifetimeSecondsOf(access) || lifetimeSecondsOf(identity)
     const renewsIdToken = this.#settings.upstream_id_token_header && refreshToken && tokens.id_token
     // The newer source wins.
     const claims = tokens.id_token
@@ -189,7 +191,7 @@ export class IssuerClient {
       hasAllClaims,
       refreshToken,
       accessToken: tokens.access_token,
-      lifeSeconds: Math.min(accessSeconds, (renewsIdToken && lifeSecondsOf(identity)) || Infinity),
+      lifeSeconds: Math.min(accessSeconds, (renewsIdToken && lifetimeSecondsOf(identity)) || Infinity),
     }
   }
 
@@ -205,15 +207,15 @@ export class IssuerClient {
         client[library.customFetch] = async (url, options) => {
           const response = await this.#fetch(url, options)
           if (old && !issuerStatuses.includes(response.status))
-            throw this.#issuers.away(url, `status ${response.status}`)
+            throw this.#issuers.outageError(url, `status ${response.status}`)
           return response
         }
         return library.fetchUserInfo(client, token, subject)
       })) as JsonObject
     } catch (error) {
-      // The old refresh token is spent, so the new one must not be lost.
+      // The old refresh token is used up, so the new one must not be lost.
       if (old && error instanceof IssuerAway) return old.userInfo
-      // Entra ID and AD FS refuse a token that is for another API.
+      // Entra ID and AD FS reject a token that is for another API.
       if (this.#settings.isUserInfoOptional && error instanceof GrantRefused) return undefined
       throw error
     }
@@ -229,7 +231,7 @@ export class IssuerClient {
     try {
       return await call(library, await this.#configure(library, name))
     } catch (error) {
-      throw ownError(error as LibraryError)
+      throw toIssuerError(error as LibraryError)
     }
   }
 
@@ -257,13 +259,20 @@ export class IssuerClient {
     return client
   }
 
-  /** Node's own `fetch` knows neither the node's certificate authorities nor its clock. */
+  /** Node's own `fetch` uses neither the node's certificate authorities nor its clock. */
   async #fetch(
     url: string,
     { method, headers, body }: Library.CustomFetchOptions,
-    how: Partial<HttpCall> = {},
+    overrides: Partial<HttpCall> = {},
   ): Promise<Response> {
-    const call = { url: new URL(url), method, headers, body: body?.toString(), signal: this.#signal, ...how }
+    const call = {
+      url: new URL(url),
+      method,
+      headers,
+      body: body?.toString(),
+      signal: this.#signal,
+      ...overrides,
+    }
     const result = await this.#issuers.send(this.#settings, call)
     const fields = Object.entries(result.headers).map(([name, values = []]): [string, string] => [
       name,
@@ -277,10 +286,12 @@ export class IssuerClient {
   }
 }
 
-/** An issuer grants or refuses with these statuses (RFC 6749, 5.2; RFC 6750, 3.1). */
+/** An issuer grants or rejects with these statuses (RFC 6749, 5.2; RFC 6750, 3.1). */
 const issuerStatuses = [200, 400, 401, 403]
 
-/** False for the page of a proxy that answers while the issuer restarts, which must not end a session. */
+/**
+ * False for the error page of a proxy that responds while the issuer restarts, which must not end a session.
+ */
 async function isTokenResponse(status: number, text: string): Promise<boolean> {
   const body = (await new Response(text).json().catch(() => null)) as JsonObject | null
   if (body?.error === 'invalid_grant') return true
@@ -288,7 +299,7 @@ async function isTokenResponse(status: number, text: string): Promise<boolean> {
 }
 
 /** Returns NaN if a time is missing. */
-function lifeSecondsOf(claims: JsonObject | undefined): number {
+function lifetimeSecondsOf(claims: JsonObject | undefined): number {
   return Number(claims?.exp) - Number(claims?.iat)
 }
 
@@ -317,10 +328,12 @@ type LibraryError = Error & {
   readonly status?: number
 }
 
-/** The library's errors carry tokens and claims, so only their texts are kept. */
-function ownError(failure: LibraryError): Error {
+/** The library's errors carry tokens and claims, so only their messages are kept. */
+function toIssuerError(failure: LibraryError): Error {
   const { cause, message, error, error_description, status } = failure
-  const away = [failure, cause].find((one) => one instanceof IssuerAway || one instanceof Refusal)
+  const knownError = [failure, cause].find(
+    (candidate) => candidate instanceof IssuerAway || candidate instanceof Refusal,
+  )
   const parts = [cause instanceof Error ? cause.message : message, status, error, error_description]
-  return away ?? new GrantRefused(parts.filter(Boolean).join(': '))
+  return knownError ?? new GrantRefused(parts.filter(Boolean).join(': '))
 }

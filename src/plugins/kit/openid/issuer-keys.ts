@@ -6,7 +6,10 @@ import { type Algorithm, unusable, type Verify, verifier } from '../auth/token-a
 
 interface Key {
   readonly jwk: JsonObject
-  /** Made at their first use. The cache of tokens knows by their identity that it has verified a token. */
+  /**
+   * Created at first use. The token cache compares verifiers by identity to detect that it has already
+   * verified a token.
+   */
   readonly verifiers: Partial<Record<Algorithm, Verify>>
 }
 
@@ -34,7 +37,7 @@ function verifierOf(jwk: JsonObject, algorithm: Algorithm): Verify {
     const key = createPublicKey({ key: jwk as JsonWebKey, format: 'jwk' })
     return verifier(algorithm, Buffer.from(key.export({ type: 'spki', format: 'pem' })))
   } catch {
-    // A key of an unknown type must not spoil the others.
+    // A key of an unknown type must not invalidate the others.
     return unusable
   }
 }

@@ -3,7 +3,7 @@
 
 const endpointNames = ['authorization', 'token', 'userinfo', 'revocation', 'end_session'] as const
 
-type Words = readonly string[] | null
+type StringList = readonly string[] | null
 
 type Endpoints = {
   readonly [Name in (typeof endpointNames)[number] | 'introspection' | 'jwks' as `${Name}_endpoint`]?:
@@ -13,17 +13,17 @@ type Endpoints = {
 
 export interface IssuerSettings extends Endpoints {
   readonly issuer: string
-  readonly issuers_allowed?: Words
-  readonly extra_jwks_uris?: Words
-  readonly client_id: Words
-  readonly client_secret: Words
-  readonly client_auth?: Words
-  readonly scopes: Words
-  readonly audience?: Words
-  readonly authorization_query_args_names?: Words
-  readonly authorization_query_args_values?: Words
+  readonly issuers_allowed?: StringList
+  readonly extra_jwks_uris?: StringList
+  readonly client_id: StringList
+  readonly client_secret: StringList
+  readonly client_auth?: StringList
+  readonly scopes: StringList
+  readonly audience?: StringList
+  readonly authorization_query_args_names?: StringList
+  readonly authorization_query_args_values?: StringList
   readonly search_user_info?: boolean
-  /** True if a grant is valid although the issuer refuses its token for the user info. */
+  /** True if a grant is valid although the issuer rejects its token for the user info. */
   readonly isUserInfoOptional?: true
   readonly upstream_id_token_header?: string | null
   /** In seconds. */

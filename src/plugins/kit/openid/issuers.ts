@@ -1,4 +1,4 @@
-// Asks issuers for their discovery documents and keys, and verifies their signatures.
+// Fetches the discovery documents and keys of OpenID issuers, and verifies their signatures.
 import QuickLRU from 'quick-lru'
 import { type JsonObject, tryParseObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
@@ -11,8 +11,8 @@ import { algorithmNames, publicKeyKind } from '../auth/token-algorithms.ts'
 import { TokenCache } from '../auth/token-cache.ts'
 import { FailureLog } from '../failure-log.ts'
 import { type HttpCall, HttpClient, type HttpResult } from '../http/http-client.ts'
+import { CachedDocument } from './cached-document.ts'
 import { IssuerAway } from './errors.ts'
-import { Fetched } from './fetched.ts'
 import { IssuerKeys } from './issuer-keys.ts'
 import { endpointsOf, type IssuerSettings } from './issuer-settings.ts'
 
@@ -25,8 +25,8 @@ export type IssuersHost = Pick<
 >
 
 interface Documents {
-  readonly metadata: Fetched<Metadata>
-  readonly keys: Fetched<IssuerKeys>
+  readonly metadata: CachedDocument<Metadata>
+  readonly keys: CachedDocument<IssuerKeys>
 }
 
 const wellKnown = '/.well-known/openid-configuration'
@@ -43,15 +43,15 @@ export class Issuers {
   readonly #host: IssuersHost
   readonly #forClients: HttpClient
   /**
-   * Has no bound on its calls. Otherwise strangers could keep a session from its refresh, and so from its
-   * end, with made-up tokens.
+   * Has no bound on its calls. Otherwise, attackers could use made-up tokens to block a session's refresh,
+   * and so keep the session from being ended.
    */
   readonly #forGateway: HttpClient
   readonly #failures: FailureLog
   readonly #tokens: TokenCache
   /**
    * Configurations of one issuer share its documents, so a changed configuration works while the issuer is
-   * away.
+   * unreachable.
    */
   readonly #shared = new QuickLRU<string, Documents>({ maxSize: issuersMax })
 
@@ -70,7 +70,7 @@ export class Issuers {
     return this.#documentsOf(settings).metadata.get(() => this.#discover(settings))
   }
 
-  /** Returns the token without verifying it; undefined if it is no JWT with an algorithm for public keys. */
+  /** Returns the token without verifying it; undefined if it is not a JWT with a public-key algorithm. */
   read(text: string): Token | undefined {
     try {
       return this.#tokens.read(text)
@@ -85,8 +85,8 @@ export class Issuers {
    * Core, 5.7).
    */
   isSameUser(idToken: string, otherIdToken: string): boolean {
-    const [one, other] = [this.read(idToken)?.claims, this.read(otherIdToken)?.claims]
-    return one !== undefined && one.sub === other?.sub && one.iss === other?.iss
+    const [first, other] = [this.read(idToken)?.claims, this.read(otherIdToken)?.claims]
+    return first !== undefined && first.sub === other?.sub && first.iss === other?.iss
   }
 
   /**
@@ -114,7 +114,7 @@ export class Issuers {
 
   /**
    * A call with a `signal` serves one client, and counts towards the bound of the worker.
-   * @throws {IssuerAway} also for a status by which the issuer says that it cannot answer now
+   * @throws {IssuerAway} also for a status of 429 or 5xx
    * @throws {Refusal} at the bound, and if the client has left
    */
   async send(settings: IssuerSettings, call: Omit<HttpCall, 'timeoutMs'>): Promise<HttpResult> {
@@ -127,14 +127,15 @@ export class Issuers {
       })
       .then((result) => requireParsable(result, this.#host.memory))
       .catch((error: Error) => {
-        throw error instanceof Refusal ? error : this.away(call.url, error.message)
+        throw error instanceof Refusal ? error : this.outageError(call.url, error.message)
       })
-    if (result.status >= 500 || result.status === 429) throw this.away(call.url, `status ${result.status}`)
+    if (result.status >= 500 || result.status === 429)
+      throw this.outageError(call.url, `status ${result.status}`)
     return result
   }
 
   /** Logs a failure, and returns its error. */
-  away(url: URL | string, reason: string): IssuerAway {
+  outageError(url: URL | string, reason: string): IssuerAway {
     const { origin, pathname } = new URL(url)
     const error = new IssuerAway(`${origin}${pathname}: ${reason}`)
     this.#failures.add(1, error)
@@ -157,7 +158,10 @@ export class Issuers {
       jwks_endpoint,
       extra_jwks_uris,
     ])
-    const documents = this.#shared.get(key) ?? { metadata: new Fetched(clock), keys: new Fetched(clock) }
+    const documents = this.#shared.get(key) ?? {
+      metadata: new CachedDocument(clock),
+      keys: new CachedDocument(clock),
+    }
     this.#shared.set(key, documents)
     return documents
   })
@@ -168,11 +172,11 @@ export class Issuers {
     const url = isDocument ? given : given + wellKnown
     const document = await this.#fetchObject(settings, url)
     const { issuer } = document
-    if (typeof issuer !== 'string') throw this.away(url, 'the document does not specify an issuer')
+    if (typeof issuer !== 'string') throw this.outageError(url, 'the document does not specify an issuer')
     if (isDocument || withoutFinalSlash(issuer) === given || settings.issuers_allowed?.length)
       return { ...document, ...endpointsOf(settings), issuer }
     const remedy = 'issuers_allowed' in settings ? 'add it to issuers_allowed' : `set issuer to ${url}`
-    throw this.away(url, `the issuer identifies itself as ${issuer}; if that is correct, ${remedy}`)
+    throw this.outageError(url, `the issuer identifies itself as ${issuer}; if that is correct, ${remedy}`)
   }
 
   async #fetchKeys(settings: IssuerSettings, metadata: Metadata): Promise<IssuerKeys> {
@@ -182,7 +186,7 @@ export class Issuers {
     ]
     const sets = urls.map(async (url) => {
       const { keys } = await this.#fetchObject(settings, url)
-      if (!Array.isArray(keys)) throw this.away(url, 'the document has no keys')
+      if (!Array.isArray(keys)) throw this.outageError(url, 'the document has no keys')
       return keys
     })
     return new IssuerKeys((await Promise.all(sets)).flat())
@@ -191,7 +195,7 @@ export class Issuers {
   #keysUrl({ issuer }: IssuerSettings, { jwks_uri }: Metadata): string {
     const url = URL.parse(String(jwks_uri))
     if (url?.protocol !== 'https:' && url?.protocol !== new URL(issuer).protocol)
-      throw this.away(issuer, 'jwks_uri is missing or does not use https')
+      throw this.outageError(issuer, 'jwks_uri is missing or does not use https')
     return String(url)
   }
 
@@ -200,10 +204,10 @@ export class Issuers {
       url: new URL(url),
       headers: { accept: 'application/json' },
     })
-    if (status !== 200) throw this.away(url, `status ${status}`)
+    if (status !== 200) throw this.outageError(url, `status ${status}`)
     const value = tryParseObject(body.toString())
     if (value) return value
-    throw this.away(url, 'the response is not a JSON object')
+    throw this.outageError(url, 'the response is not a JSON object')
   }
 }
 

@@ -4,11 +4,13 @@ import type { LogRecord, PluginHeaders, PluginRequest, ResponseObserver } from '
 import type { TypedRequest } from '../../api/shipped.ts'
 import { PerRequest } from '../per-request.ts'
 
-/** Both are undefined for a request that is no call, and for a call that has broken off. */
+/** Both are undefined for a request that is not a gRPC call, and for a call that was aborted. */
 export interface GrpcStatuses {
-  readonly ofService: number | undefined
-  /** The gateway and its plugins can end a call, too. */
-  readonly ofRequest: number | undefined
+  readonly serviceStatus: number | undefined
+  /**
+   * The status that the client gets. It can differ, since the gateway and its plugins can end a call, too.
+   */
+  readonly finalStatus: number | undefined
 }
 
 const observers = new PerRequest<StatusObserver>()
@@ -25,12 +27,12 @@ export function observeGrpcCall(request: TypedRequest): void {
 }
 
 export function grpcStatusesOf(request: PluginRequest | undefined, record: LogRecord): GrpcStatuses {
-  const ofService = request && observers.get(request)?.status
+  const serviceStatus = request && observers.get(request)?.status
   const response = record.response as { readonly headers?: Readonly<Record<string, unknown>> } | undefined
-  return { ofService, ofRequest: parseGrpcCode(response?.headers?.['grpc-status']) ?? ofService }
+  return { serviceStatus, finalStatus: parseGrpcCode(response?.headers?.['grpc-status']) ?? serviceStatus }
 }
 
-export function isServerFault(status: number | undefined): boolean {
+export function isServerError(status: number | undefined): boolean {
   return status !== undefined && httpStatusOfGrpc(status) >= 500
 }
 

@@ -1,4 +1,4 @@
-// The fields that say which trace headers a plugin reads and writes, and their meaning.
+// The fields that specify which trace headers a plugin reads and writes, and their meaning.
 import { described, list, record, required, text } from '../../../model/fields.ts'
 import { fieldName } from '../schema-fields.ts'
 import { type FormatName, formatNames, type ReaderName } from './trace-formats.ts'
@@ -25,7 +25,7 @@ const readable = ['aws', 'b3', 'datadog', 'gcp', 'jaeger', 'ot', 'w3c'] as const
 const writable = ['aws', 'b3', 'b3-single', 'datadog', 'gcp', 'jaeger', 'ot', 'preserve', 'w3c'] as const
 
 /** Kong's order. */
-const usualOrder: readonly ReaderName[] = ['b3', 'w3c', 'jaeger', 'ot', 'datadog', 'aws', 'gcp']
+const defaultOrder: readonly ReaderName[] = ['b3', 'w3c', 'jaeger', 'ot', 'datadog', 'aws', 'gcp']
 
 export function propagationField(defaultFormat: FormatName) {
   return record(
@@ -68,5 +68,5 @@ export function propagationOf({ propagation, header_type }: PropagationConfig): 
     return { extract: extract ?? [], clear: clear ?? [], inject: inject ?? [], defaultFormat }
   if (header_type === 'ignore') return { extract: [], clear: [], inject: [defaultFormat], defaultFormat }
   const written = new Set(['preserve', header_type ?? 'preserve'] as const)
-  return { extract: usualOrder, clear: [], inject: [...written], defaultFormat }
+  return { extract: defaultOrder, clear: [], inject: [...written], defaultFormat }
 }

@@ -1,5 +1,5 @@
-// The fields about the server that gets the spans, the options for sending to it, and the limit of texts in
-// spans.
+// The fields about the server that gets the spans, the options for sending to it, and the length limit of
+// strings in spans.
 import { described, integer } from '../../../model/fields.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import { headerValue } from '../auth/identity.ts'
@@ -8,7 +8,7 @@ import { type queueFields, queueOptions } from '../logging/queue-fields.ts'
 import { boundedMs, defaultKeepaliveMs } from '../logging/record-queues.ts'
 
 /**
- * A client chooses the length of its path and headers, and a receiver refuses a whole batch that is too
+ * A client chooses the length of its path and headers, and a receiver rejects an entire batch that is too
  * large.
  */
 export const clientCharsMax = 1024
@@ -18,9 +18,9 @@ export function shortened(text: string): string {
 }
 
 export function timeoutFields(connectMs: number) {
-  const timeout = (usual: number, purpose: string) =>
+  const timeout = (defaultMs: number, purpose: string) =>
     described(
-      integer(0, 2 ** 31 - 2, { default: usual }),
+      integer(0, 2 ** 31 - 2, { default: defaultMs }),
       `Milliseconds ${purpose}. The sum of the three timeouts limits each request.`,
     )
   return {

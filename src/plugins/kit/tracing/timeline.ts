@@ -24,8 +24,8 @@ export interface TimedAttempt {
   readonly status: number | undefined
 }
 
-/** Returns the last attempt if its response has broken off after the head. */
-export function brokenAttempt({ attempts }: Timeline): TimedAttempt | undefined {
+/** Returns the last attempt if its response was aborted after the head. */
+export function abortedAttempt({ attempts }: Timeline): TimedAttempt | undefined {
   const last = attempts.at(-1)
   return last?.status !== undefined && last.failure !== undefined ? last : undefined
 }

@@ -10,8 +10,8 @@ export type FormatName = (typeof formatNames)[number]
 export type ReaderName = Exclude<FormatName, 'b3-single'>
 
 /**
- * The caller's part of a trace. B3 can send a decision without ids, and a load balancer of AWS the trace's id
- * alone.
+ * The caller's part of a trace. B3 can send a sampling decision without ids, and an AWS load balancer only
+ * the trace id.
  */
 export interface Caller {
   readonly format: FormatName
@@ -21,9 +21,11 @@ export interface Caller {
   readonly parentId?: string | undefined
   /** Undefined leaves the decision to the gateway. */
   readonly isSampled: boolean | undefined
-  /** B3's demand that no service or collector drops the trace. */
+  /** B3's debug flag, which requires that no service or collector drops the trace. */
   readonly isDebug?: boolean
-  /** The flags of W3C or Jaeger, or the priority of Datadog, which say more than `isSampled`. */
+  /**
+   * The flags of W3C or Jaeger, or the priority of Datadog, which carry more information than `isSampled`.
+   */
   readonly flags?: number
   /** The further fields of AWS, such as `Lineage=…`. */
   readonly fields?: readonly string[]
@@ -56,8 +58,8 @@ export const readers: Readonly<Record<ReaderName, (headers: Received) => Caller 
 
 export const writers: Readonly<Record<FormatName, (headers: PluginHeaders, trace: PassedTrace) => void>> = {
   aws(headers, { id, upstreamSpanId, isSampled, caller }) {
-    const own = [`Root=${awsRoot(id)}`, `Parent=${upstreamSpanId}`, `Sampled=${bit(isSampled)}`]
-    headers.set('x-amzn-trace-id', [...own, ...(caller?.fields ?? [])].join(';'))
+    const gatewayFields = [`Root=${awsRoot(id)}`, `Parent=${upstreamSpanId}`, `Sampled=${bit(isSampled)}`]
+    headers.set('x-amzn-trace-id', [...gatewayFields, ...(caller?.fields ?? [])].join(';'))
   },
   // A service may read either form of B3, so the other form must not keep the client's ids.
   b3(headers, trace) {
@@ -145,14 +147,14 @@ function readB3Single(headers: Received): Caller | undefined {
   const parts = headers.get('b3')?.split('-')
   if (!parts) return undefined
   const [traceId, spanId, state, parentId] = parts
-  if (parts.length === 1) return withoutIds('b3-single', decision(traceId), traceId === 'd')
-  const caller = withIds('b3-single', traceIdOf(traceId), spanIdOf(spanId), decision(state))
+  if (parts.length === 1) return withoutIds('b3-single', parseSamplingDecision(traceId), traceId === 'd')
+  const caller = withIds('b3-single', traceIdOf(traceId), spanIdOf(spanId), parseSamplingDecision(state))
   return caller && { ...caller, parentId: spanIdOf(parentId), isDebug: state === 'd' }
 }
 
 function readB3(headers: Received): Caller | undefined {
   const isDebug = headers.get('x-b3-flags') === '1'
-  const isSampled = isDebug || decision(headers.get('x-b3-sampled'))
+  const isSampled = isDebug || parseSamplingDecision(headers.get('x-b3-sampled'))
   const traceId = traceIdOf(headers.get('x-b3-traceid'))
   if (traceId === undefined) return withoutIds('b3', isSampled, isDebug)
   const parentId = spanIdOf(headers.get('x-b3-parentspanid'))
@@ -172,7 +174,7 @@ function readJaeger(headers: Received): Caller | undefined {
 function readOt(headers: Received): Caller | undefined {
   const traceId = traceIdOf(headers.get('ot-tracer-traceid'))
   if (traceId === undefined) return undefined
-  const isSampled = decision(headers.get('ot-tracer-sampled'))
+  const isSampled = parseSamplingDecision(headers.get('ot-tracer-sampled'))
   return withIds('ot', traceId, spanIdOf(headers.get('ot-tracer-spanid')), isSampled)
 }
 
@@ -200,7 +202,13 @@ function readAws(headers: Received): Caller | undefined {
   if (traceId === undefined) return undefined
   const spanId = spanIdOf(/\bParent=(\w+)/.exec(value)?.[1])
   const fields = value.split(';').filter((field) => /^(?!\s*(?:Root|Parent|Sampled)=).+=/i.test(field))
-  return { format: 'aws', traceId, spanId, fields, isSampled: decision(/\bSampled=(\d)/.exec(value)?.[1]) }
+  return {
+    format: 'aws',
+    traceId,
+    spanId,
+    fields,
+    isSampled: parseSamplingDecision(/\bSampled=(\d)/.exec(value)?.[1]),
+  }
 }
 
 function readGcp(headers: Received): Caller | undefined {
@@ -209,7 +217,7 @@ function readGcp(headers: Received): Caller | undefined {
   const [, id, spanId, option] = /^(\w{32})(?:\/(\d+))?(?:;o=(\d))?$/.exec(value) ?? []
   const traceId = traceIdOf(id)
   if (traceId === undefined) return undefined
-  return { format: 'gcp', traceId, spanId: fromDecimal(spanId), isSampled: decision(option) }
+  return { format: 'gcp', traceId, spanId: fromDecimal(spanId), isSampled: parseSamplingDecision(option) }
 }
 
 function withIds(
@@ -231,7 +239,7 @@ function withoutIds(
 }
 
 /** B3 has `d` for a trace that is debugged. */
-function decision(text: string | undefined): boolean | undefined {
+function parseSamplingDecision(text: string | undefined): boolean | undefined {
   if (text === '1' || text === 'true' || text === 'd') return true
   return text === '0' || text === 'false' ? false : undefined
 }

@@ -1,5 +1,5 @@
-// Gives each request its place in a trace, and passes the trace on to the service. Spans are made only when a
-// sampled request has ended.
+// Assigns trace and span ids to each request, and passes the trace on to the service. Spans are created only
+// when a sampled request has ended.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { Random } from '../../../base/random.ts'
@@ -19,7 +19,7 @@ import {
   writers,
 } from './trace-formats.ts'
 
-/** The meaning of a plugin's configuration. */
+/** The options that follow from a tracing plugin's configuration. */
 export interface TracerOptions {
   readonly propagation: Propagation
   readonly responseHeader: string | null
@@ -59,7 +59,7 @@ export class Trace implements PassedTrace, RequestTrace {
   }
 
   passOn({ headers }: PluginRequest): void {
-    if (this.#hasForeignState(headers)) headers.remove('tracestate')
+    if (this.#hasUnrelatedTracestate(headers)) headers.remove('tracestate')
     for (const name of this.#propagation.clear) headers.remove(name)
     for (const format of this.#propagation.inject) writers[this.#resolve(format)](headers, this)
   }
@@ -74,7 +74,7 @@ export class Trace implements PassedTrace, RequestTrace {
    * A `tracestate` belongs to the `traceparent` that it came with, and must not join another trace (W3C Trace
    * Context, 4.3).
    */
-  #hasForeignState(headers: PluginHeaders): boolean {
+  #hasUnrelatedTracestate(headers: PluginHeaders): boolean {
     return (
       headers.has('tracestate') &&
       this.#propagation.inject.some((format) => this.#resolve(format) === 'w3c') &&
@@ -118,7 +118,7 @@ export class Tracer<Config extends object> {
 
   /**
    * Begins the trace at the first call, which is after `access` if an earlier plugin or the gateway has
-   * answered.
+   * responded.
    */
   traceOf(request: PluginRequest, config: Config): Trace {
     return this.#traces.get(request) ?? this.#begin(request, this.#optionsOf(config))
@@ -147,7 +147,7 @@ export class Tracer<Config extends object> {
   }
 }
 
-/** One call of the system's generator takes longer than all else that an unsampled trace needs. */
+/** One call of the system's generator takes longer than everything else that an unsampled trace needs. */
 const poolBytes = 4096
 
 export class RandomIds {
@@ -170,7 +170,7 @@ export class RandomIds {
   }
 }
 
-/** A decision without ids counts only if no format has ids. */
+/** A sampling decision without ids counts only if no format has ids. */
 function findCaller(
   { headers }: Pick<PluginRequest['incoming'], 'headers'>,
   { extract }: Propagation,

@@ -7,7 +7,7 @@ import { UnsupportedSchema } from './schema/errors.ts'
 
 /** 98% of public OpenAPI documents are smaller, once they are minified. */
 const jsonBytesMax = 2 * 2 ** 20
-const compilerRoomBytes = 4 * 2 ** 20
+const compilerHeadroomBytes = 4 * 2 ** 20
 const listedPartsMax = 5
 
 /** @param compile  returns the parts of requests that are not checked */
@@ -29,11 +29,11 @@ export async function compileField(
 
 /**
  * Compiled schemas stay in memory, and a dense document needs 25 times its size. So compiling stops before
- * the node is full, and the request gets 503.
+ * the node runs out of memory, and the request gets 503.
  * @throws {ParseRejected}
  */
-export function checkRoomToCompile(memory: ParseMemory): void {
-  checkMemory(memory, compilerRoomBytes)
+export function checkMemoryToCompile(memory: ParseMemory): void {
+  checkMemory(memory, compilerHeadroomBytes)
 }
 
 /** An error that concerns a document as a whole. */
@@ -48,18 +48,18 @@ export function parseJsonDocument(source: string, memory: ParseMemory): Json {
     throw unusableDocument('the JSON is larger than 2 MiB; minify it, or remove descriptions and responses')
   using _reservation = reserveToParse(memory, text, jsonCost)
   const value = tryParseJson(text)
-  if (value === undefined) throw unusableDocument(`invalid JSON${placeOfError(text)}`)
+  if (value === undefined) throw unusableDocument(`invalid JSON${describeSyntaxError(text)}`)
   return value
 }
 
 /** V8's other messages quote the text, which read-only users may not see. */
-function placeOfError(text: string): string {
+function describeSyntaxError(text: string): string {
   try {
     JSON.parse(text)
   } catch (error) {
-    const [, reason, place] =
+    const [, reason, location] =
       /^([^"]*?)(?: in JSON)? at position \d+ \((.*)\)$/.exec((error as Error).message) ?? []
-    if (reason) return ` at ${place}: ${reason}`
+    if (reason) return ` at ${location}: ${reason}`
   }
   return '; look for comments, trailing commas and missing brackets'
 }

@@ -45,7 +45,7 @@ export class ParameterValues {
   /** True if a service could read an undeclared name as this one, such as `a[]` as `a`. */
   hasLookalike(location: Location, name: string): boolean {
     if (location === 'path') return false
-    this.#undeclared[location] ??= this.#undeclaredNames(location).map((one) => foldName(location, one))
+    this.#undeclared[location] ??= this.#undeclaredNames(location).map((item) => foldName(location, item))
     const prefix = foldName(location, name)
     return this.#undeclared[location].some((other) => other.startsWith(prefix))
   }
@@ -58,7 +58,7 @@ export class ParameterValues {
     // The client itself can have the gateway remove a header, by listing it in `Connection`.
     const header = location === 'cookie' ? 'cookie' : name.toLowerCase()
     const hopByHop = incoming.headers.all('connection').join().split(',')
-    if (hopByHop.some((one) => one.trim().toLowerCase() === header)) return false
+    if (hopByHop.some((item) => item.trim().toLowerCase() === header)) return false
     if (location === 'cookie') return cookieValues(incoming.headers.all('cookie'), name).length > 0
     return location === 'header' && incoming.headers.has(name)
   }

@@ -34,7 +34,10 @@ export class Parameter {
   readonly #schema: ParameterSchema | undefined
   /** Undefined if a list is sent by repeating the parameter. */
   readonly #delimiter: RegExp | undefined
-  /** A schema without a type, such as a lone `pattern`, accepts all readings that it says nothing about. */
+  /**
+   * A schema without a type, such as a lone `pattern`, accepts every interpretation of the value that it does
+   * not constrain.
+   */
   readonly #hasType: boolean
 
   constructor(definition: ParameterDefinition, schema: ParameterSchema | undefined) {
@@ -55,15 +58,15 @@ export class Parameter {
         ? this.#violation('is required')
         : undefined
     if (!this.#schema || (allowEmptyValue === true && values.join() === '')) return undefined
-    const texts = this.#decode(values)
-    if (!texts) return this.#violation('must be valid UTF-8')
+    const decoded = this.#decode(values)
+    if (!decoded) return this.#violation('must be valid UTF-8')
     const { validate, isJson } = this.#schema
-    if (isJson && texts.length > 1) return this.#violation(notRepeated)
-    if (isJson) return checkJson(this.#subject, validate, texts[0] as string, validation)
-    const check = (reading: Json) => checkValue(this.#subject, validate, reading, validation.steps)
-    const scalars = texts.flatMap(scalarsOf)
+    if (isJson && decoded.length > 1) return this.#violation(notRepeated)
+    if (isJson) return checkJson(this.#subject, validate, decoded[0] as string, validation)
+    const check = (candidate: Json) => checkValue(this.#subject, validate, candidate, validation.steps)
+    const scalars = decoded.flatMap(scalarsOf)
     if (!this.#hasType) return scalars.values().map(check).find(Boolean) ?? this.#checkList(values, check)
-    if (texts.length > 1) {
+    if (decoded.length > 1) {
       const violation = this.#checkList(values, check)
       return violation && isWrongType(violation) ? this.#violation(notRepeated) : violation
     }
@@ -91,8 +94,8 @@ export class Parameter {
   }
 
   #decode(values: readonly string[]): string[] | undefined {
-    const texts = values.map((value) => decodeValue(this.#definition.in, value))
-    return texts.every((text) => text !== undefined) ? texts : undefined
+    const decoded = values.map((value) => decodeValue(this.#definition.in, value))
+    return decoded.every((text) => text !== undefined) ? decoded : undefined
   }
 
   #violation(rule: string): Violation {
@@ -149,16 +152,18 @@ function typedValueOf(text: string): Json {
   return numberPattern.test(text) && Number.isFinite(Number(text)) ? Number(text) : text
 }
 
-type Check = (reading: Json) => Violation | undefined
+type Check = (candidate: Json) => Violation | undefined
 
 function checkItems(items: readonly string[], check: Check): Violation | undefined {
   const [asStrings, asTyped] = [check(items), check(items.map(typedValueOf))]
-  // A schema that accepts objects as items names no type for them, so both readings must pass.
+  // A schema that accepts objects as items declares no type for them, so both interpretations must pass.
   const isUntyped = !asStrings !== !asTyped && !check(items.map((_, index) => ({ index })))
   return isUntyped ? (asStrings ?? asTyped) : closerOf(asStrings, asTyped)
 }
 
-/** Returns undefined if either reading is valid. Otherwise it prefers the one that has the right type. */
+/**
+ * Returns undefined if either interpretation is valid. Otherwise it prefers the one that has the right type.
+ */
 function closerOf(first: Violation | undefined, second: Violation | undefined): Violation | undefined {
   return first && second && (rankOf(second) > rankOf(first) ? second : first)
 }

@@ -8,7 +8,7 @@ import { type ParseMemory, reserveBytes, reserveToParse } from '../../../base/pa
 import { parseMemoryOf } from '../../api/shipped.ts'
 import type { Validate } from './schema/schema-compiler.ts'
 import type { Validation } from './validation.ts'
-import { checkValue, raiseBudget, type Subject, type Violation } from './violation.ts'
+import { checkValue, raiseBudgetHint, type Subject, type Violation } from './violation.ts'
 
 const depthMax = 64
 
@@ -18,7 +18,10 @@ const checkBytesPerValue = 150
 /** Up to this size, parsing takes a few milliseconds. */
 const unpausedBytesMax = 128 * 1024
 
-/** The end of the last check of a large text. Only one runs at a time, which bounds their memory. */
+/**
+ * Resolves when the last check of a large text has finished. Only one runs at a time, which bounds their
+ * memory.
+ */
 const largeChecks = { last: Promise.resolve<unknown>(undefined) }
 
 type Outcome = Violation | undefined
@@ -69,11 +72,12 @@ function* checkInStages(
   const tooComplex = (rule: string) => ({ subject, rule, isTooComplex: true })
   const { depth, values, members } = measure(text)
   if (depth > depthMax) return tooComplex(`must not be nested more than ${depthMax} levels deep`)
-  if (values > valuesMax) return tooComplex(`must not have more than ${valuesMax} values (${raiseBudget})`)
+  if (values > valuesMax)
+    return tooComplex(`must not have more than ${valuesMax} values (${raiseBudgetHint})`)
   const memory = parseMemoryOf(request)
   const value = yield* parse(text, memory)
   if (value === undefined) return { subject, rule: 'must be valid JSON' }
-  // A reservation can collect garbage, so it is a stage of its own.
+  // A memory reservation can trigger garbage collection, so it is a stage of its own.
   yield
   using _reservation = reserveBytes(memory, values * checkBytesPerValue)
   yield

@@ -70,7 +70,7 @@ export class Validation {
 
   #onError(error: unknown, { onlyNotifies }: RejectionOptions): Violation | undefined {
     // The problem monitor reports the reason, which may quote the document.
-    if (!onlyNotifies) throw error instanceof UnsupportedSchema ? new Refusal(503, unusableText) : error
+    if (!onlyNotifies) throw error instanceof UnsupportedSchema ? new Refusal(503, unusableMessage) : error
     this.#isOutcomeUnknown = true
     const isTooLarge = error instanceof Refusal || (error instanceof ParseRejected && !error.isTemporary)
     return isTooLarge ? { subject: bodySubject, rule: 'is too large to validate' } : undefined
@@ -97,7 +97,7 @@ export class Validation {
   }
 }
 
-const unusableText = 'The gateway cannot validate this request'
+const unusableMessage = 'The gateway cannot validate this request'
 
 function rejectionOf(violation: Violation, options: RejectionOptions): Refusal {
   const { location = '', rule, isTooComplex } = violation

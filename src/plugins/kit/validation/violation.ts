@@ -26,7 +26,7 @@ export interface Violation {
 export const bodySubject: Subject = { part: 'body', label: 'body' }
 export const contentTypeSubject: Subject = { part: 'body', label: 'Content-Type' }
 
-export const raiseBudget = 'proxy.validation_budget raises the limit'
+export const raiseBudgetHint = 'proxy.validation_budget raises the limit'
 
 export function checkValue(
   subject: Subject,
@@ -40,11 +40,15 @@ export function checkValue(
   } catch (error) {
     if (!(error instanceof StepsExceeded)) throw error
     const advice = error.advice ? `${error.advice}; ` : ''
-    return { subject, rule: `takes too many steps to validate (${advice}${raiseBudget})`, isTooComplex: true }
+    return {
+      subject,
+      rule: `takes too many steps to validate (${advice}${raiseBudgetHint})`,
+      isTooComplex: true,
+    }
   }
 }
 
-/** Returns a sentence such as `body /items/0/price must be an integer`. */
+/** Returns a message such as `body /items/0/price must be an integer`. */
 export function describeViolation({ subject, rule }: Violation, location: string | undefined): string {
   return location ? `${subject.label} ${location} ${rule}` : `${subject.label} ${rule}`
 }

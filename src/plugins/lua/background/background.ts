@@ -1,5 +1,5 @@
-// The work that one plugin's Lua does outside of requests, in one worker. Each plugin has bounds of its own,
-// so that a logger whose receiver hangs does not delay the timers of a guard.
+// The timers and queues that one Lua plugin runs outside of requests, in one worker. Each plugin has its own
+// limits, so that a logger whose receiver hangs does not delay the timers of a security plugin.
 import { type Timer, waitAtMost } from '../../../base/clock.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { NodeHost } from '../../api/shipped.ts'
@@ -10,34 +10,39 @@ import { liveShareMax } from '../runtime/runtime.ts'
 import type { HostValue, LuaRef, LuaValue } from '../runtime/values.ts'
 import type { Warmup } from './warmup.ts'
 
-/** So many timers with a log record each take about a third of Lua's default memory. */
+/** This many timers with a log record each take about a third of Lua's default memory. */
 const timersMax = 4096
-/** This is the default of nginx. Further timers that are due wait for a place. */
+/** This is the default of nginx. Further timers that are due wait for a slot. */
 const runningMax = 256
-/** A plugin with this many timers gets no more for its requests while Lua's memory is short. */
+/** A plugin with this many timers gets no more for its requests while Lua's memory is low. */
 const backlogMax = 16
 /** At a stop, the queues stay open this long for the entries of the last timers. */
 const lastEntriesMs = 1000
 /** After that, the timers get as much time as a queue has for its flush. */
 const lastTimersMs = 5000
 
-const dropped = 'they were dropped because Lua ran out of memory'
+const droppedMessage = 'they were dropped because Lua ran out of memory'
 
 export const exiting = 'process exiting'
 
-/** What the timers of an installed plugin need of it. */
-export interface Life {
+/** The lifecycle hooks of an installed plugin, which its timers call. */
+export interface PluginLifecycle {
   /** Called before each timer. */
   update(runtime: PdkContext['runtime']): void
   /** Called when the thread has replaced its runtime. */
   wake(): void
 }
 
-/** A function of Lua with the rights of the code that has passed it. It does not keep the request alive. */
+/**
+ * A Lua function, with the permissions of the code that has passed it. It does not keep the request alive.
+ */
 export interface Callback extends Pick<PdkContext, 'thread' | 'owner' | 'runtime' | 'pluginId'> {
   readonly fn: LuaRef
-  /** True for work that grows with the traffic. It is dropped before Lua has to start again. */
-  readonly isOfRequest: boolean
+  /**
+   * True for work that a request has started, which grows with the traffic. It is dropped before the Lua
+   * runtime has to restart.
+   */
+  readonly isFromRequest: boolean
   readonly warmup?: Warmup | undefined
 }
 
@@ -50,7 +55,7 @@ interface LuaTimer {
 
 export class Background {
   readonly host: NodeHost
-  readonly life: Life | undefined
+  readonly lifecycle: PluginLifecycle | undefined
   /** The function that flushes the plugin's queues, once it has any. */
   closeQueues: (() => Promise<unknown>) | undefined
   #stage: 'open' | 'exiting' | 'ended' = 'open'
@@ -62,9 +67,9 @@ export class Background {
   #onIdle: (() => void) | undefined
   readonly #failures: FailureLog
 
-  constructor(host: NodeHost, life: Life | undefined) {
+  constructor(host: NodeHost, lifecycle: PluginLifecycle | undefined) {
     this.host = host
-    this.life = life
+    this.lifecycle = lifecycle
     this.#failures = new FailureLog(host, 'timers of Lua failed', (failed) => ({ failed }))
   }
 
@@ -85,27 +90,27 @@ export class Background {
   }
 
   /** True if further work for requests could fill the memory of other plugins. */
-  isCrowded({ runtime, isOfRequest }: Callback): boolean {
+  isOverloaded({ runtime, isFromRequest }: Callback): boolean {
     const count = Math.max(this.pendingCount + this.#running, this.#backlog.size)
-    return isOfRequest && count > 1 && runtime.isShort(count < backlogMax ? liveShareMax : undefined)
+    return isFromRequest && count > 1 && runtime.isLowOnMemory(count < backlogMax ? liveShareMax : undefined)
   }
 
   /** Drops the work for requests. */
   shed(): void {
     for (const work of this.#backlog)
-      if (work instanceof PdkContext) work.runtime.abandon(work, new Error(dropped))
+      if (work instanceof PdkContext) work.runtime.abandon(work, new Error(droppedMessage))
       else work.callback.fn.release()
     this.#backlog.clear()
   }
 
-  /** @returns the reason, in the words of nginx, if the timer is refused */
+  /** @returns nginx's error message if the timer is rejected */
   addTimer(timer: LuaTimer): string | undefined {
     if (this.#stage === 'ended' || (this.isExiting && timer.delayMs > 0)) return exiting
-    if (this.pendingCount + this.#running >= timersMax || this.isCrowded(timer.callback)) {
+    if (this.pendingCount + this.#running >= timersMax || this.isOverloaded(timer.callback)) {
       this.host.pluginCounters?.add('timersRefused')
       return 'too many pending timers'
     }
-    if (timer.callback.isOfRequest) this.#backlog.add(timer)
+    if (timer.callback.isFromRequest) this.#backlog.add(timer)
     timer.callback.warmup?.add(timer.callback)
     this.#schedule(timer, timer.delayMs)
     return undefined
@@ -113,10 +118,10 @@ export class Background {
 
   /** Calls Lua in the phase `timer`, with the bounds of any other call. */
   async call(callback: Callback, argument: HostValue): Promise<LuaValue[]> {
-    const { thread, owner, runtime, pluginId, fn, isOfRequest, warmup } = callback
+    const { thread, owner, runtime, pluginId, fn, isFromRequest, warmup } = callback
     const isOver = () => this.#stage === 'ended' || runtime.broken
     if (isOver()) throw new Error(exiting)
-    this.life?.update(runtime)
+    this.lifecycle?.update(runtime)
     const context = new PdkContext(thread, owner, 'timer', undefined, runtime)
     context.pluginId = pluginId
     context.warmup = warmup
@@ -126,7 +131,7 @@ export class Background {
       leaveWarmup: (how) => warmup?.remove(callback, how),
       onCall: (target, result) => warmup?.onCall(callback, target, result),
     }
-    if (isOfRequest) this.#backlog.add(context)
+    if (isFromRequest) this.#backlog.add(context)
     try {
       return await context.call(fn, [argument])
     } catch (error) {
@@ -143,8 +148,8 @@ export class Background {
   retire(): void {
     if (this.isExiting) return
     this.#stage = 'exiting'
-    for (const [timer, alarm] of this.#sleeping) {
-      alarm.cancel()
+    for (const [timer, timeout] of this.#sleeping) {
+      timeout.cancel()
       this.#schedule(timer, 0)
     }
   }
@@ -163,12 +168,12 @@ export class Background {
   #schedule(timer: LuaTimer, delayMs: number): void {
     // Loggers drop their record if the call is premature, so a timer without a delay never is.
     timer.isPremature = this.isExiting && timer.delayMs > 0
-    const alarm = this.host.clock.after(this.isExiting ? 0 : delayMs, () => {
+    const timeout = this.host.clock.after(this.isExiting ? 0 : delayMs, () => {
       this.#sleeping.delete(timer)
       this.#due.push(timer)
       this.#dispatch()
     })
-    this.#sleeping.set(timer, alarm)
+    this.#sleeping.set(timer, timeout)
   }
 
   #dispatch(): void {
@@ -182,15 +187,17 @@ export class Background {
     const nextAt = clock.monotonic() + timer.delayMs
     this.#running++
     const { callback } = timer
-    const isDropped = callback.isOfRequest && !this.#backlog.delete(timer)
+    const isDropped = callback.isFromRequest && !this.#backlog.delete(timer)
     const repeats = timer.repeats && !timer.isPremature
-    const done = isDropped ? Promise.reject(new Error(dropped)) : this.call(callback, timer.isPremature)
+    const done = isDropped
+      ? Promise.reject(new Error(droppedMessage))
+      : this.call(callback, timer.isPremature)
     // The call has the function now, so abandoning it frees the arguments.
     if (!repeats) callback.fn.release()
     await done.catch((error) => this.#failures.add(1, error))
     this.#running--
     if (repeats) this.#schedule(timer, Math.max(Math.round(nextAt - clock.monotonic()), 0))
-    // Asking for the runtime replaces an exhausted one, which an idle worker would otherwise keep.
+    // Reading `runtime` replaces an exhausted one, which an idle worker would otherwise keep.
     if (!this.isExiting) void callback.thread.runtime
     this.#dispatch()
   }
@@ -206,14 +213,14 @@ export class Background {
 /** The keys are the names of plugins. */
 export const backgroundsOf = memoize((_thread: ThreadServices) => new Map<string, Background>())
 
-/** Lets a plugin have timers and queues, and returns the function that ends them. */
+/** Lets a plugin have timers and queues, and returns the function that stops them. */
 export function openBackground(
   thread: ThreadServices,
   host: NodeHost,
   name: string,
-  life?: Life,
+  lifecycle?: PluginLifecycle,
 ): () => Promise<void> {
-  const backgrounds = backgroundsOf(thread).set(name, new Background(host, life))
+  const backgrounds = backgroundsOf(thread).set(name, new Background(host, lifecycle))
   void host.retired?.then(() => backgrounds.get(name)?.retire())
   return async () => backgrounds.get(name)?.stop()
 }
@@ -223,14 +230,14 @@ export function renewBackgrounds(thread: ThreadServices): void {
   for (const [name, background] of backgroundsOf(thread)) {
     if (background.isExiting) continue
     void background.stop()
-    backgroundsOf(thread).set(name, new Background(background.host, background.life))
-    background.life?.wake()
+    backgroundsOf(thread).set(name, new Background(background.host, background.lifecycle))
+    background.lifecycle?.wake()
   }
 }
 
 /**
  * Drops the largest backlog.
- * @param countMin  fewer timers stay, since they may be the loops of a guard
+ * @param countMin  a smaller backlog is kept, since its timers may be the refresh loops of a security plugin
  */
 export function shedBackground(thread: ThreadServices, countMin = backlogMax): boolean {
   const [largest] = [...backgroundsOf(thread).values()].sort((a, b) => b.backlogCount - a.backlogCount)
@@ -241,7 +248,7 @@ export function shedBackground(thread: ThreadServices, countMin = backlogMax): b
 
 /**
  * Returns undefined while a plugin's files run outside of the workers, where its work must not start.
- * @throws {LuaFault} for templates and log fields, whose work nothing would end
+ * @throws {LuaFault} for templates and log fields, whose background work nothing would ever stop
  */
 export function backgroundOf({ thread, owner }: PdkContext): Background | undefined {
   const background = backgroundsOf(thread).get(owner.name)
@@ -252,7 +259,7 @@ export function backgroundOf({ thread, owner }: PdkContext): Background | undefi
 export function callbackOf(
   { thread, owner, runtime, pluginId }: PdkContext,
   fn: LuaValue,
-  isOfRequest: boolean,
+  isFromRequest: boolean,
 ): Callback {
-  return { thread, owner, runtime, pluginId, fn: fn as LuaRef, isOfRequest }
+  return { thread, owner, runtime, pluginId, fn: fn as LuaRef, isFromRequest }
 }

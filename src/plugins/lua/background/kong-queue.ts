@@ -15,20 +15,20 @@ export const kongQueue: LuaLibrary<PdkContext> = {
   names: ['can_enqueue', 'enqueue', 'get_plugin_params', 'is_full'],
   functions: { exists: (context, name) => queuesOf(context)?.exists(String(name)) ?? false },
   internals: {
-    has_room: (context, name, entry) => queuesOf(context)?.hasRoom(String(name), entry) ?? true,
+    has_room: (context, name, entry) => queuesOf(context)?.hasCapacity(String(name), entry) ?? true,
     enqueue(context, name, tag, conf, entry, fn) {
       const settings = { name: String(name), tag: toText(String(tag)), options: optionsOf(conf as LuaTable) }
       const handler = callbackOf(context, fn, true)
-      const refusal = queuesOf(context)?.enqueue(settings, handler, entry)
-      if (refusal === undefined) return true
+      const rejection = queuesOf(context)?.enqueue(settings, handler, entry)
+      if (rejection === undefined) return true
       handler.fn.release()
       context.host.pluginCounters?.add('recordsDropped')
-      return results(undefined, refusal)
+      return results(undefined, rejection)
     },
   },
   source: `local M, host = ...
 
--- A former field counts unless it has its former default.
+-- A legacy field applies unless it has its old default value.
 local former_fields = {
   { name = 'queue_size', default = 1, now = 'max_batch_size' },
   { name = 'flush_timeout', default = 2, now = 'max_coalescing_delay' },

@@ -1,5 +1,6 @@
-// The queues of one plugin in Lua. They are those of the shipped loggers, with a function of Lua as the
-// sender. Entries wait outside of Lua, so that a dead receiver cannot take the memory of guards.
+// The queues of one plugin in Lua. They use the same `RecordQueue` as the shipped loggers, with a Lua
+// function as the sender. Entries wait outside of Lua, so that a dead receiver cannot use up the memory of
+// security plugins.
 
 import { isDeepStrictEqual } from 'node:util'
 import { yieldToEventLoop } from '../../../base/event-loop.ts'
@@ -9,9 +10,12 @@ import { LuaTable, type LuaValue } from '../runtime/values.ts'
 import { toText } from '../strings.ts'
 import { type Background, type Callback, exiting } from './background.ts'
 
-/** A plugin usually has one queue for each of its configurations. Empty queues make room for new ones. */
+/**
+ * A plugin usually has one queue for each of its configurations. Empty queues are closed when new ones need
+ * their slots.
+ */
 const queuesMax = 1000
-/** With `concurrency_limit: -1`, a queue has so many calls of its handler open at most. */
+/** With `concurrency_limit: -1`, a queue has at most this many concurrent calls of its handler. */
 const concurrencyMax = 64
 /** A batch must fit into the memory of Lua several times, since handlers join and encode its entries. */
 const batchBytesMax = 2 * 2 ** 20
@@ -53,11 +57,11 @@ export class LuaQueues {
     return (this.#queues.get(name)?.records.chars ?? 0) > 0
   }
 
-  hasRoom(name: string, value: LuaValue): boolean {
-    return !this.exists(name) || this.#queues.get(name)?.records.hasRoom(sizeOf(value)) === true
+  hasCapacity(name: string, value: LuaValue): boolean {
+    return !this.exists(name) || this.#queues.get(name)?.records.hasCapacity(sizeOf(value)) === true
   }
 
-  /** @returns the reason if the entry is refused */
+  /** @returns the reason if the entry is rejected */
   enqueue(settings: QueueSettings, handler: Callback, value: LuaValue): string | undefined {
     if (this.#isClosed || handler.runtime.exhausted) return exiting
     const length = sizeOf(value)
@@ -87,7 +91,7 @@ export class LuaQueues {
     return queue
   }
 
-  /** A queue within its equal share is never refused, so dead receivers do not stop one that works. */
+  /** A queue within its equal share is never rejected, so dead receivers do not stop one that works. */
   #exceeds(bytesMax: number, queue: LuaQueue, length: number): boolean {
     const bytesOf = ({ records }: LuaQueue) => records.chars + records.waiting * bytesPerValue
     if (bytesOf(queue) + length <= bytesMax / queuesMax) return false
@@ -128,10 +132,10 @@ class HandlerSender implements RecordSender<Entry> {
   }
 
   async send(entries: readonly Entry[]): Promise<void> {
-    // The handler must not run within `enqueue`, nor hold the worker by enqueueing without end.
+    // The handler must not run within `enqueue`, nor block the worker by enqueueing without end.
     await yieldToEventLoop()
     if (!this.#handler) throw new Error(exiting)
-    if (this.#background.isCrowded(this.#handler)) throw new Error('Lua is low on memory')
+    if (this.#background.isOverloaded(this.#handler)) throw new Error('Lua is low on memory')
     const values = entries.map(({ value }) => value)
     const { promise, resolve, reject } = Promise.withResolvers<LuaValue[]>()
     this.#aborts.add(reject)

@@ -28,10 +28,10 @@ export const ngxTimer: LuaLibrary<PdkContext> = {
         delayMs: boundedMs(Math.ceil(seconds * 1000)),
         repeats,
       }
-      const refusal = context.runtime.exhausted ? exiting : backgroundOf(context)?.addTimer(timer)
-      if (refusal === undefined) return 1
+      const rejection = context.runtime.exhausted ? exiting : backgroundOf(context)?.addTimer(timer)
+      if (rejection === undefined) return 1
       timer.callback.fn.release()
-      return results(undefined, refusal)
+      return results(undefined, rejection)
     },
   },
   source: `local M, host = ...

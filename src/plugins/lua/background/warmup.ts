@@ -2,12 +2,15 @@
 // usually load what the plugin checks requests against, so its requests wait for them.
 import { type Clock, waitAtMost } from '../../../base/clock.ts'
 
-/** Requests and reloads wait this long. Then requests get 503 until each timer ends or counts as a loop. */
+/**
+ * Requests and reloads wait this long. Then requests get 503 until each timer ends or is classified as an
+ * endless loop.
+ */
 export const warmupMs = 5000
 
 /**
  * A timer that makes different calls may still be loading, as with a token and then a list. After the default
- * timeout of a call, it counts as a loop all the same, so that its plugin never stays closed.
+ * timeout of a call, it counts as a loop all the same, so that its plugin does not reject requests forever.
  */
 const loadMsMax = 60_000
 
@@ -16,7 +19,7 @@ export type EarlyEnd = 'failure' | 'sleep' | 'loop'
 
 export class Warmup {
   readonly #clock: Clock
-  readonly #lateAtMs: number
+  readonly #deadlineMs: number
   readonly #onEarlyEnd: (how: EarlyEnd) => void
   readonly #timers = new Map<object, { readonly completed: Set<string>; isRepeating: boolean }>()
   readonly #over = Promise.withResolvers<void>()
@@ -24,7 +27,7 @@ export class Warmup {
   constructor(clock: Clock, onEarlyEnd: (how: EarlyEnd) => void) {
     this.#clock = clock
     this.#onEarlyEnd = onEarlyEnd
-    this.#lateAtMs = clock.monotonic() + warmupMs
+    this.#deadlineMs = clock.monotonic() + warmupMs
   }
 
   get isOver(): boolean {
@@ -33,7 +36,7 @@ export class Warmup {
 
   /** The time until requests no longer wait. It is negative afterwards. */
   get remainingMs(): number {
-    return Math.ceil(this.#lateAtMs - this.#clock.monotonic())
+    return Math.ceil(this.#deadlineMs - this.#clock.monotonic())
   }
 
   /** Resolves when the last timer is removed. */
@@ -46,7 +49,7 @@ export class Warmup {
   }
 
   /**
-   * A long poll never ends, sleeps or asks whether it should exit, but it repeats its call.
+   * A long poll never ends, sleeps or checks whether it should exit, but it repeats its call.
    * @param target  see `CallIdentity`
    */
   onCall(timer: object, target: string, result: Promise<unknown>): void {

@@ -38,7 +38,7 @@ export class NameTree {
     return missing && [name, ...missing]
   }
 
-  /** A member such as `http_*` stands for all names with that beginning. */
+  /** A member such as `http_*` matches all names with that prefix. */
   #familyOf(name: string): NameTree | undefined {
     return [...this.#members].find(([key]) => key.endsWith('*') && name.startsWith(key.slice(0, -1)))?.[1]
   }

@@ -1,15 +1,15 @@
-// Checks a piece of Lua that stands in a configuration.
+// Checks a piece of Lua that is embedded in a configuration.
 import { parseLua } from '../runtime/compiler.ts'
-import { findLacks, type Surroundings } from './lacks.ts'
+import { type CheckContext, findUnsupportedUses } from './unsupported-uses.ts'
 import { findUses } from './uses.ts'
 
 /**
- * Lists the names that the source uses and Troop lacks. They are no reason to refuse it: their lines may
+ * Lists the names that the source uses and Troop lacks. They are only a warning: their lines may
  * never run.
  * @param source  Lua without syntax errors
  */
-export function warnOfLua(source: string, around?: Surroundings): string | undefined {
-  const lacks = findLacks(findUses(parseLua(source, 'source')), around)
+export function warnOfLua(source: string, context?: CheckContext): string | undefined {
+  const unsupported = findUnsupportedUses(findUses(parseLua(source, 'source')), context)
   const lineOf = (line: number) => (source.trim().includes('\n') ? `line ${line}: ` : '')
-  return lacks.map(({ line, message }) => lineOf(line) + message).join('; ') || undefined
+  return unsupported.map(({ line, message }) => lineOf(line) + message).join('; ') || undefined
 }

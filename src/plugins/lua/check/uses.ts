@@ -1,4 +1,4 @@
-// Finds the globals and modules that a chunk names, also through local variables that stand for them.
+// Finds the globals and modules that a Lua chunk uses, also through local variables that alias them.
 import type { CallExpression, Chunk, Expression, Node } from 'luaparse'
 
 /** A global or a module, with the members that are read from it. */
@@ -29,7 +29,10 @@ export function findUses(chunk: Chunk): Use[] {
   return finder.uses
 }
 
-/** A local variable without a reference has any other value. */
+/**
+ * Maps each local variable to the global or module that it aliases, or to undefined if it has any other
+ * value.
+ */
 type Scope = Map<string, Reference | undefined>
 
 class UseFinder {
@@ -111,7 +114,7 @@ class UseFinder {
     return reference ? [pathOf(reference)] : []
   }
 
-  /** Adds a use for the literal arguments that Troop may refuse. */
+  /** Adds a use for the literal arguments that Troop may reject. */
   #addCall(call: CallExpression): void {
     const callee = this.#referenceOf(call.base)
     const second = textOf(call.arguments[1])

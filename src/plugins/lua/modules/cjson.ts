@@ -1,3 +1,5 @@
+// The modules `cjson`, `cjson.safe` and `kong.tools.cjson`. json.ts encodes and decodes.
+
 import { LuaFault } from '../runtime/errors.ts'
 import { type LuaLibrary, namesOf } from '../runtime/library.ts'
 import { type LuaValue, stringArgument } from '../runtime/values.ts'

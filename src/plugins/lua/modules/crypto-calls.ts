@@ -1,4 +1,4 @@
-// Shared by the modules that stand on Node's crypto.
+// Shared by the Lua modules that are built on Node's crypto.
 import { describeError } from '../../../base/errors.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type HostResult, results } from '../runtime/library.ts'

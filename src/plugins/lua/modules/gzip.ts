@@ -54,7 +54,7 @@ function inflate(decode: typeof gunzipSync, text: string, host: ModuleHost): Hos
     return decode(Buffer.from(text, 'latin1'), { maxOutputLength })
   } catch (error) {
     if (!(error instanceof RangeError)) return results(undefined, 'INFLATE: data error')
-    // This ends the call, since a guard may let a body pass that it cannot read.
+    // This aborts the Lua call, since a security plugin may let a body pass that it cannot read.
     throw new LuaError(
       `Lua cannot inflate more than ${maxOutputLength} bytes (proxy.held_body_max)`,
       undefined,

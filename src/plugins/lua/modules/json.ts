@@ -25,7 +25,9 @@ export const defaultJsonOptions: JsonOptions = {
   convertsSparse: false,
 }
 
-/** An array is sparse if its last index exceeds the safe one, and more than half of its places are gaps. */
+/**
+ * An array is sparse if its last index exceeds the safe one, and more than half of its positions are gaps.
+ */
 const sparseSafeIndex = 10
 const depthMax = 1000
 
@@ -82,7 +84,7 @@ function arrayLength(table: LuaTable, options: JsonOptions): number | undefined 
   if (table.size === 0) return options.emptyTableAsObject && !table.markedAsArray ? undefined : 0
   let last = 0
   for (const key of table.keys()) {
-    // The captures of a route are marked, and have the whole match at 0.
+    // The captures of a route are marked as an array, and have the whole match at 0.
     if (key === 0 && table.markedAsArray) continue
     if (typeof key !== 'number' || !Number.isInteger(key) || key < 1) return undefined
     last = Math.max(last, key)
@@ -121,7 +123,7 @@ const tokenNames: Readonly<Record<string, string>> = {
   '': 'T_END',
 }
 
-/** cjson takes more forms of numbers than JSON has. */
+/** cjson accepts more forms of numbers than JSON has. */
 const numberToken = /[-+]?(?:0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?|inf(?:inity)?|nan)/iy
 const plainCharacters = /[^"\\\0]*/y
 const unicodeEscape = /\\u(?:(d[89ab][\da-f]{2})\\u(d[c-f][\da-f]{2})|(?!d[89a-f])([\da-fA-F]{4}))/iy
@@ -193,7 +195,7 @@ class JsonReader {
       text += this.#take(plainCharacters)?.[0]
       const next = this.#text.charAt(this.#at)
       if (next === '"') break
-      if (next !== '\\') throw this.#fault('value', 'unexpected end of string')
+      if (next !== '\\') throw this.#syntaxError('value', 'unexpected end of string')
       text += this.#escape()
     }
     this.#at++
@@ -204,11 +206,11 @@ class JsonReader {
     const letter = this.#text.charAt(this.#at + 1)
     if (letter === 'u') {
       const units = this.#take(unicodeEscape)?.slice(1).filter(Boolean)
-      if (units === undefined) throw this.#fault('value', 'invalid unicode escape code')
+      if (units === undefined) throw this.#syntaxError('value', 'invalid unicode escape code')
       return toBytes(String.fromCharCode(...units.map((unit) => Number.parseInt(unit, 16))))
     }
     const character = escapes[letter]
-    if (character === undefined) throw this.#fault('value', 'invalid escape code')
+    if (character === undefined) throw this.#syntaxError('value', 'invalid escape code')
     this.#at += 2
     return character
   }
@@ -250,10 +252,10 @@ class JsonReader {
     const start = this.#at
     const name = tokenNames[this.#peek()] ?? scalarName(this.#scalar())
     this.#at = start
-    return this.#fault(expected, name ?? (this.#peek() === '-' ? 'invalid number' : 'invalid token'))
+    return this.#syntaxError(expected, name ?? (this.#peek() === '-' ? 'invalid number' : 'invalid token'))
   }
 
-  #fault(expected: string, found: string): LuaFault {
+  #syntaxError(expected: string, found: string): LuaFault {
     return new LuaFault(`Expected ${expected} but found ${found} at character ${this.#at + 1}`)
   }
 }

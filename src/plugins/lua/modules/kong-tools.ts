@@ -154,8 +154,8 @@ const http: LuaLibrary<ModuleContext> = {
     validate_header_name(_, value) {
       if (value === undefined || value === '') return results(undefined, 'no header name provided')
       const name = stringArgument(value, 1, 'validate_header_name')
-      const fault = headerName(name)
-      return fault ? results(undefined, faultMessage(fault)) : name
+      const error = headerName(name)
+      return error ? results(undefined, faultMessage(error)) : name
     },
   },
 }
@@ -187,7 +187,7 @@ end
 `,
 }
 
-/** kong/tools/timestamp.lua takes a greater number for milliseconds. */
+/** kong/tools/timestamp.lua treats a greater number as milliseconds. */
 const secondsMax = Date.UTC(20_000, 0) / 1000
 
 const timestamp: LuaLibrary<ModuleContext> = {

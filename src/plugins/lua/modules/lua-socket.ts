@@ -1,8 +1,9 @@
-// The HTTP clients of LuaSocket and LuaSec. They call resty.http, so its bounds and its phases hold for them.
+// The HTTP clients of LuaSocket and LuaSec. They call resty.http, so its limits and its phase restrictions
+// apply to them.
 import { type LuaLibrary, results } from '../runtime/library.ts'
 import type { ModuleContext } from './module-context.ts'
 
-/** LuaSocket follows as many. */
+/** The same limit as in LuaSocket. */
 const redirectsMax = 5
 
 const socket: LuaLibrary<ModuleContext> = {
@@ -52,7 +53,7 @@ end
 `,
 }
 
-/** @param scheme  for a request that names its host and has no URL */
+/** @param scheme  for a request that specifies its host and has no URL */
 const httpClient = (name: string, scheme: string): LuaLibrary<unknown> => ({
   name,
   kind: 'module',

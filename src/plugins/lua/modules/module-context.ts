@@ -1,12 +1,16 @@
 import type { NodeHost } from '../../api/shipped.ts'
 import { LuaFault } from '../runtime/errors.ts'
 
-/** Lua also runs in the main thread and in commands, which have no more than this. */
+/**
+ * The host services that Lua modules may use. Lua also runs in the main thread and in CLI commands, which
+ * provide only these.
+ */
 export type ModuleHost = Pick<
   NodeHost,
   'logger' | 'clock' | 'random' | 'lua' | 'authorities' | 'calls' | 'lookup' | 'memory'
 >
 
+/** Identifies an outgoing call, so that it is not sent twice if `access` runs again for the same request. */
 export interface CallIdentity {
   /** Everything that is sent, and its address. */
   readonly content: string
@@ -31,9 +35,13 @@ export function checkMayWait({ mayWait }: ModuleContext): void {
 }
 
 /**
- * Counts the call towards the bound of the worker. Its refusal ends the whole run of Lua, so `pcall` cannot
- * let the request pass.
+ * Counts the call towards the worker's limit on open calls. A rejection aborts the entire Lua call, so
+ * `pcall` cannot catch it and let the request pass.
  */
-export function withinBound<T>({ calls }: ModuleHost, callee: string, call: () => Promise<T>): Promise<T> {
+export function withinCallBudget<T>(
+  { calls }: ModuleHost,
+  callee: string,
+  call: () => Promise<T>,
+): Promise<T> {
   return calls ? calls.run(callee, call) : call()
 }

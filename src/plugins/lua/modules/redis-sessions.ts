@@ -12,7 +12,7 @@ import { describeSocketError } from './socket-errors.ts'
 /** A connection that is not used for this long is closed: the settings may have changed. */
 const idleMs = 60_000
 
-/** `isReply` is true if the server has answered with the error. */
+/** `isReply` is true if the server has replied with the error. */
 export type RedisOutcome =
   | { readonly replies: HostValue[] }
   | { readonly error: string; readonly isReply: boolean }
@@ -24,12 +24,12 @@ interface RedisSession {
 
 export class RedisSessions {
   readonly #host: ModuleHost
-  readonly #silent: UnresponsiveAddresses
+  readonly #unresponsive: UnresponsiveAddresses
   readonly #sessions = new Map<string, RedisSession>()
 
   constructor(host: ModuleHost) {
     this.#host = host
-    this.#silent = new UnresponsiveAddresses(host.clock, host.lookup)
+    this.#unresponsive = new UnresponsiveAddresses(host.clock, host.lookup)
   }
 
   /**
@@ -60,7 +60,9 @@ export class RedisSessions {
 
   #open(key: string, settings: RedisSettings): RedisSession {
     const forget = () => this.#forget(key, session)
-    const session: RedisSession = { client: openClient(settings, this.#host, this.#silent.dial(), forget) }
+    const session: RedisSession = {
+      client: openClient(settings, this.#host, this.#unresponsive.dial(), forget),
+    }
     session.client.then((client) => client.once('end', forget).stream.unref(), forget)
     this.#sessions.set(key, session)
     return session

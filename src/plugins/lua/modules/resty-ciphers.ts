@@ -11,7 +11,7 @@ import { type LuaLibrary, results } from '../runtime/library.ts'
 import type { LuaValue } from '../runtime/values.ts'
 import { bytesOf, orFailure } from './crypto-calls.ts'
 
-/** A derivation is one call of the host, which no bound can interrupt. */
+/** A key derivation is one call into JavaScript, which Lua's CPU limits cannot interrupt. */
 const roundsMax = 100_000
 /** A shorter tag of GCM is easy to forge. */
 const tagBytesMin = 12

@@ -5,7 +5,7 @@ import { badArgument, type LuaValue, numberArgument, stringArgument } from '../r
 import { bytesOf, orFailure } from './crypto-calls.ts'
 import type { ModuleContext } from './module-context.ts'
 
-/** Keys and nonces are far shorter, and the bytes are made outside Lua's bounded memory. */
+/** Keys and nonces are far shorter, and the bytes are allocated outside Lua's bounded memory. */
 const randomBytesMax = 65_536
 
 export function randomBytesOf({ host }: ModuleContext, length: LuaValue): Buffer {

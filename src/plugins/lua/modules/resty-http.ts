@@ -10,7 +10,7 @@ import { trustedContext } from '../../kit/http/trusted-context.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaTable, type LuaValue, numberArgument, stringArgument } from '../runtime/values.ts'
-import { checkMayWait, type ModuleContext, type ModuleHost, withinBound } from './module-context.ts'
+import { checkMayWait, type ModuleContext, type ModuleHost, withinCallBudget } from './module-context.ts'
 import { describeSocketError } from './socket-errors.ts'
 
 interface HttpCall {
@@ -19,13 +19,13 @@ interface HttpCall {
   readonly tls: { readonly verifies: boolean; readonly serverName: string } | undefined
   readonly method: string
   readonly target: string
-  /** Names and values, one after the other. */
+  /** Alternating names and values. */
   readonly headers: readonly string[]
   /** One character per byte. */
   readonly body: string
   readonly keepsAlive: boolean
   readonly connectTimeoutMs: number
-  /** The longest silence of the server. */
+  /** The longest wait for the server's next bytes. */
   readonly readTimeoutMs: number
 }
 
@@ -236,7 +236,7 @@ async function send(call: HttpCall, context: ModuleContext): Promise<HostResult>
   const target = `${call.method} ${call.host}:${call.port} ${call.target.split('?')[0]}`
   const { host } = context
   return context.once({ content, effect, target }, () =>
-    withinBound(host, `${call.host}:${call.port}`, () => exchange(call, host)),
+    withinCallBudget(host, `${call.host}:${call.port}`, () => exchange(call, host)),
   )
 }
 
@@ -277,7 +277,7 @@ function tlsOf({ tls }: HttpCall, host: ModuleHost): ConnectionOptions | undefin
 
 function callOf(peer: LuaTable, request: LuaTable): HttpCall {
   const host = stringArgument(peer.get('host'), 1, 'connect')
-  // Node would take an empty host for the local machine.
+  // Node would treat an empty host as the local machine.
   if (host === '') throw new LuaFault('resty.http: the host is empty')
   const port = numberArgument(peer.get('port'), 2, 'connect')
   const serverName = peer.get('server_name')

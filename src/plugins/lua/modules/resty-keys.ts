@@ -27,7 +27,7 @@ const pkey: LuaLibrary<unknown> = {
     /** The PEM of the public key, and that of the private one if there is one. */
     read: orFailure((text, passphrase) => {
       const key = readKey(bytesOf(text, 'the key'), passphrase)
-      const exportPublic = (one: KeyObject) => one.export({ type: 'spki', format: 'pem' })
+      const exportPublic = (keyObject: KeyObject) => keyObject.export({ type: 'spki', format: 'pem' })
       if (key.type === 'public') return exportPublic(key)
       return results(exportPublic(createPublicKey(key)), key.export({ type: 'pkcs8', format: 'pem' }))
     }),
@@ -149,9 +149,9 @@ function readKey(key: Buffer, passphrase: LuaValue): KeyObject {
 
 function exportKey(pem: LuaValue, format: LuaValue, isPkcs1: LuaValue): string | Buffer {
   const key = readKey(bytesOf(pem, 'the key'), undefined)
-  const usualType = key.type === 'public' ? 'spki' : 'pkcs8'
-  if (format === 'PEM') return key.export({ type: isPkcs1 ? 'pkcs1' : usualType, format: 'pem' })
-  const der = key.export({ type: usualType, format: 'der' })
+  const defaultType = key.type === 'public' ? 'spki' : 'pkcs8'
+  if (format === 'PEM') return key.export({ type: isPkcs1 ? 'pkcs1' : defaultType, format: 'pem' })
+  const der = key.export({ type: defaultType, format: 'der' })
   if (format === 'DER') return der
   if (format !== 'JWK') throw new TypeError(`expected the format PEM, DER or JWK, got ${format}`)
   return JSON.stringify({ ...key.export({ format: 'jwk' }), kid: hash('sha256', der, 'base64url') })
@@ -164,10 +164,13 @@ function digestOf(name: LuaValue): string | null {
 function signingKey(pem: LuaValue, padding: LuaValue, options: LuaValue, use: 'sign' | 'verify') {
   const option = (name: string) => (options instanceof LuaTable ? options.get(name) : undefined)
   // Tokens need a salt as long as the digest (RFC 7518, 3.5). A verifier finds the length by itself.
-  const usualSalt = use === 'sign' ? constants.RSA_PSS_SALTLEN_DIGEST : constants.RSA_PSS_SALTLEN_AUTO
+  const defaultSaltLength = use === 'sign' ? constants.RSA_PSS_SALTLEN_DIGEST : constants.RSA_PSS_SALTLEN_AUTO
   return {
     key: String(pem),
     dsaEncoding: option('ecdsa_use_raw') ? 'ieee-p1363' : 'der',
-    ...(typeof padding === 'number' && { padding, saltLength: Number(option('pss_saltlen') ?? usualSalt) }),
+    ...(typeof padding === 'number' && {
+      padding,
+      saltLength: Number(option('pss_saltlen') ?? defaultSaltLength),
+    }),
   } as const
 }

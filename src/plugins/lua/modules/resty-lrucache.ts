@@ -1,4 +1,4 @@
-// The module `resty.lrucache`: a cache within one worker, which drops the entry that was used longest ago.
+// The module `resty.lrucache`: a cache within one worker, which drops the least recently used entry.
 import type { LuaLibrary } from '../runtime/library.ts'
 
 export const restyLrucache: LuaLibrary<unknown> = {

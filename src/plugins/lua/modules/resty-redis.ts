@@ -5,7 +5,7 @@ import type { RedisSettings } from '../../kit/limits/redis-fields.ts'
 import { type HostResult, type LuaLibrary, results } from '../runtime/library.ts'
 import { type LuaTable, type LuaValue, toData } from '../runtime/values.ts'
 import type { ModuleHost } from './module-context.ts'
-import { checkMayWait, type ModuleContext, withinBound } from './module-context.ts'
+import { checkMayWait, type ModuleContext, withinCallBudget } from './module-context.ts'
 import { RedisSessions } from './redis-sessions.ts'
 
 const commands = `
@@ -63,7 +63,7 @@ local function unwrap(reply)
   return reply
 end
 
--- Goes over to the connection with changed settings, if that one can be opened.
+-- Switches to the connection with changed settings, if that one can be opened.
 local function switch(self, changes)
   if not self.settings then return nil, "closed" end
   if self.pipeline or self.transaction then error("auth and select must come before a pipeline or transaction in Troop") end
@@ -205,7 +205,7 @@ async function run(context: ModuleContext, given: LuaValue, batch: LuaTable): Pr
   const effect = sent.length === 0 ? undefined : `${sent.map(([name]) => name)} ${host}:${port}`
   const send = () => sessionsOf(context.host).run(settings, sent)
   const outcome = await context.once({ content, effect }, () =>
-    withinBound(context.host, `${host}:${port}`, send),
+    withinCallBudget(context.host, `${host}:${port}`, send),
   )
   return 'replies' in outcome ? outcome.replies : results(outcome.isReply ? false : undefined, outcome.error)
 }

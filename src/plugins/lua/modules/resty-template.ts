@@ -1,5 +1,5 @@
-// The module `resty.template`, for templates that are texts. Files, includes, blocks and layouts raise an
-// error.
+// The module `resty.template`, for templates that are given as strings. Files, includes, blocks and layouts
+// raise an error.
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaLibrary } from '../runtime/library.ts'
 import { stringArgument } from '../runtime/values.ts'
@@ -24,7 +24,7 @@ local M, host = ...
 local entities = { ['&'] = '&amp;', ['<'] = '&lt;', ['>'] = '&gt;', ['"'] = '&quot;', ["'"] = '&#39;', ['/'] = '&#47;' }
 entities['{'], entities['}'] = '&#123;', '&#125;'
 
--- A template usually stands in a configuration, so it must not get a plugin's rights through require, load or
+-- A template is usually part of a configuration, so it must not get a plugin's rights through require, load or
 -- os.getenv, and it gets the tables of snippets. It lacks kong.vault, since its text can also come from a request.
 local snippets = host.snippet_globals()
 local globals = { os = { clock = os.clock, date = os.date, difftime = os.difftime, time = os.time } }
@@ -92,7 +92,7 @@ function translate(view: string): string {
   let at = 0
   for (const { opener, content, start, end } of tagsOf(view)) {
     const before = view.slice(at, start)
-    // A backslash makes a tag plain text, unless another backslash stands before it.
+    // A backslash makes a tag plain text, unless another backslash comes before it.
     const text = before.replace(/\\$/, '')
     at = end
     if (text !== before && !text.endsWith('\\')) {
@@ -130,19 +130,19 @@ function* tagsOf(view: string): Generator<Tag> {
       continue
     }
     const tag = { opener, content: view.slice(start + 2, close), start, end: close + 2 }
-    const whole = opener === '{-' ? rawBlockOf(view, tag) : tag
-    yield whole
-    start = whole.end - 1
+    const complete = opener === '{-' ? rawBlockOf(view, tag) : tag
+    yield complete
+    start = complete.end - 1
   }
 }
 
 /** `{-raw-}` and `{-verbatim-}` end at the same tag, and their content is plain text. */
 function rawBlockOf(view: string, tag: Tag): Tag {
-  const mark = view.slice(tag.start, tag.end)
-  const close = view.indexOf(mark, tag.end)
+  const delimiter = view.slice(tag.start, tag.end)
+  const close = view.indexOf(delimiter, tag.end)
   if (close < 0 || !['raw', 'verbatim'].includes(tag.content))
-    throw new LuaFault(`resty.template has no block ${mark} in Troop`)
-  return { ...tag, content: view.slice(tag.end, close).replace(/^\n/, ''), end: close + mark.length }
+    throw new LuaFault(`resty.template has no block ${delimiter} in Troop`)
+  return { ...tag, content: view.slice(tag.end, close).replace(/^\n/, ''), end: close + delimiter.length }
 }
 
 function withoutIndent(text: string): string {

@@ -1,4 +1,4 @@
-// The texts of OpenResty's sockets for failures, which plugins compare.
+// The error strings of OpenResty's sockets, which plugins compare.
 import { codeOf, describeError } from '../../../base/errors.ts'
 
 const socketErrors: Readonly<Record<string, string>> = {

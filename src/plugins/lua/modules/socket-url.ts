@@ -1,4 +1,4 @@
-// The module `socket.url` of LuaSocket. It only works on texts, and opens no socket.
+// The module `socket.url` of LuaSocket. It only works on strings, and opens no socket.
 import { type LuaLibrary, results } from '../runtime/library.ts'
 import { stringArgument } from '../runtime/values.ts'
 

@@ -18,7 +18,8 @@ export const tokenFunctions: Readonly<Record<string, HostFunction<ModuleContext>
     if (!isAlgorithm(algorithm) || typeof key !== 'string') return false
     const bytes = bytesOf(key, 'the key')
     const pem = key.includes('-----BEGIN ') ? bytes : pemOfDer(bytes)
-    // The token names its algorithm. With a public key as the shared secret, any client could sign tokens.
+    // The token specifies its algorithm. With a public key as the shared secret, any client could sign
+    // tokens.
     if (publicKeyKind(algorithm) === undefined && pem) return false
     return verifier(algorithm, pem ?? bytes)(String(signed), bytesOf(signature, 'the signature'))
   },
@@ -26,7 +27,9 @@ export const tokenFunctions: Readonly<Record<string, HostFunction<ModuleContext>
 
 const derSequence = 0x30
 
-/** Returns undefined for bytes that are no public key. Plugins that build their keys from a JWKS pass DER. */
+/**
+ * Returns undefined for bytes that are not a public key. Plugins that build their keys from a JWKS pass DER.
+ */
 function pemOfDer(key: Buffer): Buffer | undefined {
   if (key[0] !== derSequence) return undefined
   for (const type of ['spki', 'pkcs1'] as const) {

@@ -1,4 +1,5 @@
-// The members of Kong 3.9's PDK that Troop lacks, by the reason. The check and the manual read this table.
+// The members of Kong 3.9's PDK that Troop lacks, by the reason. The compatibility check and the manual
+// generator read this table.
 
 export const absentMembers: Readonly<Record<string, readonly string[]>> = {
   "Lua cannot access Troop's database": ['kong.core_cache'],

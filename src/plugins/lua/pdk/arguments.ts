@@ -7,17 +7,17 @@ export function text(value: LuaValue, name: string): string {
   return value
 }
 
-export function integer(value: LuaValue, name: string, least: number, most: number): number {
+export function integer(value: LuaValue, name: string, min: number, max: number): number {
   if (typeof value !== 'number' || !Number.isInteger(value)) throw new LuaFault(`${name} must be an integer`)
-  if (value >= least && value <= most) return value
-  throw new LuaFault(`${name} must be an integer between ${least} and ${most}: given ${value}`)
+  if (value >= min && value <= max) return value
+  throw new LuaFault(`${name} must be an integer between ${min} and ${max}: given ${value}`)
 }
 
 /**
- * Kong takes a status below 200 as well (kong/pdk/response.lua), after which the client would go on waiting.
+ * Kong accepts a status below 200 as well (kong/pdk/response.lua), after which the client would keep waiting.
  */
-export function statusCode(value: LuaValue, least = 200): number {
+export function statusCode(value: LuaValue, min = 200): number {
   if (typeof value !== 'number') throw new LuaFault('code must be a number')
-  if (value >= least && value <= 599) return Math.floor(value)
-  throw new LuaFault(`code must be a number between ${least} and 599`)
+  if (value >= min && value <= 599) return Math.floor(value)
+  throw new LuaFault(`code must be a number between ${min} and 599`)
 }

@@ -16,7 +16,8 @@ const multipart = 'multipart/form-data'
 
 /**
  * Returns the table, the error and the media type, as `kong.request.get_body` does.
- * @throws {ParseRejected} rather than return an error, since a guard may let a body pass that it cannot read
+ * @throws {ParseRejected} rather than return an error, since a security plugin may let a body pass that it
+ *   cannot read
  */
 export function parseBody(body: Buffer, contentType: string | undefined, memory: ParseMemory): Results {
   if (contentType === undefined) return results(undefined, 'missing content type')

@@ -1,5 +1,5 @@
-// The caller's consumer, credential and groups as tables of Lua. In Kong they are ordinary tables, which code
-// can change after it has assigned or read them. So a request keeps each table, and `settle` copies the
+// The caller's consumer, credential and groups as Lua tables. In Kong they are ordinary tables, which code
+// can change after it has assigned or read them. So a request keeps each table, and `writeBack` copies the
 // changes to the request for later plugins.
 import { isDeepStrictEqual } from 'node:util'
 import QuickLRU from 'quick-lru'
@@ -8,22 +8,22 @@ import { memoize } from '../../../base/memoize.ts'
 import { loggedRow } from '../../../model/logged-row.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import type { PluginRequest } from '../../api/request.ts'
-import { type Accepted, noteAccepted } from '../../kit/auth/authenticator.ts'
+import { type AcceptedCredential, noteAccepted } from '../../kit/auth/authenticator.ts'
 import { LuaFault } from '../runtime/errors.ts'
 import type { LuaRuntime } from '../runtime/runtime.ts'
 import { fromData, type HostValue, type LuaRef, LuaTable, toData } from '../runtime/values.ts'
 import { toText } from '../strings.ts'
 
-/** `groups` stands in `ngx.ctx`, and `sharedGroups` in `kong.ctx.shared`. */
+/** `groups` is in `ngx.ctx`, and `sharedGroups` in `kong.ctx.shared`. */
 export type CallerPart = 'consumer' | 'credential' | 'groups' | 'sharedGroups'
 
 export type TableRuntime = Pick<LuaRuntime<never>, 'hold' | 'copy' | 'broken' | 'tenants'>
 
-interface Kept {
+interface HeldTable {
   readonly table: LuaRef | undefined
   /**
-   * The request's value at the last exchange. If the request has another, a plugin in TypeScript has replaced
-   * it.
+   * The request's value when it was last synchronized with the table. If the request has another, a plugin in
+   * TypeScript has replaced it.
    */
   value: Row | readonly string[] | null
   /** The content of a row's table at that time. Undefined for a table that Lua has just assigned. */
@@ -32,7 +32,9 @@ interface Kept {
 
 /** Lua can keep a credential for later requests, so its runtime remembers the last ones that it has used. */
 const originsMax = 5000
-const originsIn = memoize((_runtime: TableRuntime) => new QuickLRU<string, Accepted>({ maxSize: originsMax }))
+const originsIn = memoize(
+  (_runtime: TableRuntime) => new QuickLRU<string, AcceptedCredential>({ maxSize: originsMax }),
+)
 
 /** Records that Lua has read a credential, so that a session which it starts ends with that credential. */
 export function noteOrigin(runtime: TableRuntime, credential: Row, table: Table): void {
@@ -42,7 +44,7 @@ export function noteOrigin(runtime: TableRuntime, credential: Row, table: Table)
 export class CallerTables {
   readonly #request: PluginRequest
   readonly #runtime: TableRuntime
-  readonly #kept = new Map<CallerPart, Kept>()
+  readonly #held = new Map<CallerPart, HeldTable>()
 
   constructor(request: PluginRequest, runtime: TableRuntime) {
     this.#request = request
@@ -50,9 +52,9 @@ export class CallerTables {
   }
 
   get(part: CallerPart): LuaRef | undefined {
-    const kept = this.#current(part)
-    if (part === 'sharedGroups') return kept?.table ?? this.get('groups')
-    if (kept) return kept.table
+    const held = this.#current(part)
+    if (part === 'sharedGroups') return held?.table ?? this.get('groups')
+    if (held) return held.table
     const value = this.#valueOf(part)
     if (!value) return undefined
     const table = this.#runtime.hold(
@@ -71,57 +73,57 @@ export class CallerTables {
   }
 
   /** @throws {LuaFault} for a consumer without an id */
-  settle(): void {
-    this.#settleRow('consumer')
-    this.#settleRow('credential')
-    this.#settleGroups()
+  writeBack(): void {
+    this.#writeBackRow('consumer')
+    this.#writeBackRow('credential')
+    this.#writeBackGroups()
   }
 
   release(): void {
-    for (const { table } of this.#kept.values()) table?.release()
-    this.#kept.clear()
+    for (const { table } of this.#held.values()) table?.release()
+    this.#held.clear()
   }
 
-  #settleRow(part: 'consumer' | 'credential'): void {
-    const kept = this.#current(part)
-    if (!kept) return
-    const content = kept.table ? toData(this.#runtime.copy(kept.table)) : null
-    if (isDeepStrictEqual(content, kept.content)) return
+  #writeBackRow(part: 'consumer' | 'credential'): void {
+    const held = this.#current(part)
+    if (!held) return
+    const content = held.table ? toData(this.#runtime.copy(held.table)) : null
+    if (isDeepStrictEqual(content, held.content)) return
     // Code may strip a row that it has read before it sends the row on. The caller stays the same.
-    const id = kept.content ? this.#request[part]?.id : undefined
+    const id = held.content ? this.#request[part]?.id : undefined
     const row = content ? rowOf({ ...(id && { id }), ...content }) : null
     if (row && part === 'consumer' && typeof row.id !== 'string')
       throw new LuaFault('consumer must have an id')
     this.#request[part] = row
     const origin = part === 'credential' && row && originsIn(this.#runtime).get(String(row.id))
     if (origin) noteAccepted(this.#request, origin)
-    Object.assign(kept, { value: row, content })
+    Object.assign(held, { value: row, content })
   }
 
   /** As Kong's acl (kong/plugins/acl/groups.lua), it prefers the table in `kong.ctx.shared`. */
-  #settleGroups(): void {
-    const places = [this.#current('sharedGroups'), this.#current('groups')].filter(
-      (kept) => kept !== undefined,
+  #writeBackGroups(): void {
+    const candidates = [this.#current('sharedGroups'), this.#current('groups')].filter(
+      (held) => held !== undefined,
     )
-    if (places.length === 0) return
-    const table = places.find(({ table }) => table?.type === 'table')?.table
+    if (candidates.length === 0) return
+    const table = candidates.find(({ table }) => table?.type === 'table')?.table
     const copy = table && this.#runtime.copy(table)
     const groups = copy instanceof LuaTable ? copy.list().map((name) => toText(String(name))) : null
     this.#request.authenticatedGroups = groups
-    for (const kept of places) kept.value = groups
+    for (const held of candidates) held.value = groups
   }
 
-  #current(part: CallerPart): Kept | undefined {
-    const kept = this.#kept.get(part)
-    return kept?.value === this.#valueOf(part) ? kept : undefined
+  #current(part: CallerPart): HeldTable | undefined {
+    const held = this.#held.get(part)
+    return held?.value === this.#valueOf(part) ? held : undefined
   }
 
-  #keep(part: CallerPart, kept: Kept): void {
-    this.#kept.get(part)?.table?.release()
-    this.#kept.set(part, kept)
+  #keep(part: CallerPart, held: HeldTable): void {
+    this.#held.get(part)?.table?.release()
+    this.#held.set(part, held)
   }
 
-  #valueOf(part: CallerPart): Kept['value'] {
+  #valueOf(part: CallerPart): HeldTable['value'] {
     return part === 'consumer' || part === 'credential'
       ? this.#request[part]
       : this.#request.authenticatedGroups

@@ -13,7 +13,7 @@ export function schemeOf({ incoming }: PluginRequest): string {
 }
 
 /**
- * A target in absolute form names the host in place of the header. As in nginx, a `Host` that Lua has set
+ * A target in absolute form specifies the host in place of the header. As in nginx, a `Host` that Lua has set
  * replaces both.
  */
 export function hostOf(request: PluginRequest): string {
@@ -22,7 +22,7 @@ export function hostOf(request: PluginRequest): string {
   return nameIn(ownHost ?? /^https?:\/\/([^/?#]+)/i.exec(target)?.[1] ?? headers.get('host') ?? '')
 }
 
-/** Returns the name as routes compare it, so that a final dot gets no request past a guard. */
+/** Returns the name as routes compare it, so that a final dot cannot get a request past a security plugin. */
 export function nameIn(authority: string): string {
   return normalizeHostName(authority.slice(authority.indexOf('@') + 1).replace(/:\d*$/, ''))
 }
@@ -31,7 +31,7 @@ export function rawPathOf({ incoming }: PluginRequest): string {
   return pathAndQuery(incoming.target).split('?', 1)[0] as string
 }
 
-/** The form that the router has compared, so that a guard in Lua and the route agree on the path. */
+/** The form that the router has compared, so that a Lua security plugin and the route agree on the path. */
 export function pathOf(request: PluginRequest): string {
   return request.matchedPath === undefined ? rawPathOf(request) : toBytes(request.matchedPath)
 }
@@ -56,7 +56,7 @@ export function socketOf({
   return incoming.connection ?? {}
 }
 
-/** Node.js can crash if it is asked about a connection whose TLS state it has freed. */
+/** Node.js can crash if it is queried about a connection whose TLS state it has freed. */
 export function openTlsOf({ incoming }: PluginRequest): Partial<TLSSocket> | undefined {
   const socket: Partial<TLSSocket> | undefined = incoming.connection
   return socket?.destroyed ? undefined : socket

@@ -1,4 +1,4 @@
-// The situation of one call of Lua: the code's owner, the phase and the request. Each function of the PDK
+// The context of one Lua call: the code's owner, the phase and the request. Each function of the PDK
 // receives it.
 import type { Clock } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logs/logger.ts'
@@ -65,7 +65,7 @@ export class PdkContext implements ModuleContext {
   sleptMs = 0
   hasWaited = false
   /** True if the code has called a function that its phase does not allow. */
-  wasRefused = false
+  hadPhaseError = false
   /** Set if requests wait for this call, or for the timers without a delay that it starts. */
   warmup: Warmup | undefined
   /** `kong.cache` stores no result of a callback during which this count has grown. */
@@ -110,8 +110,13 @@ export class PdkContext implements ModuleContext {
 
   /** The runtime keeps these out of its errors. */
   get secrets(): readonly string[] | undefined {
-    const [ofRequest, ofConfig] = [this.state?.request.secrets, this.owner.secretsOf?.(this.pluginId)]
-    return ofRequest && ofConfig ? longestFirst([...ofRequest, ...ofConfig]) : (ofRequest ?? ofConfig)
+    const [requestSecrets, configSecrets] = [
+      this.state?.request.secrets,
+      this.owner.secretsOf?.(this.pluginId),
+    ]
+    return requestSecrets && configSecrets
+      ? longestFirst([...requestSecrets, ...configSecrets])
+      : (requestSecrets ?? configSecrets)
   }
 
   /** `response` can wait for every response but a switch of protocols, whose head goes out at once. */
@@ -135,7 +140,7 @@ export class PdkContext implements ModuleContext {
   }
 
   requireWaiting(): void {
-    this.wasRefused ||= !this.mayWait
+    this.hadPhaseError ||= !this.mayWait
     if (!this.mayWait) throw new LuaFault(`API disabled in the context of ${this.phase}_by_lua*`)
     this.hasWaited = true
   }
@@ -143,14 +148,14 @@ export class PdkContext implements ModuleContext {
   /** @throws {LuaFault} in other phases, as in Kong (kong/pdk/private/phases.lua) */
   stateIn(phases: readonly LuaPhase[]): RequestState {
     if (this.state && phases.includes(this.phase)) return this.state
-    this.wasRefused = true
+    this.hadPhaseError = true
     throw new LuaFault(`function cannot be called in ${this.phase} phase (only in: ${phases.join(', ')})`)
   }
 }
 
 export type PdkFunction = HostFunction<PdkContext>
 
-/** Makes a function of the PDK that works on the request, and only in `phases`. */
+/** Creates a PDK function that works on the request, and only in `phases`. */
 export function during(phases: readonly LuaPhase[], act: HostFunction<RequestState>): PdkFunction {
   return (context, ...args) => act(context.stateIn(phases), ...args)
 }

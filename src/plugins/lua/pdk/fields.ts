@@ -15,13 +15,13 @@ export interface Fields {
   put(name: string, values: readonly string[]): void
 }
 
-/** nginx lets `x_user` stand for `X-User`. */
+/** nginx lets the name `x_user` match the header `X-User`. */
 export function valuesOf(fields: Fields, name: string): string[] {
   return fields.all(spellingIn(fields, name))
 }
 
 /**
- * Reads `-` and `_` as one character, as nginx's variables and servers in the manner of CGI do. The spelling
+ * Reads `-` and `_` as one character, as nginx's variables and CGI-style servers do. The spelling
  * with `-` comes first, so that a client's `x_role` cannot hide `X-Role`.
  */
 export function inAllSpellings(fields: Fields, name: string): string[] {
@@ -46,7 +46,8 @@ export function tableOfFields(fields: Fields): HostValue {
 }
 
 /**
- * Lua that gives a library `get_headers`, from its internal `headers`. The table takes names in any spelling.
+ * Lua that gives a library `get_headers`, from its internal `headers`. The table accepts names in any
+ * spelling.
  */
 export const getHeadersSource = `local M, host = ...
 local any_spelling = {
@@ -72,7 +73,7 @@ export function fieldArgument(name: LuaValue, value: LuaValue): [name: string, v
   if (typeof name !== 'string' || !isFieldName(name))
     throw new LuaFault(`invalid header name: got ${typeof name === 'string' ? `"${name}"` : typeOf(name)}`)
   const values = value instanceof LuaTable ? value.list() : [value]
-  return [name, values.map((one) => textOf(name, one).replace(controls, percentEncode))]
+  return [name, values.map((item) => textOf(name, item).replace(controls, percentEncode))]
 }
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these must not stand in a field

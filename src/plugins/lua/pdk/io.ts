@@ -1,5 +1,5 @@
-// `io`, which only reads, and only for installed plugins. `open` reads the whole file, so that Lua holds no
-// descriptor.
+// Lua's `io` library, read-only and only for installed plugins. `open` reads the whole file, so that Lua
+// holds no descriptor.
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs'
 import { getSystemErrorMessage } from 'node:util'
 import { LuaFault } from '../runtime/errors.ts'
@@ -8,7 +8,7 @@ import { type LuaValue, stringArgument } from '../runtime/values.ts'
 import { toText } from '../strings.ts'
 import type { PdkContext } from './context.ts'
 
-/** A file and the lines that are cut from it must leave room for other plugins. */
+/** A file and the lines that are cut from it must leave memory for other plugins. */
 const memoryShareMax = 1 / 8
 
 const declaration = { name: 'io', forPlugins: true, names: ['close', 'lines', 'open'] } as const
@@ -38,6 +38,6 @@ function read({ modules, thread }: PdkContext, path: LuaValue): HostResult {
   } finally {
     if (file !== undefined) closeSync(file)
   }
-  // A guard could take nil for a missing list.
+  // Throws instead of returning nil, which a security plugin could mistake for a missing list.
   throw new LuaFault(`${path} is larger than an eighth of lua.memory_max`)
 }

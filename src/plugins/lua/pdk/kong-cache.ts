@@ -1,10 +1,10 @@
-// `kong.cache`. Each worker keeps its own values, as tables of its Lua. An invalidation leaves a mark in the
-// memory that the node's workers share, and a value counts only as long as the marks have not changed since
-// its load began.
+// `kong.cache`. Each worker keeps its own values, as tables in its Lua runtime. An invalidation writes a
+// random marker (`marks` in the Lua code) to the memory that the node's workers share, and a value is valid
+// only as long as the markers have not changed since its load began.
 //
-// A write outdates only the keys that `cache_key` makes, so a deleted consumer would stay under another key.
-// Therefore the cache does not store the result of a callback that has looked up a row, found or not, also
-// within the callback of another entry.
+// A write invalidates only the keys that `cache_key` builds, so a deleted consumer would stay cached under
+// another key. Therefore the cache does not store the result of a callback that has looked up a row, found or
+// not, also within the callback of another entry.
 import type { LuaLibrary } from '../runtime/library.ts'
 import type { PdkContext } from './context.ts'
 import { readableEntities } from './kong-db.ts'
@@ -20,16 +20,16 @@ const snippetCache = { name: 'snippets', ttl: 30, nilTtl: 5 }
 const pluginCache = { name: 'plugins', ttl: 0, nilTtl: 0 }
 const cacheOf = ({ modules }: PdkContext) => (modules ? pluginCache : snippetCache)
 
-const purgesOf = (context: PdkContext) => `purges ${cacheOf(context).name}`
-const markOf = (key: unknown) => `key ${String(key).slice(0, 1000)}`
-/** The marks have no group, so no name of `ngx.shared` reaches them. */
-const markKeyOf = (mark: string) => mark.replaceAll('\0', ' ')
+const purgeMarkerOf = (context: PdkContext) => `purges ${cacheOf(context).name}`
+const keyMarkerOf = (key: unknown) => `key ${String(key).slice(0, 1000)}`
+/** Markers have no dictionary prefix, which ends with a NUL, so `ngx.shared` cannot reach them. */
+const dictionaryKeyOf = (marker: string) => marker.replaceAll('\0', ' ')
 
 /** Matches the results of `cache_key` in kong-db.lua. */
 const rowKey = /^\w+ (\w+):.*:$/s
 
-function setMark({ thread, host }: PdkContext, name: string): void {
-  thread.dictionary.update(markKeyOf(name), () => ({
+function setMarker({ thread, host }: PdkContext, name: string): void {
+  thread.dictionary.update(dictionaryKeyOf(name), () => ({
     value: host.random.hex(8),
     expiresAt: Number.POSITIVE_INFINITY,
   }))
@@ -40,19 +40,19 @@ export const kongCache: LuaLibrary<PdkContext> = {
   kind: 'global',
   internals: {
     seconds: ({ clock }) => clock.monotonic() / 1000,
-    // A full dictionary can evict a mark. `losses` changes then, so the invalidated value stays invalid.
+    // A full dictionary can evict a marker. `losses` changes then, so the invalidated value stays invalid.
     marks(context, key) {
       const { thread, runtime } = context
-      const read = (mark: string) => thread.dictionary.get(markKeyOf(mark))?.value
+      const read = (marker: string) => thread.dictionary.get(dictionaryKeyOf(marker))?.value
       const [, entity = ''] = rowKey.exec(String(key)) ?? []
       const version = readableEntities.includes(entity) && thread.eventsOf(runtime).versionOf(entity)
-      return `${thread.dictionary.losses} ${read(purgesOf(context))} ${read(markOf(key))} ${version}`
+      return `${thread.dictionary.losses} ${read(purgeMarkerOf(context))} ${read(keyMarkerOf(key))} ${version}`
     },
     row_lookups: ({ rowLookups }) => rowLookups,
     cache_name: (context) => cacheOf(context).name,
     default_ttl: (context, isNil) => cacheOf(context)[isNil ? 'nilTtl' : 'ttl'],
-    invalidate: (context, key) => setMark(context, markOf(key)),
-    purge: (context) => setMark(context, purgesOf(context)),
+    invalidate: (context, key) => setMarker(context, keyMarkerOf(key)),
+    purge: (context) => setMarker(context, purgeMarkerOf(context)),
   },
   source: `local M, host = ...
 local young, old, count = {}, {}, 0
@@ -105,7 +105,7 @@ function M.get(_, key, ...)
   return value, nil, level
 end
 
--- Each lookup has four places in the bulk, and three in the result.
+-- Each lookup has four entries in the bulk, and three in the result.
 function M.get_bulk(_, bulk)
   if type(bulk) ~= 'table' then error('bulk must be a table') end
   if not bulk.n then error('bulk must have n field') end

@@ -14,12 +14,12 @@ export const kongClientTls: LuaLibrary<PdkContext> = {
         return results(undefined, 'connection is not TLS or TLS support for Nginx not enabled')
       return presentedOn(incoming.connection ?? incoming).join('') || undefined
     }),
-    set_client_verify: during(withBody, (state, verdict) => {
-      if (typeof verdict !== 'string' || !/^(?:SUCCESS$|NONE$|FAILED:)/.test(verdict))
+    set_client_verify: during(withBody, (state, result) => {
+      if (typeof result !== 'string' || !/^(?:SUCCESS$|NONE$|FAILED:)/.test(result))
         throw new LuaFault(
-          `unknown client verify value: ${verdict} accepted values are: "SUCCESS", "NONE" or "FAILED:<reason>"`,
+          `unknown client verify value: ${result} accepted values are: "SUCCESS", "NONE" or "FAILED:<reason>"`,
         )
-      if (state.request.incoming.encrypted) setSerializeValue(state, 'request.tls.client_verify', verdict)
+      if (state.request.incoming.encrypted) setSerializeValue(state, 'request.tls.client_verify', result)
     }),
   },
 }

@@ -9,19 +9,19 @@ import { text } from './arguments.ts'
 import { peerAddressOf, peerPortOf, schemeOf } from './client-request.ts'
 import { callerIn, during, type PdkContext, withRoute } from './context.ts'
 import { findConsumer } from './kong-db.ts'
-import { ofRequest } from './kong-request.ts'
+import { requestGetter } from './kong-request.ts'
 import type { RequestState } from './request-state.ts'
-import { subjectSource, tableOfSubject } from './request-tables.ts'
+import { routeOrServiceTable, withSetsSource } from './request-tables.ts'
 
 export const kongClient: LuaLibrary<PdkContext> = {
   name: 'kong.client',
   kind: 'global',
   functions: {
-    get_ip: ofRequest(peerAddressOf),
-    get_forwarded_ip: ofRequest(({ clientAddress }) => clientAddress),
-    get_port: ofRequest(peerPortOf),
+    get_ip: requestGetter(peerAddressOf),
+    get_forwarded_ip: requestGetter(({ clientAddress }) => clientAddress),
+    get_port: requestGetter(peerPortOf),
     // The gateway takes no port from the headers of a trusted proxy.
-    get_forwarded_port: ofRequest((request) =>
+    get_forwarded_port: requestGetter((request) =>
       request.clientAddress === peerAddressOf(request) ? peerPortOf(request) : undefined,
     ),
     get_consumer: (context) => callerIn(context, withRoute).get('consumer'),
@@ -36,7 +36,7 @@ export const kongClient: LuaLibrary<PdkContext> = {
         throw new LuaFault('either credential or consumer must be provided')
       caller.set('consumer', consumer as LuaRef | undefined)
       caller.set('credential', credential as LuaRef | undefined)
-      caller.settle()
+      caller.writeBack()
     },
   },
   source: `local M, host = ...
@@ -50,11 +50,11 @@ export const kongRouter: LuaLibrary<PdkContext> = {
   name: 'kong.router',
   kind: 'global',
   internals: {
-    route: during(withRoute, ({ request }) => tableOfSubject(request.route)),
-    service: during(withRoute, ({ request }) => tableOfSubject(request.service)),
+    route: during(withRoute, ({ request }) => routeOrServiceTable(request.route)),
+    service: during(withRoute, ({ request }) => routeOrServiceTable(request.service)),
   },
   source: `local M, host = ...
-${subjectSource}
+${withSetsSource}
 function M.get_route() return with_sets(host.route()) end
 function M.get_service() return with_sets(host.service()) end`,
   names: ['get_route', 'get_service'],
@@ -65,9 +65,9 @@ function protocolOf({ request }: RequestState, allowsTerminated: LuaValue): Host
   const protocols = (request.route.protocols ?? []) as readonly string[]
   if (protocols.length === 1) return protocols[0]
   if (request.incoming.encrypted || !allowsTerminated) return schemeOf(request)
-  const claim = request.headers.all('x-forwarded-proto').join()
-  if (claim.includes(',')) return results(undefined, 'Only one X-Forwarded-Proto header allowed')
-  return claim.toLowerCase() === 'https' ? 'https' : 'http'
+  const forwardedProto = request.headers.all('x-forwarded-proto').join()
+  if (forwardedProto.includes(',')) return results(undefined, 'Only one X-Forwarded-Proto header allowed')
+  return forwardedProto.toLowerCase() === 'https' ? 'https' : 'http'
 }
 
 function loadConsumer(

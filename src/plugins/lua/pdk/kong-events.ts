@@ -11,10 +11,10 @@ import { readableEntities, tableOfEntity } from './kong-db.ts'
 import { writeLog } from './kong-log.ts'
 
 /**
- * Returns why Troop does not send all the events that a handler asks for.
+ * Returns why Troop does not send all the events that a handler registers for.
  * @param event  such as `consumers` or `consumers:delete`; undefined for all events of the source
  */
-export function findEventLack(source: string, event: string | undefined): string | undefined {
+export function describeUnsupportedEvent(source: string, event: string | undefined): string | undefined {
   if (source === 'crud' && readableEntities.includes(entityOf(event))) return undefined
   const name = [source, event].filter(Boolean).join(' ')
   return `Troop does not support the worker event ${name}: it sends only the crud events of consumers and credentials`
@@ -34,12 +34,12 @@ end`,
 
 function register(context: PdkContext, fn: LuaValue, givenSource: LuaValue, given: LuaValue): undefined {
   const [source, event] = [String(givenSource ?? ''), given === undefined ? undefined : String(given)]
-  const lack = context.modules
-    ? findEventLack(source, event)
+  const unsupported = context.modules
+    ? describeUnsupportedEvent(source, event)
     : 'Troop sends worker events only to installed plugins'
-  if (lack) writeLog(context, 'warn', [lack])
-  const isOfRows = context.modules && ['crud', 'dao:crud'].includes(source)
-  const entities = readableEntities.filter((name) => isOfRows && (!event || entityOf(event) === name))
+  if (unsupported) writeLog(context, 'warn', [unsupported])
+  const isCrudSource = context.modules && ['crud', 'dao:crud'].includes(source)
+  const entities = readableEntities.filter((name) => isCrudSource && (!event || entityOf(event) === name))
   if (entities.length === 0) return void (fn as LuaRef).release()
   const { thread, owner, runtime } = context
   const operation = event?.split(':')[1]
@@ -48,16 +48,23 @@ function register(context: PdkContext, fn: LuaValue, givenSource: LuaValue, give
       entity,
       call(change) {
         if (operation !== undefined && operation !== change.operation) return true
-        const own = new PdkContext(thread, owner, 'timer', undefined, runtime)
+        const handlerContext = new PdkContext(thread, owner, 'timer', undefined, runtime)
         // The handler cannot wait, since the next request must see its effect.
-        own.timer = { tables: new Map(), isOver: () => true, leaveWarmup() {} }
-        return callHandler(own, fn as LuaRef, [dataOf(own, entity, change), event ?? entity, source])
+        handlerContext.timer = { tables: new Map(), isOver: () => true, leaveWarmup() {} }
+        return callHandler(handlerContext, fn as LuaRef, [
+          dataOf(handlerContext, entity, change),
+          event ?? entity,
+          source,
+        ])
       },
     })
   return undefined
 }
 
-/** Returns false if Troop has ended the handler early. An error of its own code would occur in Kong too. */
+/**
+ * Returns false if Troop has aborted the handler early. An error in the handler's own code does not count,
+ * since it would occur in Kong too.
+ */
 function callHandler(context: PdkContext, fn: LuaRef, args: readonly HostValue[]): boolean {
   try {
     context.call(fn, args)
@@ -67,7 +74,7 @@ function callHandler(context: PdkContext, fn: LuaRef, args: readonly HostValue[]
   } finally {
     for (const table of context.timer?.tables.values() ?? []) table.release()
   }
-  return !context.wasRefused
+  return !context.hadPhaseError
 }
 
 function entityOf(event = ''): string {

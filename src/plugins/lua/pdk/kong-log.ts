@@ -30,14 +30,14 @@ const messageBytesMax = 4096
 
 export function writeLog(context: PdkContext, level: LogLevel, parts: readonly LuaValue[]): void {
   const { owner, host, phase, state } = context
-  const whole = toText(parts.map(shown).join('').slice(0, messageBytesMax))
-  const message = withoutSecrets(whole, { secrets: owner.secretsOf?.(context.pluginId) })
+  const unredacted = toText(parts.map(formatForLog).join('').slice(0, messageBytesMax))
+  const message = withoutSecrets(unredacted, { secrets: owner.secretsOf?.(context.pluginId) })
   const fields = { message, phase, route: state?.request.route?.id, requestId: state?.request.id }
   const logger = owner.logger ?? host.logger
   logger[level]('Lua wrote a message', fields)
 }
 
-function shown(value: LuaValue): string {
+function formatForLog(value: LuaValue): string {
   if (typeof value === 'number') return formatNumber(value)
   if (value instanceof LuaTable) return Buffer.from(JSON.stringify(toData(value))).toString('latin1')
   return value === undefined || (typeof value === 'object' && value !== null) ? typeOf(value) : String(value)
@@ -68,7 +68,7 @@ export const kongLog: LuaLibrary<PdkContext> = {
   kind: 'global',
   internals: {
     ...Object.fromEntries(Object.entries(levelsOfKong).map(([name, level]) => [name, logAt(level)])),
-    show: (_context, value) => shown(value),
+    show: (_context, value) => formatForLog(value),
   },
   functions: {
     serialize: during(['log'], ({ record }) => fromData(record, null)),

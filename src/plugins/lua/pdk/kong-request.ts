@@ -20,8 +20,8 @@ import { getHeadersSource, tableOfFields } from './fields.ts'
 import { warnOfDifference } from './ngx-differences.ts'
 import { decodeArguments } from './uri-coding.ts'
 
-/** Makes a function without arguments that reports a fact about the request, in all of its phases. */
-export function ofRequest(read: (request: PluginRequest) => HostValue): PdkFunction {
+/** Creates a PDK function without arguments that reports a fact about the request, in all of its phases. */
+export function requestGetter(read: (request: PluginRequest) => HostValue): PdkFunction {
   return (context) => read(context.stateIn(withRequest).request)
 }
 
@@ -29,25 +29,25 @@ export const kongRequest: LuaLibrary<PdkContext> = {
   name: 'kong.request',
   kind: 'global',
   functions: {
-    get_scheme: ofRequest(schemeOf),
-    get_host: ofRequest(hostOf),
-    get_port: ofRequest(({ incoming }) => incoming.localPort),
-    get_forwarded_scheme: ofRequest(forwardedSchemeOf),
-    get_forwarded_host: ofRequest((request) => nameIn(forwarded(request, 'host') ?? hostOf(request))),
+    get_scheme: requestGetter(schemeOf),
+    get_host: requestGetter(hostOf),
+    get_port: requestGetter(({ incoming }) => incoming.localPort),
+    get_forwarded_scheme: requestGetter(forwardedSchemeOf),
+    get_forwarded_host: requestGetter((request) => nameIn(forwarded(request, 'host') ?? hostOf(request))),
     get_forwarded_port(context) {
       const { request } = context.stateIn(withRequest)
       const { localPort } = request.incoming
       return forwardedPortOf(request) ?? context.host.publicPorts?.get(localPort) ?? localPort
     },
-    get_forwarded_path: ofRequest((request) => forwarded(request, 'path') ?? pathOf(request)),
-    get_forwarded_prefix: ofRequest((request) => forwarded(request, 'prefix') ?? request.prefix),
-    get_http_version: ofRequest(({ incoming }) => Number(incoming.httpVersion)),
-    get_method: ofRequest(({ method }) => method),
-    get_path: ofRequest(pathOf),
-    get_raw_path: ofRequest(rawPathOf),
-    get_path_with_query: ofRequest(({ incoming }) => pathAndQuery(incoming.target)),
-    get_raw_query: ofRequest(({ query }) => query ?? ''),
-    get_query: ofRequest(({ query }) => decodeArguments(query)),
+    get_forwarded_path: requestGetter((request) => forwarded(request, 'path') ?? pathOf(request)),
+    get_forwarded_prefix: requestGetter((request) => forwarded(request, 'prefix') ?? request.prefix),
+    get_http_version: requestGetter(({ incoming }) => Number(incoming.httpVersion)),
+    get_method: requestGetter(({ method }) => method),
+    get_path: requestGetter(pathOf),
+    get_raw_path: requestGetter(rawPathOf),
+    get_path_with_query: requestGetter(({ incoming }) => pathAndQuery(incoming.target)),
+    get_raw_query: requestGetter(({ query }) => query ?? ''),
+    get_query: requestGetter(({ query }) => decodeArguments(query)),
     get_query_arg: during(withRequest, ({ request }, name) => {
       const value = decodeArguments(request.query).get(text(name, 'query argument name'))
       return Array.isArray(value) ? value[0] : value
@@ -55,8 +55,8 @@ export const kongRequest: LuaLibrary<PdkContext> = {
     get_header: during(withRequest, headerOf),
     get_raw_body: (context, bytesMax) => withRequestBody(context, bytesMax, (body) => body),
     get_body: parsedBodyOf,
-    get_start_time: ofRequest(({ incoming }) => Math.floor(incoming.receivedAt)),
-    get_uri_captures: ofRequest(capturesOf),
+    get_start_time: requestGetter(({ incoming }) => Math.floor(incoming.receivedAt)),
+    get_uri_captures: requestGetter(capturesOf),
   },
   internals: { headers: during(withRequest, ({ fields }) => tableOfFields(fields)) },
   source: getHeadersSource,
@@ -74,12 +74,15 @@ function parsedBodyOf(
   const length = Number(state.request.headers.get('content-length') ?? 0)
   if (isParsedType(contentType) || length <= context.thread.options.heldBytesMax)
     return withRequestBody(context, bytesMax, (body) => parseBody(body, contentType, context.host.memory))
-  // A large upload of another type streams through, unless the code goes on to ask for its bytes.
+  // A large upload of another type streams through, unless the code later requests its bytes.
   state.isBodySkipped = true
   return parseBody(Buffer.alloc(0), contentType, undefined)
 }
 
-/** @param bytesMax  Kong gives nil for a larger body, with which a client could pad its way past a guard */
+/**
+ * @param bytesMax  is ignored. Kong returns nil for a larger body, so a client could pad its body to bypass a
+ *   security plugin
+ */
 function withRequestBody(
   context: PdkContext,
   bytesMax: LuaValue,
@@ -97,8 +100,8 @@ function withRequestBody(
 }
 
 function forwardedPortOf(request: PluginRequest): number | undefined {
-  const claims = [forwarded(request, 'port'), /:(\d+)$/.exec(forwarded(request, 'host') ?? '')?.[1]]
-  return claims.map(Number).find((port) => Number.isInteger(port) && port >= 1 && port <= 65_535)
+  const candidates = [forwarded(request, 'port'), /:(\d+)$/.exec(forwarded(request, 'host') ?? '')?.[1]]
+  return candidates.map(Number).find((port) => Number.isInteger(port) && port >= 1 && port <= 65_535)
 }
 
 function capturesOf({ captures = {} }: PluginRequest): HostValue {

@@ -18,7 +18,7 @@ import {
   tableOfFields,
 } from './fields.ts'
 import type { RequestState } from './request-state.ts'
-import { type BodyPiece, jsonType } from './response-state.ts'
+import { type BodyChunk, jsonType } from './response-state.ts'
 
 export const kongResponse: LuaLibrary<PdkContext> = {
   name: 'kong.response',
@@ -50,14 +50,16 @@ export const kongResponse: LuaLibrary<PdkContext> = {
   names: ['get_headers'],
 }
 
-/** The record knows more than Lua's own state if the client has left, or if no Lua ran for the head. */
+/**
+ * The log record is more accurate than Lua's own state if the client has left, or if no Lua ran for the head.
+ */
 export function statusOf({ record, response }: RequestState): number | undefined {
   return record ? Number((record.response as JsonObject).status) : response.status
 }
 
 export function sourceOf({ record, request, response }: RequestState): string {
   // As in Kong, loggers do not count a cache hit as a call of the service.
-  if (record && request.standIn?.kind === 'cache') return 'exit'
+  if (record && request.substitute?.kind === 'cache') return 'exit'
   return response.head?.source ?? (record?.source === 'upstream' ? 'service' : 'exit')
 }
 
@@ -71,12 +73,12 @@ export function responseFieldsOf({ record, response }: RequestState): Fields {
   }
 }
 
-export function pieceOf(context: PdkContext): BodyPiece {
-  return context.stateIn(['body_filter']).response.piece as BodyPiece
+export function pieceOf(context: PdkContext): BodyChunk {
+  return context.stateIn(['body_filter']).response.piece as BodyChunk
 }
 
 /** Holds the pieces back, and returns the whole body with the last one. */
-function collectBody(piece: BodyPiece, bytesMax: number): string | undefined {
+function collectBody(piece: BodyChunk, bytesMax: number): string | undefined {
   const body = piece.collected + piece.bytes
   if (body.length > bytesMax)
     throw new RangeError(
@@ -115,14 +117,14 @@ function fail(context: PdkContext, code: LuaValue, message: LuaValue, headers: L
     headers instanceof LuaTable && headers.has('Content-Type') ? response.all('content-type')[0] : undefined
   response.fail(
     status,
-    given === undefined ? usualMessage(status) : toText(given),
+    given === undefined ? defaultErrorMessage(status) : toText(given),
     context.host.errorTemplates,
     type,
   )
   return endCall
 }
 
-/** Where Kong's message is not the name of the status in a sentence's case. */
+/** The statuses for which Kong's message is not simply the reason phrase in sentence case. */
 const messages: Readonly<Record<number, string>> = {
   414: 'URI too long',
   494: 'Request header or cookie too large',
@@ -133,7 +135,7 @@ const messages: Readonly<Record<number, string>> = {
   505: 'HTTP version not supported',
 }
 
-export function usualMessage(status: number): string {
+export function defaultErrorMessage(status: number): string {
   const name = http.STATUS_CODES[status] ?? `The upstream server responded with ${status}`
   return messages[status] ?? name.charAt(0) + name.slice(1).toLowerCase()
 }

@@ -76,7 +76,7 @@ export const kongServiceRequest: LuaLibrary<PdkContext> = {
   kind: 'global',
   functions: {
     enable_buffering: during(beforeUpstream, ({ response }) => {
-      response.isWanted = true
+      response.needsBufferedBody = true
     }),
     set_scheme: during(beforeUpstream, setScheme),
     set_path: during(beforeUpstream, setPath),
@@ -184,8 +184,8 @@ export function serviceHeaderOf(state: RequestState, name: LuaValue): string | u
 export function serviceFieldsOf(state: RequestState): Fields {
   const fields = responseFieldsOf(state)
   const { replaced, serviceBody } = state.response
-  const isOfService = sourceOf(state) === 'service'
-  const isShown = (name: string) => isOfService && !(serviceBody?.length && isCoding(name))
+  const isFromService = sourceOf(state) === 'service'
+  const isShown = (name: string) => isFromService && !(serviceBody?.length && isCoding(name))
   const all = (name: string) => (isShown(name) ? (replaced.get(name.toLowerCase()) ?? fields.all(name)) : [])
   const names = () =>
     [...new Set([...fields.names(), ...replaced.keys()])].filter((name) => all(name).length > 0)
@@ -193,7 +193,7 @@ export function serviceFieldsOf(state: RequestState): Fields {
 }
 
 function serviceBodyOf({ response }: RequestState): Buffer {
-  if (response.isWanted) return response.serviceBody ?? Buffer.alloc(0)
+  if (response.needsBufferedBody) return response.serviceBody ?? Buffer.alloc(0)
   throw new LuaFault(
     'service body is only available with buffered proxying (see: kong.service.request.enable_buffering function)',
   )

@@ -68,7 +68,8 @@ function partsOf(reference: LuaValue) {
 function readSecret({ host, modules, state }: PdkContext, reference: LuaValue): HostResult {
   const parts = partsOf(reference)
   if (parts instanceof Results) return parts
-  // A plugin's files also run without vaults, for the schema. Kong's `get` gives this while Kong starts.
+  // A plugin's files also run without vaults, for the schema. Kong's `get` also returns an empty string while
+  // Kong starts.
   if (!host.readVault) return ''
   const { value, variable, isFile, cause } = host.readVault(toText(String(reference)))
   // As in Kong, an installed plugin decides by itself what its records show.

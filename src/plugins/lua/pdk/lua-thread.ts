@@ -1,4 +1,4 @@
-// The Lua of one thread: its runtime, and the things that the calls of all plugins share.
+// The Lua environment of one thread: its runtime, and the state that the calls of all plugins share.
 import { memoize } from '../../../base/memoize.ts'
 import { SharedDictionary, sharedDictionaryBuffer } from '../../../base/threads/shared-dictionary.ts'
 import type { LuaOptions } from '../../api/host.ts'
@@ -71,7 +71,7 @@ export class LuaThread implements ThreadServices {
       clock: this.host.clock,
       bounds: this.options.bounds,
       memory: this.host.memory,
-      refusalOfModule: (name) => this.#refusalOf(name),
+      moduleRejectionReason: (name) => this.#reasonToRejectModule(name),
       findModule: (name, { modules }) => modules?.(name),
       isolatesSnippets: this.isolatesSnippets,
       shed: () => shedBackground(this, 2),
@@ -116,7 +116,7 @@ export class LuaThread implements ThreadServices {
     }
   }
 
-  #refusalOf(name: string): string | undefined {
+  #reasonToRejectModule(name: string): string | undefined {
     const { modules } = this.options
     if (modules.includes(name) || modules.includes('*')) return undefined
     const reachesNetwork = luaLibraries.some((library) => library.name === name && library.network)
@@ -128,11 +128,11 @@ export class LuaThread implements ThreadServices {
 
 const threads = memoize((_key: object): { thread?: LuaThread } => ({}))
 
-/** All plugins that were opened together share one. */
+/** All plugins that were opened together share one `LuaThread`. */
 export function threadOf(host: NodeHost): LuaThread {
-  const place = threads(host.lua ?? host.counters)
-  place.thread ??= new LuaThread(host)
-  return place.thread
+  const holder = threads(host.lua ?? host.counters)
+  holder.thread ??= new LuaThread(host)
+  return holder.thread
 }
 
 function defaultOptions(): LuaOptions {

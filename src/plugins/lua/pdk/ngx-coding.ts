@@ -7,8 +7,11 @@ import { unescapeComponent } from '../strings.ts'
 import type { PdkContext, PdkFunction } from './context.ts'
 import { encodeArguments, escapeComponent, percentEncode, readArguments } from './uri-coding.ts'
 
-/** nginx takes nil for an empty string here, and a boolean for its name. */
-function ofString(
+/**
+ * Defines a function whose first argument is a string. As in nginx, nil counts as an empty string, and a
+ * boolean as `true` or `false`.
+ */
+function stringFunction(
   name: string,
   convert: (bytes: string, second: LuaValue, context: PdkContext) => HostResult,
 ): Record<string, PdkFunction> {
@@ -24,27 +27,27 @@ export const ngxCoding: LuaLibrary<PdkContext> = {
   name: 'ngx',
   kind: 'global',
   functions: {
-    ...ofString('encode_base64', (bytes, omitsPadding) => {
+    ...stringFunction('encode_base64', (bytes, omitsPadding) => {
       const encoded = bufferOf(bytes).toString('base64')
       return omitsPadding ? encoded.replaceAll('=', '') : encoded
     }),
     decode_base64: (_, text) => decodeBase64(stringArgument(text, 1, 'decode_base64'), /^[A-Za-z\d+/]*$/),
-    ...ofString('escape_uri', (bytes, type) =>
+    ...stringFunction('escape_uri', (bytes, type) =>
       type === 0 ? bytes.replace(/[^!-~]|[#%?]/g, percentEncode) : escapeComponent(bytes),
     ),
-    ...ofString('unescape_uri', unescapeComponent),
+    ...stringFunction('unescape_uri', unescapeComponent),
     encode_args: (_, table) => encodeArguments(table),
-    ...ofString('decode_args', (bytes, most, { host }) => readArguments(bytes, most, host.memory)),
-    ...ofString('md5', (bytes) => digestOf('md5', bytes).toString('hex')),
-    ...ofString('md5_bin', (bytes) => digestOf('md5', bytes)),
-    ...ofString('sha1_bin', (bytes) => digestOf('sha1', bytes)),
-    ...ofString('hmac_sha1', (key, bytes) =>
+    ...stringFunction('decode_args', (bytes, limit, { host }) => readArguments(bytes, limit, host.memory)),
+    ...stringFunction('md5', (bytes) => digestOf('md5', bytes).toString('hex')),
+    ...stringFunction('md5_bin', (bytes) => digestOf('md5', bytes)),
+    ...stringFunction('sha1_bin', (bytes) => digestOf('sha1', bytes)),
+    ...stringFunction('hmac_sha1', (key, bytes) =>
       createHmac('sha1', bufferOf(key))
         .update(stringArgument(bytes, 2, 'hmac_sha1'), 'latin1')
         .digest(),
     ),
-    ...ofString('crc32_short', (bytes) => crc32(bufferOf(bytes))),
-    ...ofString('crc32_long', (bytes) => crc32(bufferOf(bytes))),
+    ...stringFunction('crc32_short', (bytes) => crc32(bufferOf(bytes))),
+    ...stringFunction('crc32_long', (bytes) => crc32(bufferOf(bytes))),
   },
 }
 
@@ -52,7 +55,7 @@ export const ngxBase64: LuaLibrary<PdkContext> = {
   name: 'ngx.base64',
   kind: 'module',
   functions: {
-    ...ofString('encode_base64url', (bytes) => bufferOf(bytes).toString('base64url')),
+    ...stringFunction('encode_base64url', (bytes) => bufferOf(bytes).toString('base64url')),
     decode_base64url: (_, text) =>
       decodeBase64(stringArgument(text, 1, 'decode_base64url'), /^[\w-]*$/) ??
       results(undefined, 'invalid input'),

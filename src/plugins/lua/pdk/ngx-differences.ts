@@ -1,5 +1,5 @@
-// Some calls get less from Troop than from nginx. The code can go on with that result, so the log says so in
-// place of an error.
+// Some calls return less in Troop than in nginx. The code can continue with that result, so Troop logs a
+// warning instead of raising an error.
 import { memoize } from '../../../base/memoize.ts'
 import { Refusal } from '../../api/plugin.ts'
 import { beforeUpstream, type PdkContext } from './context.ts'
@@ -20,13 +20,13 @@ export function warnOfDifference(
 
 /** Returns the request's body if Lua has read it, or if it was copied on its way upstream. */
 export function knownBodyOf(context: PdkContext, name: string): Buffer | undefined {
-  refuseSkippedBody(context)
+  rejectSkippedBody(context)
   const { request, response, record } = context.state ?? {}
   const body = context.state?.body ?? request?.sentBody
   if (
     !body &&
     request?.incoming.body &&
-    request.standIn?.kind !== 'cache' &&
+    request.substitute?.kind !== 'cache' &&
     (response?.head?.source === 'service' || record?.source === 'upstream')
   )
     warnOfDifference(
@@ -36,8 +36,11 @@ export function knownBodyOf(context: PdkContext, name: string): Buffer | undefin
   return body
 }
 
-/** A guard that asks for a body after `get_body` would take nil for a request without one. */
-export function refuseSkippedBody({ state, phase }: PdkContext): void {
+/**
+ * Rejects the request if `get_body` has skipped a large body. A security plugin that reads the body
+ * afterwards would mistake nil for a request without one.
+ */
+export function rejectSkippedBody({ state, phase }: PdkContext): void {
   if (state?.isBodySkipped && !state.body && beforeUpstream.includes(phase))
     throw new Refusal(413, 'Payload too large', { Connection: 'close' })
 }

@@ -1,5 +1,5 @@
 // `ngx.re` on RE2, which matches in linear time. A pattern that RE2 cannot run raises an error. nginx would
-// return nil and a message, which a guard takes for "no match".
+// return nil and a message, which a security plugin would treat as "no match".
 import { isUtf8 } from 'node:buffer'
 import type { RE2JS } from 're2js'
 import { describeError } from '../../../base/errors.ts'
@@ -13,7 +13,7 @@ import type { PdkContext } from './context.ts'
 
 /** As nginx's `lua_regex_cache_max_entries`. */
 const programsMax = 1024
-/** Copies of Kong's bot-detection have a pattern of 2,400 characters. Snippets keep the usual limit. */
+/** Copies of Kong's bot-detection have a pattern of 2,400 characters. Snippets keep the default limit. */
 const pluginPatternCharsMax = 4000
 const instructionsPerMatch = 50
 const programsOf = memoize((_thread: object) => new Map<string, RE2JS>())
@@ -44,8 +44,8 @@ export const ngxRe: LuaLibrary<PdkContext> = {
   internals: {
     /** Returns the captures, the start and the end of the n-th group, and the position after the match. */
     first(context, subject, pattern, options, position, nth) {
-      // nginx searches a missing header as the text "nil". A match of that text could open a guard, so it is
-      // an error.
+      // nginx searches a missing header as the text "nil". A match of that text could let a request past a
+      // security plugin, so it is an error.
       const text = subject === undefined || typeof subject === 'boolean' ? String(subject ?? 'nil') : subject
       const [match] = search(context, text, pattern, options, 1, Number(position ?? 1) - 1)
       if (!match) return undefined
@@ -54,9 +54,16 @@ export const ngxRe: LuaLibrary<PdkContext> = {
       const group = match.groups[Number(nth ?? 0)]
       return results(match.captures, group && group[0] + 1, group?.[1], (match.groups[0]?.[1] ?? 0) + 1)
     },
-    /** Returns the captures of each match, and the texts around the matches. */
-    split(context, subject, pattern, options, most) {
-      const matches = search(context, subject, pattern, options, Number(most ?? Number.POSITIVE_INFINITY), 0)
+    /** Returns the captures of each match, and the strings around the matches. */
+    split(context, subject, pattern, options, matchesMax) {
+      const matches = search(
+        context,
+        subject,
+        pattern,
+        options,
+        Number(matchesMax ?? Number.POSITIVE_INFINITY),
+        0,
+      )
       const bytes = stringArgument(subject, 1, 'ngx.re')
       const ends = [0, ...matches.map(({ groups }) => groups[0]?.[1])]
       const between = ends.map((end, i) => bytes.slice(end, matches[i]?.groups[0]?.[0]))
@@ -126,20 +133,20 @@ export const ngxReModule: LuaLibrary<PdkContext> = {
     /** The first group of a separator is a part too. Without a limit, empty parts at the end are dropped. */
     split(context, subject, pattern, options, state, limit) {
       const bytes = stringArgument(subject, 1, 'split')
-      const most = Number(limit) > 0 ? Number(limit) : Number.POSITIVE_INFINITY
+      const matchesMax = Number(limit) > 0 ? Number(limit) : Number.POSITIVE_INFINITY
       let from = state instanceof LuaTable ? Number(state.get('pos') ?? 1) - 1 : 0
       const parts: HostValue[] = []
       let count = 1
       for (const { groups } of search(context, subject, pattern, options, Number.POSITIVE_INFINITY, from)) {
         const [start, end] = groups[0] as readonly [number, number]
         if (start === end && (start === from || start === bytes.length)) continue
-        if (count++ >= most) break
+        if (count++ >= matchesMax) break
         parts.push(bytes.slice(from, start))
         if (groups[1]) parts.push(bytes.slice(...groups[1]))
         from = end
       }
       parts.push(bytes.slice(from))
-      if (most === Number.POSITIVE_INFINITY) while (parts.at(-1) === '') parts.pop()
+      if (matchesMax === Number.POSITIVE_INFINITY) while (parts.at(-1) === '') parts.pop()
       return parts
     },
   },
@@ -158,7 +165,7 @@ function search(
   subject: LuaValue,
   pattern: LuaValue,
   flags: LuaValue,
-  most: number,
+  matchesMax: number,
   from: number,
 ): Match[] {
   const options = stringArgument(flags ?? '', 3, 'ngx.re')
@@ -169,7 +176,7 @@ function search(
   const matcher = program.matcher(text)
   const matches: Match[] = []
   let at = text === bytes ? Math.max(from, 0) : toText(withoutInvalidBytes(bytes.slice(0, from))).length
-  while (matches.length < most && at <= text.length && matcher.find(at)) {
+  while (matches.length < matchesMax && at <= text.length && matcher.find(at)) {
     if (options.includes('a') && matcher.start() !== at) break
     // Each search is linear, but many of them on one subject need not be.
     context.runtime.spend(instructionsPerMatch)

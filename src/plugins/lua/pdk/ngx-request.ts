@@ -12,14 +12,14 @@ import {
   withRequest,
 } from './context.ts'
 import { assignField, type Fields, getHeadersSource, tableOfFields } from './fields.ts'
-import { ofRequest } from './kong-request.ts'
+import { requestGetter } from './kong-request.ts'
 import { responseFieldsOf } from './kong-response.ts'
 import { methods, setMethod, setQuery } from './kong-service.ts'
 import { knownBodyOf, warnOfDifference } from './ngx-differences.ts'
 import type { RequestState } from './request-state.ts'
 import { encodeArguments, readArguments } from './uri-coding.ts'
 
-/** As with arguments, the table has all headers even if they are more than the code's own limit. */
+/** As with arguments, the table has all headers even if there are more than the code's own limit. */
 const headersSource = `${getHeadersSource}
 local all_headers = M.get_headers
 function M.get_headers(most, is_raw)
@@ -33,12 +33,12 @@ export const ngxReq: LuaLibrary<PdkContext> = {
   name: 'ngx.req',
   kind: 'global',
   functions: {
-    get_method: ofRequest(({ method }) => method),
+    get_method: requestGetter(({ method }) => method),
     set_method: during(beforeUpstream, (state, id) =>
       setMethod(state, methods[Math.log2(Number(id)) - 1] ?? String(id)),
     ),
-    http_version: ofRequest(({ incoming }) => Number(incoming.httpVersion)),
-    start_time: ofRequest(({ incoming }) => Math.floor(incoming.receivedAt) / 1000),
+    http_version: requestGetter(({ incoming }) => Number(incoming.httpVersion)),
+    start_time: requestGetter(({ incoming }) => Math.floor(incoming.receivedAt) / 1000),
     set_header: during(withRequest, ({ fields }, name, value) => assignField(fields, name, value)),
     clear_header: during(withRequest, ({ fields }, name) => assignField(fields, name, undefined)),
     // Troop has neither subrequests nor internal redirects.
@@ -60,26 +60,26 @@ export const ngxReq: LuaLibrary<PdkContext> = {
     discard_body: during(beforeUpstream, (state) => {
       if (!state.body && state.request.incoming.body) state.setBody('')
     }),
-    get_body_data(context, most) {
+    get_body_data(context, limit) {
       context.stateIn(withRequest)
       const body = knownBodyOf(context, 'ngx.req.get_body_data')
-      return body?.length ? body.subarray(0, Number(most) || undefined) : undefined
+      return body?.length ? body.subarray(0, Number(limit) || undefined) : undefined
     },
     // A body is never kept in a file.
     get_body_file: () => undefined,
     set_body_data: during(beforeUpstream, (state, body) =>
       state.setBody(stringArgument(body, 1, 'set_body_data')),
     ),
-    get_post_args(context, most) {
+    get_post_args(context, limit) {
       context.stateIn(withRequest)
       const body = knownBodyOf(context, 'ngx.req.get_post_args')
       if (!body) throw new LuaFault('no request body found; maybe you should turn on lua_need_request_body?')
-      return readArguments(body.toString('latin1'), most, context.host.memory)
+      return readArguments(body.toString('latin1'), limit, context.host.memory)
     },
   },
   internals: {
     ...headerInternals('ngx.req', ({ fields }) => fields),
-    uri_args: during(withRequest, ({ request }, most) => readArguments(request.query, most)),
+    uri_args: during(withRequest, ({ request }, limit) => readArguments(request.query, limit)),
   },
   source: `${headersSource}
 function M.get_uri_args(most, given)

@@ -11,7 +11,7 @@ type Method = (context: PdkContext, key: string, ...args: LuaValue[]) => HostRes
 
 const prefixOf = (dictionary: LuaValue) => `${dictionary}\0`
 
-/** Makes an internal function that takes the name of the dictionary and a key. */
+/** Creates an internal function that takes the name of the dictionary and a key. */
 function withKey(method: Method): PdkFunction {
   return (context, dictionary, key, ...args) => {
     if (key === undefined) return results(undefined, 'nil key')
@@ -23,9 +23,9 @@ function withKey(method: Method): PdkFunction {
 }
 
 /** Returns why the value is not stored. */
-type Refuse = (exists: boolean, value: LuaValue) => string | false
+type RejectionCheck = (exists: boolean, value: LuaValue) => string | false
 
-function storing(refusalOf: Refuse, isSafe = false): PdkFunction {
+function storing(rejectionOf: RejectionCheck, isSafe = false): PdkFunction {
   return withKey((context, key, value, seconds, flags) => {
     if (typeof value === 'object') return results(undefined, 'bad value type')
     const { dictionary } = context.thread
@@ -33,15 +33,15 @@ function storing(refusalOf: Refuse, isSafe = false): PdkFunction {
       value === undefined ? undefined : entryOf(value, Number(flags ?? 0), expiryOf(context, seconds))
     if (key.length + (entry?.value.length ?? 0) > dictionary.entryBytesMax)
       return results(false, 'no memory', false)
-    let refusal: string | false = false
+    let rejection: string | false = false
     const change = (before?: DictionaryEntry) => {
-      refusal = refusalOf(before !== undefined, value)
-      return refusal ? before : entry
+      rejection = rejectionOf(before !== undefined, value)
+      return rejection ? before : entry
     }
     const { losses } = dictionary
     if (!isSafe) dictionary.update(key, change)
-    else if (!dictionary.updateSafely(key, change)) refusal = 'no memory'
-    return results(!refusal, refusal || undefined, !isSafe && dictionary.losses !== losses)
+    else if (!dictionary.updateSafely(key, change)) rejection = 'no memory'
+    return results(!rejection, rejection || undefined, !isSafe && dictionary.losses !== losses)
   })
 }
 
@@ -60,7 +60,7 @@ const increment: Method = (context, key, step, first, seconds) => {
 }
 
 const set = storing(() => false)
-const refusalOfAdd: Refuse = (exists, value) =>
+const rejectionOfAdd: RejectionCheck = (exists, value) =>
   value === undefined ? 'attempt to add or replace nil values' : exists && 'exists'
 
 const methods: Readonly<Record<string, PdkFunction>> = {
@@ -71,8 +71,8 @@ const methods: Readonly<Record<string, PdkFunction>> = {
   }),
   set,
   safe_set: storing(() => false, true),
-  add: storing(refusalOfAdd),
-  safe_add: storing(refusalOfAdd, true),
+  add: storing(rejectionOfAdd),
+  safe_add: storing(rejectionOfAdd, true),
   replace: storing((exists) => !exists && 'not found'),
   delete: (context, dictionary, key) => set(context, dictionary, key),
   incr: withKey(increment),
@@ -82,14 +82,14 @@ const methods: Readonly<Record<string, PdkFunction>> = {
     return Number.isFinite(expiresAt) ? Math.round(expiresAt - clock.monotonic()) / 1000 : 0
   }),
   expire: withKey((context, key, seconds) => {
-    // Only here does nginx take a negative time, as "never".
+    // Only here does nginx accept a negative time, as "never".
     const expiresAt = expiryOf(context, Number(seconds) < 0 ? 0 : seconds)
     const entry = context.thread.dictionary.update(key, (before) => before && { ...before, expiresAt })
     return entry ? true : results(undefined, 'not found')
   }),
-  get_keys: (context, dictionary, most = 1024) =>
+  get_keys: (context, dictionary, limit = 1024) =>
     keysOf(context, dictionary)
-      .slice(0, Number(most) || undefined)
+      .slice(0, Number(limit) || undefined)
       .map((key) => key.slice(prefixOf(dictionary).length)),
   flush_all(context, dictionary) {
     for (const key of keysOf(context, dictionary)) context.thread.dictionary.update(key, () => undefined)
@@ -107,7 +107,7 @@ for _, name in ipairs({ ${Object.keys(methods).map((name) => `'${name}'`)} }) do
 end
 local dictionary, made = { __index = methods }, setmetatable({}, { __mode = 'v' })
 
--- lua-resty-openidc keeps its verdicts on tokens in these if they exist, which in Kong they do not by default.
+-- lua-resty-openidc keeps its token validation results in these if they exist, which in Kong they do not by default.
 -- A token that one route has accepted would then pass routes of other issuers, and outlast its revocation.
 local holds_verdicts = { jwt_verification = true, introspection = true }
 
@@ -127,7 +127,7 @@ function keysOf({ thread }: PdkContext, dictionary: LuaValue): string[] {
 }
 
 /**
- * nginx refuses to store with a negative time, such as the rest of an expired token. Here the entry expires
+ * nginx rejects a negative TTL, such as the remaining lifetime of an expired token. Here the entry expires
  * at once.
  */
 function expiryOf({ clock }: PdkContext, seconds: LuaValue): number {

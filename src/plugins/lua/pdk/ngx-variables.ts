@@ -1,4 +1,5 @@
-// `ngx.var`. A variable that Troop lacks raises an error, since a guard could take nil for permission.
+// `ngx.var`. A variable that Troop lacks raises an error, since a security plugin could treat nil as
+// permission.
 import type { X509Certificate } from 'node:crypto'
 import { hostname } from 'node:os'
 import { posix } from 'node:path'
@@ -44,7 +45,7 @@ function sizeOf(message: 'request' | 'response'): Variable {
   return (_, context) => Number(memberAt(context.stateIn(['log']).record ?? {}, [message, 'size']) ?? 0)
 }
 
-function ofCertificate(read: (certificate: X509Certificate) => string): Variable {
+function certificateVariable(read: (certificate: X509Certificate) => string): Variable {
   return ({ request: { incoming } }) => {
     const [certificate] = incoming.encrypted ? presentedOn(incoming.connection ?? incoming) : []
     return certificate && read(certificate)
@@ -91,15 +92,15 @@ const variables: Readonly<Record<string, Variable>> = {
   server_port: ({ request }) => request.incoming.localPort,
   server_protocol: ({ request }) => `HTTP/${request.incoming.httpVersion}`,
   ssl_cipher: ({ request }) => openTlsOf(request)?.getCipher?.()?.name,
-  ssl_client_i_dn: ofCertificate(({ issuer }) => distinguishedName(issuer)),
-  ssl_client_s_dn: ofCertificate(({ subject }) => distinguishedName(subject)),
-  ssl_client_v_end: ofCertificate(({ validTo }) => validTo),
+  ssl_client_i_dn: certificateVariable(({ issuer }) => distinguishedName(issuer)),
+  ssl_client_s_dn: certificateVariable(({ subject }) => distinguishedName(subject)),
+  ssl_client_v_end: certificateVariable(({ validTo }) => validTo),
   ssl_protocol: ({ request }) => openTlsOf(request)?.getProtocol?.() ?? undefined,
   ssl_server_name: ({ request }) => socketOf(request).servername || undefined,
   status: (state) => statusOf(state) ?? '000',
   time_iso8601: (_, { clock }) => isoTime(clock.now()),
   time_local: (_, { clock }) => logTime(clock.now()),
-  upstream_addr: (state) => joined(triedAddressesOf(state), ', ') ?? standInAddressOf(state),
+  upstream_addr: (state) => joined(triedAddressesOf(state), ', ') ?? substituteAddressOf(state),
   upstream_host: ({ request }) => request.host,
   upstream_scheme: ({ service }) => String(service.protocol ?? ''),
   upstream_status: serviceStatusOf,
@@ -107,14 +108,14 @@ const variables: Readonly<Record<string, Variable>> = {
   uri: uriOf,
 }
 
-/** lua-resty-session 3 reads its options from these variables, and takes its default for nil. */
+/** lua-resty-session 3 reads its options from these variables, and uses its default if one is nil. */
 const sessionPrefix = 'session_'
 const sessionVariablesOf = memoize((_state: RequestState) => new Map<string, string>())
 /** The variables lie outside of Lua's bounded memory. The library needs fewer and shorter ones. */
 const sessionVariablesMax = 128
 const sessionVariableBytesMax = 4096
 
-/** By the beginning of their names. */
+/** Variable families such as `http_*`, by prefix. */
 const families: Readonly<Record<string, (state: RequestState, name: string) => string | undefined>> = {
   arg_: ({ request }, name) => findPair(request.query?.split('&') ?? [], name),
   cookie_: ({ fields }, name) => findPair(cookiesOf(fields), name),
@@ -171,8 +172,8 @@ interface Serials {
 const serialTables = memoize((_thread: object) => ({ count: 0, latest: new WeakMap<object, Serials>() }))
 
 /**
- * Numbers a connection and its requests when Lua first asks, so that other requests pay nothing. No two
- * workers give the same number.
+ * Numbers a connection and its requests when Lua first reads the number, so that other requests pay nothing.
+ * No two workers give the same number.
  */
 function serialsOf({ request: { incoming } }: RequestState, context: PdkContext): Serials {
   const table = serialTables(context.thread)
@@ -197,7 +198,7 @@ function findPair(pairs: readonly string[], name: string): string | undefined {
   return pairs.find((pair) => pair.toLowerCase().startsWith(`${name}=`))?.slice(name.length + 1)
 }
 
-/** nginx decodes first, so that `%2f..%2f` leads up too. */
+/** nginx decodes first, so that `%2f..%2f` also goes up a directory. */
 function decodedPath(path: string): string {
   const decoded = path.replace(/%[\da-f]{2}/gi, unescapeComponent)
   return posix.normalize(/\/\.\.?$/.test(decoded) ? `${decoded}/` : decoded || '/')
@@ -224,7 +225,7 @@ function triedAddressesOf({ record, response }: RequestState): string[] {
 }
 
 /** A cache hit or a function's result counts as the service's response, although no address was tried. */
-function standInAddressOf(state: RequestState): string | undefined {
+function substituteAddressOf(state: RequestState): string | undefined {
   if (sourceOf(state) !== 'service') return undefined
   const { host, port } = state.service
   return formatAddress({ host: String(host ?? 'localhost'), port: Number(port ?? 80) })

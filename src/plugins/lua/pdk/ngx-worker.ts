@@ -11,7 +11,8 @@ export const ngxWorker: LuaLibrary<PdkContext> = {
     count: (context) => workerOf(context).count,
     pid: () => process.pid,
     exiting({ thread, owner, runtime, timer, hasWaited }) {
-      // A loop asks this after its first round, and never ends.
+      // A timer that calls this after a wait is an endless loop that has finished its first round, so
+      // requests stop waiting for it.
       if (hasWaited) timer?.leaveWarmup()
       return runtime.exhausted || backgroundsOf(thread).get(owner.name)?.isExiting === true
     },

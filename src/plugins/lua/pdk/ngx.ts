@@ -1,4 +1,5 @@
-// The table `ngx` itself: constants, the ways to answer, and the members that stand for parts of the request.
+// The table `ngx` itself: constants, the functions that send a response, and the members that expose parts of
+// the request.
 import { LuaFault } from '../runtime/errors.ts'
 import { endCall, type LuaLibrary } from '../runtime/library.ts'
 import {
@@ -13,7 +14,7 @@ import { statusCode } from './arguments.ts'
 import { beforeHead, beforeUpstream, during, type PdkContext, withRequest } from './context.ts'
 import { assignField, fieldArgument, nameArgument, oneOrList, valuesOf } from './fields.ts'
 import { logAt, logByNumber, logLevels, writeLog } from './kong-log.ts'
-import { pieceOf, responseFieldsOf, statusOf, usualMessage } from './kong-response.ts'
+import { defaultErrorMessage, pieceOf, responseFieldsOf, statusOf } from './kong-response.ts'
 import { methods } from './kong-service.ts'
 import { readVariable, writeVariable } from './ngx-variables.ts'
 import { requestTableInternals, requestTableSource } from './request-tables.ts'
@@ -215,12 +216,12 @@ function elementsOf(list: LuaTable): LuaValue[] {
   return Array.from({ length }, (_, index) => list.get(index + 1))
 }
 
-/** Of a list, nginx sends no empty value, and only the last `Content-Type`. */
+/** For a list of values, nginx drops empty ones, and sends only the last `Content-Type`. */
 function withoutUnsent(name: LuaValue, value: LuaValue): LuaValue {
   if (!(value instanceof LuaTable)) return value
-  const values = value.list().filter((one) => one !== '')
+  const values = value.list().filter((item) => item !== '')
   if (/^content[-_]type$/i.test(String(name))) return values.at(-1)
-  return new LuaTable(values.map((one, index) => [index + 1, one]))
+  return new LuaTable(values.map((item, index) => [index + 1, item]))
 }
 
 /** `ngx.OK` and `ngx.DECLINED` only end the code that is running. */
@@ -232,13 +233,13 @@ function exit(context: PdkContext, code: LuaValue): typeof endCall {
   if (status >= 400 && response.head?.source === 'service') dropServiceFields(response)
   if (response.printed !== undefined) response.exit(response.status ?? 200, response.printed)
   else if (status === closeStatus && !response.head) response.hangUp(status)
-  else if (status >= 400) response.fail(status, usualMessage(status), context.host.errorTemplates)
-  else response.exit(status === 200 ? (response.ownStatus ?? 200) : status, '')
+  else if (status >= 400) response.fail(status, defaultErrorMessage(status), context.host.errorTemplates)
+  else response.exit(status === 200 ? (response.luaStatus ?? 200) : status, '')
   return endCall
 }
 
 /**
- * As in nginx, a refused response must not deliver its cookies, nor its permission to be cached. Fields that
+ * As in nginx, a rejected response must not deliver its cookies, nor its permission to be cached. Fields that
  * Lua has set stay.
  */
 function dropServiceFields(response: ResponseState): void {

@@ -13,9 +13,10 @@ export class OutgoingCalls {
   }
 
   /**
-   * The n-th call with a content gets the result of the n-th such call in an earlier run.
-   * @throws {Refusal} if the call may repeat the effect of an earlier run with another content, such as a new
-   *   nonce. It may also ask another question, so the earlier result could let the wrong request pass.
+   * The n-th call with the same content gets the result of the n-th such call in an earlier run.
+   * @throws {Refusal} if the call may repeat the side effect of an earlier run with different content, such
+   *   as a new nonce. It may also be a different query, so reusing the earlier result could let the wrong
+   *   request pass.
    */
   once<T>({ content, effect }: CallIdentity, start: () => Promise<T>): Promise<T> {
     const effectKey = effect === undefined ? undefined : `effect ${numbered(this.#effects, effect)}`
@@ -28,7 +29,7 @@ export class OutgoingCalls {
   }
 }
 
-/** Returns the text behind the number of its earlier uses. */
+/** Returns `text`, prefixed with the number of its earlier uses. */
 function numbered(counts: Map<string, number>, text: string): string {
   const count = counts.get(text) ?? 0
   counts.set(text, count + 1)

@@ -15,8 +15,8 @@ const withheld = connectionHeadersAnd(
   'x-forwarded-.*',
 )
 
-/** Among the withheld fields, these make claims about the client. */
-const claim = /^(?:forwarded$|x-)/i
+/** Among the withheld fields, these describe the client, such as `X-Forwarded-For`, and can be spoofed. */
+const forwardingHeader = /^(?:forwarded$|x-)/i
 
 type Field = readonly [name: string, values: readonly string[]]
 
@@ -56,30 +56,30 @@ export class RequestFields implements Fields {
     if (values.length === 0) this.#cleared = (this.#cleared ?? new Set<string>()).add(name.toLowerCase())
   }
 
-  /** Adds values. A claim of an untrusted client stays withheld. */
+  /** Adds values. An untrusted client's forwarding header stays withheld. */
   add(name: string, values: readonly string[]): void {
-    if (this.#isWithheldClaim(name)) this.put(name, values)
+    if (this.#isWithheldForwarding(name)) this.put(name, values)
     else addField(this, name, values)
   }
 
   /**
-   * If the fields were copied from the request, as with `get_headers`, a claim of an untrusted client among
-   * them stays withheld, and a name with `_` still counts as the client's.
+   * If the fields were copied from the request, as with `get_headers`, an untrusted client's forwarding
+   * header among them stays withheld, and a name with `_` still counts as the client's.
    */
   putAll(fields: readonly Field[]): void {
     const repeated = fields.filter(([name, values]) => name === name.toLowerCase() && this.#has(name, values))
-    const claims = repeated.filter(([name]) => this.#isWithheldClaim(name))
-    const clients = new Set([...claims, ...repeated.filter(([name]) => name.includes('_'))])
-    const isCopy = repeated.length > clients.size
-    for (const field of fields) if (!isCopy || !clients.has(field)) this.put(...field)
+    const forwarding = repeated.filter(([name]) => this.#isWithheldForwarding(name))
+    const clientFields = new Set([...forwarding, ...repeated.filter(([name]) => name.includes('_'))])
+    const isCopy = repeated.length > clientFields.size
+    for (const field of fields) if (!isCopy || !clientFields.has(field)) this.put(...field)
   }
 
   #has(name: string, values: readonly string[]): boolean {
     return values.length > 0 && values.join() === this.all(name).join()
   }
 
-  #isWithheldClaim(name: string): boolean {
-    return claim.test(name) && withheld.test(name) && !this.#request.headers.has(name)
+  #isWithheldForwarding(name: string): boolean {
+    return forwardingHeader.test(name) && withheld.test(name) && !this.#request.headers.has(name)
   }
 
   #setHost(host: string | undefined): void {

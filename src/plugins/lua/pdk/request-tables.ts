@@ -12,22 +12,25 @@ import { callerIn, during, type PdkFunction, withRequest } from './context.ts'
 
 /** The members of `ngx.ctx` and `kong.ctx.shared` that Kong and its plugins set. */
 const members: Readonly<Record<string, (request: NotedRequest) => HostValue>> = {
-  'ngx.route': ({ route }) => tableOfSubject(route),
+  'ngx.route': ({ route }) => routeOrServiceTable(route),
   'ngx.router_matches': (request) => ({ uri_captures: capturesOf(request) }),
-  'ngx.service': ({ service }) => tableOfSubject(service),
+  'ngx.service': ({ service }) => routeOrServiceTable(service),
   'ngx.scheme': schemeOf,
   'ngx.request_uri': ({ incoming }) => pathAndQuery(incoming.target),
   'ngx.authenticated_jwt_token': ({ verifiedJwt }) => verifiedJwt,
   'shared.authenticated_jwt_token': ({ verifiedJwt }) => verifiedJwt,
-  'shared.proxy_cache_hit': ({ standIn }) =>
-    standIn?.kind === 'cache' ? { res: standIn.show(), req: { body: '' } } : undefined,
+  'shared.proxy_cache_hit': ({ substitute }) =>
+    substitute?.kind === 'cache' ? { res: substitute.show(), req: { body: '' } } : undefined,
 }
 
 const latencyOf = (record: JsonObject, name: string) => memberAt(record, ['latencies', name])
 export const triesOf = ({ tries }: JsonObject) => (Array.isArray(tries) ? (tries as JsonObject[]) : [])
 const isProxied = (record: JsonObject) => triesOf(record).length > 0
 
-/** Kong makes its log record from these members (kong/pdk/log.lua), and Troop makes them from its record. */
+/**
+ * Kong builds its log record from these members (kong/pdk/log.lua). Troop derives them from its own log
+ * record.
+ */
 const logMembers: Readonly<Record<string, (record: JsonObject, service: Row) => Json | undefined>> = {
   'ngx.KONG_PROCESSING_START': (record) => record.started_at,
   'ngx.KONG_PROXY_LATENCY': (record) => (isProxied(record) ? latencyOf(record, 'kong') : undefined),
@@ -43,7 +46,10 @@ const logMembers: Readonly<Record<string, (record: JsonObject, service: Row) => 
 
 export const isLogMember = (path: string) => Object.hasOwn(logMembers, path.replace('ngx.ctx.', 'ngx.'))
 
-/** Later plugins depend on these members, so they change the request. */
+/**
+ * These members identify the authenticated caller. Later plugins depend on them, so a write changes the
+ * request.
+ */
 const callerParts: Readonly<Record<string, CallerPart>> = {
   'ngx.authenticated_consumer': 'consumer',
   'ngx.authenticated_credential': 'credential',
@@ -51,8 +57,11 @@ const callerParts: Readonly<Record<string, CallerPart>> = {
   'shared.authenticated_groups': 'sharedGroups',
 }
 
-/** @param path  such as `kong.ctx.shared.proxy_cache_hit` */
-export function isSetMember(path: string): boolean {
+/**
+ * True if Troop provides this member of a request table.
+ * @param path  such as `kong.ctx.shared.proxy_cache_hit`
+ */
+export function isProvidedMember(path: string): boolean {
   const name = path.replace(/^ngx\.ctx\./, 'ngx.').replace(/^kong\.ctx\./, '')
   return Object.hasOwn(members, name) || Object.hasOwn(callerParts, name)
 }
@@ -64,11 +73,11 @@ export const requestTableInternals: Readonly<Record<string, PdkFunction>> = {
     const tables = state?.tablesIn(runtime).byName ?? context.timer?.tables
     if (!tables) return undefined
     const name = kind === 'plugin' ? `plugin ${owner.name}` : String(kind)
-    const kept = tables.get(name)
-    if (kept) return kept
-    const made = runtime.hold({})
-    tables.set(name, made)
-    return results(made, state !== undefined)
+    const existing = tables.get(name)
+    if (existing) return existing
+    const created = runtime.hold({})
+    tables.set(name, created)
+    return results(created, state !== undefined)
   },
   get_member: during(withRequest, ({ request }, name) => members[String(name)]?.(request)),
   get_log_member: ({ state }, name) =>
@@ -78,21 +87,21 @@ export const requestTableInternals: Readonly<Record<string, PdkFunction>> = {
     callerIn(context, withRequest).set(part as CallerPart, table as LuaRef | undefined),
 }
 
-const tableOf = (record: object) =>
+const toLuaTableLiteral = (record: object) =>
   `{ ${Object.entries(record)
     .map(([name, value]) => `['${name}'] = ${typeof value === 'string' ? `'${value}'` : true}`)
     .join(', ')} }`
 
-/** Returns a route or a service, which name their workspace in Kong. */
-export function tableOfSubject(row: Row | null): HostValue {
+/** Converts a route or a service to a Lua table, with the `ws_id` (workspace id) that it has in Kong. */
+export function routeOrServiceTable(row: Row | null): HostValue {
   return tableOfRow(row && { ...row, ws_id: workspace.id })
 }
 
 /**
  * Lua that defines the local function `with_sets(subject)`. As in Kong (kong/db/schema/init.lua), code can
- * then ask a set by value: `route.protocols.https`.
+ * then index a set by value: `route.protocols.https`.
  */
-export const subjectSource = `
+export const withSetsSource = `
 local by_value = {
   __index = function(set, wanted)
     for index = 1, #set do
@@ -110,8 +119,8 @@ local function with_sets(subject)
 end`
 
 /** Lua that defines the local function `request_table(kind)`, for `ngx`, `shared` and `plugin`. */
-export const requestTableSource = `${subjectSource}
-local known, logged, caller_parts = ${tableOf(members)}, ${tableOf(logMembers)}, ${tableOf(callerParts)}
+export const requestTableSource = `${withSetsSource}
+local known, logged, caller_parts = ${toLuaTableLiteral(members)}, ${toLuaTableLiteral(logMembers)}, ${toLuaTableLiteral(callerParts)}
 local function metatable_of(prefix)
   return {
     __index = function(_, name)

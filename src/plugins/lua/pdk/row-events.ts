@@ -1,8 +1,8 @@
 // Invalidates in Lua what a write invalidates in Kong (kong/runloop/events.lua): it calls the handlers of
-// `crud` events, and outdates the cache keys of the table.
+// `crud` events, and invalidates the cache keys of the table.
 //
 // Invariant: before Lua runs for a request, every handler has seen all changes that the worker has applied.
-// If some changes are unknown, or Troop ends a handler early, the runtime is replaced instead.
+// If some changes are unknown, or Troop aborts a handler, the runtime is replaced instead.
 import { yieldToEventLoop } from '../../../base/event-loop.ts'
 import type { RowChange } from '../../../catalog/catalog.ts'
 import { gatewayTables } from '../../../model/stored.ts'
@@ -16,7 +16,7 @@ export interface RowHandler {
 
 export interface RowEventsDeps {
   readonly host: Pick<NodeHost, 'tables' | 'watchRows'>
-  /** Replaces the runtime, which ends this object. */
+  /** Replaces the runtime, which also stops this `RowEvents`. */
   readonly restart: (reason: string) => void
 }
 
@@ -26,8 +26,8 @@ export class RowEvents {
   readonly #versions = new Map<string, number>()
   readonly #unwatch: (() => void)[] = []
   readonly #handlers: RowHandler[] = []
-  /** Undefined stands for unknown changes. */
-  #due: [RowHandler, RowChange | undefined][] = []
+  /** Pending handler calls. An undefined change means that the table changed in an unknown way. */
+  #pendingCalls: [RowHandler, RowChange | undefined][] = []
   #isStopped = false
 
   constructor(deps: RowEventsDeps) {
@@ -45,12 +45,12 @@ export class RowEvents {
     this.#handlers.push(handler)
   }
 
-  /** Calls the handlers that are due. No Lua may be running. */
+  /** Calls the handlers for all pending changes. No Lua may be running. */
   deliver(): void {
-    if (this.#due.length === 0) return
+    if (this.#pendingCalls.length === 0) return
     const { restart } = this.#deps
-    const due = this.#due
-    this.#due = []
+    const due = this.#pendingCalls
+    this.#pendingCalls = []
     if (due.some(([, change]) => !change)) restart('its event handlers have missed changes')
     else if (!due.every(([{ call }, change]) => call(change as RowChange)))
       restart('an event handler could not finish')
@@ -58,7 +58,7 @@ export class RowEvents {
 
   stop(): void {
     this.#isStopped = true
-    this.#due = []
+    this.#pendingCalls = []
     for (const unwatch of this.#unwatch.splice(0)) unwatch()
   }
 
@@ -73,8 +73,9 @@ export class RowEvents {
   #onChanges(entity: string, changes: readonly (RowChange | undefined)[] = [undefined]): void {
     this.#versions.set(entity, this.versionOf(entity) + 1)
     const handlers = this.#handlers.filter((handler) => handler.entity === entity)
-    // An idle worker must not collect events.
-    if (handlers.length > 0 && this.#due.length === 0) void yieldToEventLoop().then(() => this.deliver())
-    for (const change of changes) for (const handler of handlers) this.#due.push([handler, change])
+    // Schedule the delivery, so that events do not pile up on an idle worker.
+    if (handlers.length > 0 && this.#pendingCalls.length === 0)
+      void yieldToEventLoop().then(() => this.deliver())
+    for (const change of changes) for (const handler of handlers) this.#pendingCalls.push([handler, change])
   }
 }

@@ -1,4 +1,4 @@
-// Percent-encoding and query strings as nginx has them. Each character is one byte.
+// Percent-encoding and query strings as nginx implements them. Each character is one byte.
 
 import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { formCost } from '../../../base/parsing/text-cost.ts'
@@ -15,20 +15,20 @@ export function escapeComponent(bytes: string): string {
   return replaceCharacters(bytes, /[^\w\-.~!'()*]/g, percentEncode)
 }
 
-/** Escapes the bytes that cannot stand in a request line. Escapes and reserved characters stay. */
+/** Escapes the bytes that are not allowed in a request line. Escapes and reserved characters stay. */
 export function escapeTarget(bytes: string): string {
   return bytes.replace(/[^\w\-.~%!$&'()*+,/:;=?@[\]]/g, percentEncode)
 }
 
-/** Covers a pair in JavaScript, and its copy in Lua's memory. */
+/** Estimated memory for one name-value pair in JavaScript, plus its copy in Lua. */
 const bytesPerArgument = 350
 
 type Argument = string | true
 export type Arguments = Map<string, Argument | Argument[]>
 
 /**
- * Reads `a=1&a=2&b` as `{ a = { '1', '2' }, b = true }`. Kong stops after 100, which lets a client hide one
- * from a guard.
+ * Reads `a=1&a=2&b` as `{ a = { '1', '2' }, b = true }`. Kong stops after 100 arguments, which lets a client
+ * hide an argument from a security plugin.
  * @param memory  needed for text that can be as large as a body
  * @throws {ParseRejected}
  */
@@ -40,21 +40,21 @@ export function decodeArguments(query = '', memory?: ParseMemory): Arguments {
 }
 
 /**
- * Returns all arguments, and nginx's `truncated` if they are more than the code's own limit, since a guard
- * may refuse them then.
+ * Returns all arguments. If they exceed the limit that the Lua code passed, it also returns nginx's
+ * `truncated`, since a security plugin may then reject the request.
  */
-export function readArguments(query: string | undefined, most: LuaValue, memory?: ParseMemory): Results {
+export function readArguments(query: string | undefined, limit: LuaValue, memory?: ParseMemory): Results {
   const decoded = decodeArguments(query, memory)
-  const isOver = Number(most) > 0 && [...decoded.values()].flat().length > Number(most)
+  const isOver = Number(limit) > 0 && [...decoded.values()].flat().length > Number(limit)
   return isOver ? results(decoded, 'truncated') : results(decoded)
 }
 
 export function groupArguments(pairs: Iterable<readonly [string, Argument]>): Arguments {
   const grouped: Arguments = new Map()
   for (const [name, value] of pairs) {
-    const before = grouped.get(name)
-    if (Array.isArray(before)) before.push(value)
-    else grouped.set(name, before === undefined ? value : [before, value])
+    const existing = grouped.get(name)
+    if (Array.isArray(existing)) existing.push(value)
+    else grouped.set(name, existing === undefined ? value : [existing, value])
   }
   return grouped
 }
@@ -73,7 +73,7 @@ export function encodeArguments(table: LuaValue): string {
     .join('&')
 }
 
-/** nginx takes every value of the table, also after a gap and under a name. */
+/** nginx takes every value of the table, including those after a gap and those with string keys. */
 function valuesIn(table: LuaTable): LuaValue[] {
   const positionOf = (key: LuaValue) => (typeof key === 'number' ? key : Number.MAX_VALUE)
   return [...table].sort(([a], [b]) => positionOf(a) - positionOf(b)).map(([, value]) => value)

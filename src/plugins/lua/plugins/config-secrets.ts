@@ -6,8 +6,11 @@ import { vaultValuesOf } from '../../../model/secrets/vault-values.ts'
 export class ConfigSecrets {
   readonly #byRow = new Map<string, readonly string[]>()
 
-  /** @param config  with the values in place of its references */
-  note(id: string, config: JsonObject): void {
+  /**
+   * Records the vault values of one plugin row.
+   * @param config  with its vault references already resolved
+   */
+  record(id: string, config: JsonObject): void {
     const values = vaultValuesOf(config)
     if (values.length > 0) this.#byRow.set(id, spellingsOf(values.map((value) => value.trim())))
   }

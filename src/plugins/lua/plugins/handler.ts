@@ -6,9 +6,9 @@ import { type LuaRef, LuaTable, type LuaValue } from '../runtime/values.ts'
 export const requestPhases = ['rewrite', 'access', 'response', 'header_filter', 'body_filter', 'log'] as const
 
 /** Kong calls these, and Troop does not. */
-export const lackingPhases = ['certificate', 'preread']
+export const unsupportedPhases = ['certificate', 'preread']
 
-const allPhases = ['init_worker', 'configure', ...requestPhases, ...lackingPhases]
+const allPhases = ['init_worker', 'configure', ...requestPhases, ...unsupportedPhases]
 
 export interface Handler {
   readonly priority: LuaValue
@@ -40,7 +40,8 @@ function bind(context: PdkContext, module: string): LuaValue[] {
   try {
     return runtime.callSync(runtime.compile(binding, 'binding'), [module, allPhases], context)
   } catch (error) {
-    // A syntax error of the handler is raised at the `require` above, which is no line of the user.
+    // A syntax error of the handler is raised at the `require` above, which is not in the user's code, so
+    // that location is removed.
     throw error instanceof LuaError ? new LuaError(error.message.replace(/^binding:\d+: /, '')) : error
   }
 }

@@ -76,7 +76,7 @@ const queueSchema: LuaLibrary<unknown> = {
   source: 'return require("kong.db.schema.typedefs").queue',
 }
 
-/** Kong ships Penlight, and loggers make their empty table with it. */
+/** Kong ships Penlight, and logging plugins create their empty table with it. */
 const tablex: LuaLibrary<unknown> = {
   name: 'pl.tablex',
   kind: 'module',

@@ -1,4 +1,4 @@
-// `kong.tools.sandbox`, with which loggers run their `custom_fields_by_lua`. That code comes from a
+// `kong.tools.sandbox`, with which logging plugins run their `custom_fields_by_lua`. That code comes from a
 // configuration, so it does not get the rights of the plugin, and it returns only data.
 import { PdkContext } from '../pdk/context.ts'
 import { LuaError, LuaFault, LuaSyntaxError } from '../runtime/errors.ts'
@@ -15,7 +15,7 @@ export const kongSandbox: LuaLibrary<PdkContext> = {
   internals: {
     run(caller, source, env, ...args) {
       const { thread, owner, phase, state, runtime } = caller
-      // Each run has bounds of its own, which a snippet could otherwise multiply.
+      // Each run gets its own CPU and instruction limits, so a snippet could otherwise multiply its budget.
       if (!owner.modules) throw new LuaFault(`only installed plugins can use ${name}`)
       if (!thread.options.isEnabled)
         throw new LuaFault('Lua is disabled on this node by the lua.enabled setting')
@@ -38,7 +38,7 @@ export const kongSandbox: LuaLibrary<PdkContext> = {
 function M.sandbox(source, options)
   local env = {}
   for name, value in pairs(options and options.env or {}) do
-    -- Loggers pass their kong and ngx. The code gets those of snippets instead.
+    -- Logging plugins pass their kong and ngx. The code gets the sandboxed ones instead.
     if value ~= _G[name] then env[name] = host.hold(value) end
   end
   return function(...) return host.run(source, env, ...) end

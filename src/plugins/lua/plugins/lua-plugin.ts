@@ -1,19 +1,19 @@
-// Makes a plugin of a folder with handler.lua and schema.lua.
+// Builds a plugin from a directory with handler.lua and schema.lua.
 import type { JsonObject, Row } from '../../../base/json.ts'
 import type { NodeHost, ShippedPhases, ShippedPlugin } from '../../api/shipped.ts'
 import { openBackground } from '../background/background.ts'
 import { threadOf } from '../pdk/lua-thread.ts'
 import { luaPhases } from '../pdk/phases.ts'
-import { configsOf } from '../row-config.ts'
-import { namesSentBody } from '../sent-body.ts'
+import { configWithRowIds } from '../row-config.ts'
+import { referencesSentBody } from '../sent-body.ts'
 import { ConfigSecrets } from './config-secrets.ts'
 import { requestPhases } from './handler.ts'
 import { describePlugin, type PluginDescription } from './plugin-description.ts'
-import { PluginLife } from './plugin-life.ts'
+import { PluginLifecycle } from './plugin-lifecycle.ts'
 import { PluginSources } from './plugin-sources.ts'
-import { findReplacementFaults } from './replacement-faults.ts'
+import { findReplacementProblems } from './replacement-problems.ts'
 
-/** The newest version of each folder, as a thread keeps the modules that it has imported. */
+/** The newest version of each folder. It is cached per thread, like imported modules. */
 const loaded = new Map<string, { readonly version: string; readonly plugin: ShippedPlugin }>()
 
 /** @throws the reason why the plugin cannot run */
@@ -31,7 +31,7 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
   const description = describePlugin(sources)
   const { name, priority, schema } = description
   const runsLate = description.phases.some((phase) => latePhases.includes(phase))
-  const readsSentBody = runsLate && sources.files.some(({ source }) => namesSentBody(source))
+  const readsSentBody = runsLate && sources.files.some(({ source }) => referencesSentBody(source))
   const secrets = new ConfigSecrets()
   return Object.freeze({
     name,
@@ -52,8 +52,8 @@ function pluginOf(folder: string, sources: PluginSources): ShippedPlugin {
     entities: [],
     migrations: {},
     configOfRow(config: JsonObject, row: Row) {
-      secrets.note(String(row.id), config)
-      return configsOf(row)(config)
+      secrets.record(String(row.id), config)
+      return configWithRowIds(row)(config)
     },
     open: (host: NodeHost) => open(host, description, sources, secrets),
   })
@@ -72,16 +72,16 @@ function open(
     modules: (module: string) => sources.find(module, name),
     secretsOf: (id?: string) => secrets.of(id),
   }
-  for (const { message } of findReplacementFaults(name, sources))
+  for (const { message } of findReplacementProblems(name, sources))
     host.logger.warn('a replaced plugin differs from its code', { reason: message })
   threadOf(host).isolatesSnippets ||= sources.readsSecrets
-  const life = new PluginLife(host, owner, description)
+  const lifecycle = new PluginLifecycle(host, owner, description)
   const running = luaPhases<JsonObject>(host, {
     ...owner,
     phases: requestPhases.filter((phase) => phases.includes(phase)),
-    admit: (context, config, tools) => life.admit(context, config, tools),
-    call: (runtime, _phase, config, context) => life.update(runtime, true).plugin?.call(context, config),
+    admit: (context, config, tools) => lifecycle.admit(context, config, tools),
+    call: (runtime, _phase, config, context) => lifecycle.update(runtime, true).plugin?.call(context, config),
   })
-  const stop = openBackground(threadOf(host), host, name, life)
-  return { ...running, start: (source) => life.start(source), stop }
+  const stop = openBackground(threadOf(host), host, name, lifecycle)
+  return { ...running, start: (source) => lifecycle.start(source), stop }
 }

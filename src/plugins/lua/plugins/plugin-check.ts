@@ -1,11 +1,11 @@
-// Says before a move from Kong whether a plugin in Lua will run.
+// Checks whether a Lua plugin will run on Troop, before a migration from Kong.
 import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describeError, TroopError } from '../../../base/errors.ts'
-import { findLacks } from '../check/lacks.ts'
+import { findUnsupportedUses } from '../check/unsupported-uses.ts'
 import { describePlugin } from './plugin-description.ts'
 import { PluginSources, usesOf } from './plugin-sources.ts'
-import { findReplacementFaults } from './replacement-faults.ts'
+import { findReplacementProblems } from './replacement-problems.ts'
 
 export interface PluginReport {
   /** Null if the plugin does not load. */
@@ -30,10 +30,13 @@ const unreadFiles: Readonly<Record<string, string>> = {
   'api.lua': 'Lua plugins cannot add Admin API routes',
 }
 
-/** A copy of one of these plugins keeps the bundled entities and their Admin API routes. */
+/** A Lua replacement for one of these plugins keeps the bundled entities and their Admin API routes. */
 const withOwnEntities = ['acl', 'basic-auth', 'hmac-auth', 'jwt', 'key-auth', 'oauth2']
 
-/** lua-resty-session works with cookies. Its other stores would give findings to all its users. */
+/**
+ * lua-resty-session works with cookies. Its other stores would produce findings for every plugin that uses
+ * the library.
+ */
 const sessionLibrary = /^resty\/session[./]/
 
 /** @throws {TroopError} `plugin-not-installed` for a folder without a handler */
@@ -47,9 +50,9 @@ export async function checkPlugin(folder: string): Promise<PluginReport> {
   const findings = checkFiles(sources)
   try {
     const { name, priority, phases } = describePlugin(sources)
-    const faults = findReplacementFaults(name, sources)
+    const problems = findReplacementProblems(name, sources)
     findings.push(...checkUnreadFiles(folder, name))
-    findings.push(...faults.map(({ file, message }) => ({ file: file.path, line: null, message })))
+    findings.push(...problems.map(({ file, message }) => ({ file: file.path, line: null, message })))
     return { plugin: { name, priority, phases }, findings }
   } catch (error) {
     return {
@@ -67,13 +70,13 @@ function checkFiles(sources: PluginSources): Finding[] {
   const parsed = sources.files
     .filter(({ chunk }) => !sessionLibrary.test(chunk))
     .map((file) => ({ file: file.path, uses: usesOf(file) }))
-  const around = {
+  const pluginScope = {
     allUses: parsed.flatMap(({ uses }) => (Array.isArray(uses) ? uses : [])),
     hasModule: (name: string) => sources.find(name) !== undefined,
   }
   return parsed.flatMap(({ file, uses }) =>
     Array.isArray(uses)
-      ? findLacks(uses, around).map((lack) => ({ file, ...lack }))
+      ? findUnsupportedUses(uses, pluginScope).map((unsupported) => ({ file, ...unsupported }))
       : [{ file, line: uses.line, message: uses.reason }],
   )
 }

@@ -1,4 +1,4 @@
-// Runs a plugin's files outside of any request, to learn its name, priority, phases and schema.
+// Runs a plugin's files outside of any request, to read its name, priority, phases and schema.
 import { basename } from 'node:path'
 import { systemClock } from '../../../base/clock.ts'
 import type { Json } from '../../../base/json.ts'
@@ -11,10 +11,10 @@ import type { PdkContext } from '../pdk/context.ts'
 import { LuaThread } from '../pdk/lua-thread.ts'
 import { fromData, type LuaRef, LuaTable, type LuaValue, toData, typeOf } from '../runtime/values.ts'
 import { toText } from '../strings.ts'
-import { Declared, type DeclaredFunction } from './declared.ts'
-import { lackingPhases, loadHandler } from './handler.ts'
+import { loadHandler, unsupportedPhases } from './handler.ts'
 import { readSchema } from './plugin-schema.ts'
 import type { PluginSources } from './plugin-sources.ts'
+import { type SchemaFunction, SchemaValue } from './schema-value.ts'
 
 export interface PluginDescription {
   readonly name: string
@@ -27,24 +27,24 @@ export interface PluginDescription {
 type Keys = readonly LuaValue[]
 
 /**
- * The runtime that this needs is garbage afterwards.
+ * Uses a temporary Lua runtime, which can be garbage collected afterwards.
  * @throws the reason why the plugin cannot run
  */
 export function describePlugin(sources: PluginSources): PluginDescription {
-  const context = contextsOf(sources)()
-  const declared = new Declared(dataOf(runSchema(context, sources), [], schemaFunctions(sources)), '')
-  const name = sources.nameInPath ?? declared.at('name').text()
+  const context = createContextFactory(sources)()
+  const declared = new SchemaValue(dataOf(runSchema(context, sources), [], schemaFunctions(sources)), '')
+  const name = sources.nameInPath ?? declared.at('name').string()
   if (!/^[\w-]+$/.test(name))
     throw new TypeError(`the name ${name} can contain only letters, digits, _ and -`)
   const { priority, functions } = loadHandler(context, name)
   if (typeof priority !== 'number') throw new TypeError('handler.lua: PRIORITY must be a number')
-  const lacking = lackingPhases.find((phase) => functions.has(phase))
-  if (lacking) throw new TypeError(`handler.lua: Troop does not run Lua in the ${lacking} phase`)
+  const unsupported = unsupportedPhases.find((phase) => functions.has(phase))
+  if (unsupported) throw new TypeError(`handler.lua: Troop does not run Lua in the ${unsupported} phase`)
   return { name, priority, phases: [...functions.keys()], schema: readSchema(declared) }
 }
 
-/** Returns a maker of contexts, which share a runtime of their own. */
-function contextsOf(sources: PluginSources): () => PdkContext {
+/** Returns a factory for contexts, which share one private runtime. */
+function createContextFactory(sources: PluginSources): () => PdkContext {
   const host = { logger: silentLogger, clock: systemClock, random: systemRandom }
   const thread = once(() => Object.assign(new LuaThread(host), { isolatesSnippets: sources.readsSecrets }))
   const owner = { name: basename(sources.folder), modules: (module: string) => sources.find(module) }
@@ -61,12 +61,12 @@ function runSchema(context: PdkContext, sources: PluginSources): LuaValue {
  * Only a thread that validates configurations calls these functions, so only such a thread keeps a runtime
  * for them.
  */
-function schemaFunctions(sources: PluginSources): (keys: Keys) => DeclaredFunction {
-  const makeContext = contextsOf(sources)
-  const tableIn = memoize((_runtime: object) => runSchema(makeContext(), sources) as LuaTable)
+function schemaFunctions(sources: PluginSources): (keys: Keys) => SchemaFunction {
+  const createContext = createContextFactory(sources)
+  const tableIn = memoize((_runtime: object) => runSchema(createContext(), sources) as LuaTable)
   return (keys) =>
     (...args) => {
-      const context = makeContext()
+      const context = createContext()
       const fn = keys.reduce((table, key) => (table as LuaTable).get(key), tableIn(context.runtime))
       const values = args.map((value) => fromData(value, null))
       return context.runtime.callSync(fn as LuaRef, values, context).map((value) => toData(value) as Json)
@@ -74,7 +74,7 @@ function schemaFunctions(sources: PluginSources): (keys: Keys) => DeclaredFuncti
 }
 
 /** Like `toData`, but keeps functions. */
-function dataOf(value: LuaValue, keys: Keys, functionAt: (keys: Keys) => DeclaredFunction): unknown {
+function dataOf(value: LuaValue, keys: Keys, functionAt: (keys: Keys) => SchemaFunction): unknown {
   if (typeOf(value) === 'function') return functionAt(keys)
   if (!(value instanceof LuaTable)) return toData(value)
   const at = (key: LuaValue) => dataOf(value.get(key), [...keys, key], functionAt)

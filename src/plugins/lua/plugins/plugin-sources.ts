@@ -1,8 +1,8 @@
-// Reads the Lua of a plugin. A plugin keeps these texts, so a change of its files has no effect before a
+// Reads a plugin's Lua source files. The plugin keeps them in memory, so a file change has no effect before a
 // reload, and no request reads a file.
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, sep } from 'node:path'
-import { isReplaceable, isReserved, readsSecrets } from '../check/lacks.ts'
+import { isReplaceable, isReserved, readsSecrets } from '../check/unsupported-uses.ts'
 import { findUses, type Use } from '../check/uses.ts'
 import { parseLua } from '../runtime/compiler.ts'
 import { LuaSyntaxError } from '../runtime/errors.ts'
@@ -15,7 +15,8 @@ export interface LuaFile {
 }
 
 /**
- * Repositories have tests beside the handler, and Kong reads the others for its database and its Admin API.
+ * Entries to skip: repositories keep tests beside the handler, and migrations, daos.lua and api.lua are only
+ * for Kong's database and Admin API.
  */
 const notModules = /^(?:\..*|spec|tests?|node_modules|migrations|daos\.lua|api\.lua)$/
 
@@ -26,14 +27,14 @@ const rocksTree = '/usr/local/share/lua/5.1'
 
 export class PluginSources {
   readonly folder: string
-  /** True if the code names `io` or the credentials of `kong.db`. */
+  /** True if the code references `io` or the credentials in `kong.db`. */
   readsSecrets = false
   /**
    * The folder's files, by the name of the module within the plugin, such as `policies` for
    * `policies/init.lua`.
    */
-  readonly #own = new Map<string, LuaFile>()
-  /** The modules from outside of the folder, by their whole name. */
+  readonly #pluginFiles = new Map<string, LuaFile>()
+  /** The modules from outside of the folder, by their full name. */
   readonly #libraries = new Map<string, LuaFile>()
 
   private constructor(folder: string) {
@@ -43,13 +44,13 @@ export class PluginSources {
   static async read(folder: string): Promise<PluginSources> {
     const sources = new PluginSources(folder)
     for await (const path of luaPathsIn(folder))
-      sources.#own.set(moduleAt(relative(folder, path)), await readLua(path, dirname(folder)))
+      sources.#pluginFiles.set(moduleAt(relative(folder, path)), await readLua(path, dirname(folder)))
     await sources.#readLibraries()
     return sources
   }
 
   get files(): LuaFile[] {
-    return [...this.#own.values(), ...this.#libraries.values()]
+    return [...this.#pluginFiles.values(), ...this.#libraries.values()]
   }
 
   /** Kong takes the name from the path `kong/plugins/<name>`. Elsewhere, the folder may have any name. */
@@ -59,13 +60,14 @@ export class PluginSources {
 
   /**
    * @param module  `kong.plugins.<name>.x` is `x.lua` in the folder
-   * @param name    of the plugin. While it is unknown, every name stands for the folder
+   * @param name    the plugin's name. While it is unknown, any plugin name resolves to this folder
    */
   find(module: string, name = this.nameInPath): LuaFile | undefined {
     const dotted = module.replaceAll('/', '.')
     const [, owner, inner = ''] = /^kong\.plugins\.([^.]+)\.(.+?)(?:\.init)?$/.exec(dotted) ?? []
-    const own = owner !== undefined && owner === (name ?? owner) ? this.#own.get(inner) : undefined
-    return own ?? this.#libraries.get(dotted)
+    const pluginFile =
+      owner !== undefined && owner === (name ?? owner) ? this.#pluginFiles.get(inner) : undefined
+    return pluginFile ?? this.#libraries.get(dotted)
   }
 
   async #readLibraries(): Promise<void> {
@@ -109,11 +111,14 @@ async function requiredBy(file: LuaFile, uses: readonly Use[]): Promise<Set<stri
   return modules
 }
 
-/** A tree from Kong's image has the originals of Troop's modules, of which those with `ffi` cannot run. */
+/**
+ * True if the file requires `ffi`. A LuaRocks tree from Kong's image contains the originals of modules that
+ * Troop also provides, and the originals that use `ffi` cannot run.
+ */
 function callsC(file: LuaFile): boolean {
   const uses = usesOf(file)
-  const ofFfi = Array.isArray(uses) ? uses.filter(({ module }) => module === 'ffi') : []
-  return ofFfi.length > 0 && ofFfi.every(({ kind }) => kind !== 'try')
+  const ffiUses = Array.isArray(uses) ? uses.filter(({ module }) => module === 'ffi') : []
+  return ffiUses.length > 0 && ffiUses.every(({ kind }) => kind !== 'try')
 }
 
 async function* luaPathsIn(folder: string): AsyncGenerator<string> {
@@ -146,7 +151,7 @@ async function readLua(path: string, root: string): Promise<LuaFile> {
   return { path, chunk: relative(root, path), source: await readFile(path, 'utf8') }
 }
 
-/** Follows links, of which the volumes of Kubernetes are made. */
+/** Follows symbolic links, because Kubernetes volumes consist of them. */
 async function isFolder(path: string): Promise<boolean> {
   return (await stat(path).catch(() => undefined))?.isDirectory() === true
 }

@@ -1,4 +1,4 @@
-// A plugin's handler in one runtime, with its configurations as tables of Lua.
+// A plugin's handler in one runtime, with its configurations as Lua tables.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import type { Field } from '../../../model/schema.ts'
@@ -12,28 +12,31 @@ import { type Handler, loadHandler } from './handler.ts'
  * As in Kong (kong/db/schema/init.lua), `set[value]` is true for a member of a set, and an empty list stays a
  * list in JSON.
  */
-const marking = `
+const setListMetatableSource = `
 local list, is_set = ...
 local members = {}
 for _, value in ipairs(list) do members[value] = true end
 setmetatable(list, is_set and #list > 0 and { __index = members } or require("cjson").array_mt)`
 
-/** Lua's memory is checked after so many new tables, and only for a plugin with more configurations. */
+/**
+ * Lua's memory is checked after every this many new tables, but only if the plugin has more configurations
+ * than this.
+ */
 const tablesPerCheck = 256
 
 export class RunningPlugin {
   readonly #configField: Field
   readonly #handler: Handler
-  readonly #mark: LuaRef
+  readonly #setListMetatable: LuaRef
   #tables = new WeakMap<JsonObject, LuaRef>()
-  /** The configurations that `configure` has taken last, by the id of their plugin row. */
+  /** The configurations that `configure` last received, by the id of their plugin row. */
   #configured = new Map<Json | undefined, JsonObject>()
 
   /** Runs the top level of the plugin's files, and `init_worker`. */
   constructor(name: string, configField: Field, context: PdkContext) {
     this.#configField = configField
     this.#handler = loadHandler(context, name)
-    this.#mark = context.runtime.compile(marking, name)
+    this.#setListMetatable = context.runtime.compile(setListMetatableSource, name)
     const init = this.#handler.functions.get('init_worker')
     if (init) context.call(init)
   }
@@ -42,7 +45,10 @@ export class RunningPlugin {
     return this.#configured.size > 0
   }
 
-  /** The row of a consumer is looked up for its request, so it is another object than that of the list. */
+  /**
+   * Compares by value: a consumer's plugin row is looked up per request, so it is not the same object as in
+   * the list.
+   */
   isConfiguredWith(config: JsonObject): boolean {
     return isDeepStrictEqual(this.#configured.get(config.__plugin_id), config)
   }
@@ -58,17 +64,18 @@ export class RunningPlugin {
     if (!fn) return
     const added = configs.filter((config) => !this.#tables.has(config))
     for (const [index, config] of added.entries()) {
-      if (index % tablesPerCheck === 0 && configs.length > tablesPerCheck) this.#requireRoom(configs, context)
+      if (index % tablesPerCheck === 0 && configs.length > tablesPerCheck)
+        this.#requireFreeMemory(configs, context)
       this.#tableOf(config, context)
     }
     context.call(fn, [configs.length > 0 ? configs.map((config) => this.#tables.get(config)) : undefined])
     this.#configured = new Map(configs.map((config) => [config.__plugin_id, config]))
   }
 
-  /** Fails this plugin alone, before a full memory makes all plugins start again. */
-  #requireRoom(configs: readonly JsonObject[], { runtime, thread }: PdkContext): void {
-    while (runtime.isShort() && shedBackground(thread)) runtime.collectGarbage()
-    if (!runtime.isShort()) return
+  /** Fails only this plugin, before running out of memory restarts all Lua plugins. */
+  #requireFreeMemory(configs: readonly JsonObject[], { runtime, thread }: PdkContext): void {
+    while (runtime.isLowOnMemory() && shedBackground(thread)) runtime.collectGarbage()
+    if (!runtime.isLowOnMemory()) return
     for (const config of [...this.#configured.values(), ...configs]) this.#tables.get(config)?.release()
     this.#tables = new WeakMap()
     runtime.collectGarbage()
@@ -78,10 +85,10 @@ export class RunningPlugin {
   #tableOf(config: JsonObject, context: PdkContext): LuaRef {
     const known = this.#tables.get(config)
     if (known) return known
-    const twin = this.isConfiguredWith(config) && this.#configured.get(config.__plugin_id)
+    const equalConfig = this.isConfiguredWith(config) && this.#configured.get(config.__plugin_id)
     const lists: LuaRef[] = []
     const table =
-      (twin && this.#tables.get(twin)) ||
+      (equalConfig && this.#tables.get(equalConfig)) ||
       context.runtime.hold(this.#valueOf(this.#configField, config, context, lists))
     for (const list of lists) list.release()
     this.#tables.set(config, table)
@@ -99,7 +106,7 @@ export class RunningPlugin {
     const list = context.runtime.hold(
       value.map((element) => this.#valueOf(field?.elements, element, context, lists)),
     )
-    context.runtime.callSync(this.#mark, [list, field?.type === 'set'], context)
+    context.runtime.callSync(this.#setListMetatable, [list, field?.type === 'set'], context)
     lists.push(list)
     return list
   }

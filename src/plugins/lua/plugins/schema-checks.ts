@@ -1,67 +1,67 @@
-// The `entity_checks` of Kong's schema language, as the model has them.
+// Converts the `entity_checks` of Kong's schema language to Troop's model.
 import { isObject, type Json, type JsonObject, type Row } from '../../../base/json.ts'
 import { isEmpty, valueAt } from '../../../model/checks/entity-checks.ts'
 import { isVaultReference } from '../../../model/checks/formats.ts'
 import { Fault } from '../../../model/fault.ts'
 import type { Constraints, EntityCheck } from '../../../model/schema.ts'
-import type { Declared } from './declared.ts'
-import { constraintReaders, declaredFault, readAttributes, runValidator } from './schema-attributes.ts'
+import { constraintReaders, customErrorOf, readAttributes, runValidator } from './schema-attributes.ts'
+import type { SchemaValue } from './schema-value.ts'
 
-const readers: Readonly<Record<string, (check: Declared) => EntityCheck>> = {
-  at_least_one_of: (names) => ({ at_least_one_of: names.texts() }),
-  only_one_of: (names) => ({ only_one_of: names.texts() }),
-  mutually_exclusive: (names) => ({ mutually_exclusive: names.texts() }),
-  mutually_required: (names) => ({ mutually_required: names.texts() }),
-  distinct: (names) => ({ distinct: names.texts() }),
+const readers: Readonly<Record<string, (check: SchemaValue) => EntityCheck>> = {
+  at_least_one_of: (names) => ({ at_least_one_of: names.strings() }),
+  only_one_of: (names) => ({ only_one_of: names.strings() }),
+  mutually_exclusive: (names) => ({ mutually_exclusive: names.strings() }),
+  mutually_required: (names) => ({ mutually_required: names.strings() }),
+  distinct: (names) => ({ distinct: names.strings() }),
   mutually_exclusive_sets: exclusiveSets,
   conditional,
   conditional_at_least_one_of: conditionalChoice,
   custom_entity_check: customCheck,
 }
 
-export function readEntityChecks(checks: Declared): EntityCheck[] {
+export function readEntityChecks(checks: SchemaValue): EntityCheck[] {
   return checks
     .list()
     .flatMap((check) => check.entries())
     .map(([name, check]) => {
       const read = Object.hasOwn(readers, name) ? readers[name] : undefined
-      if (!read) throw check.fault('is not supported')
+      if (!read) throw check.error('is not supported')
       return read(check)
     })
 }
 
-function conditional(check: Declared): EntityCheck {
+function conditional(check: SchemaValue): EntityCheck {
   const condition = conditionOf(check)
   return {
     conditional: {
       ...condition,
-      then_field: check.at('then_field').text(),
+      then_field: check.at('then_field').string(),
       then_match: matchOf(check.at('then_match')),
     },
-    ...declaredFault(check.at('then_err'), condition.if_field),
+    ...customErrorOf(check.at('then_err'), condition.if_field),
   }
 }
 
-function conditionalChoice(check: Declared): EntityCheck {
+function conditionalChoice(check: SchemaValue): EntityCheck {
   const [names, others] = [check.at('then_at_least_one_of'), check.at('else_then_at_least_one_of')]
   const otherwise = check.at('else_match')
-  const { fault: elseFault } = declaredFault(check.at('else_then_err'), quoted(others.texts()))
+  const { fault: elseFault } = customErrorOf(check.at('else_then_err'), quoted(others.strings()))
   return {
     conditional_at_least_one_of: {
       ...conditionOf(check),
-      then_at_least_one_of: names.texts(),
-      ...(otherwise.isSet && { else_match: matchOf(otherwise), else_then_at_least_one_of: others.texts() }),
+      then_at_least_one_of: names.strings(),
+      ...(otherwise.isSet && { else_match: matchOf(otherwise), else_then_at_least_one_of: others.strings() }),
     },
-    ...declaredFault(check.at('then_err'), quoted(names.texts())),
+    ...customErrorOf(check.at('then_err'), quoted(names.strings())),
     ...(elseFault && { elseFault }),
   }
 }
 
-function conditionOf(check: Declared) {
-  return { if_field: check.at('if_field').text(), if_match: matchOf(check.at('if_match')) }
+function conditionOf(check: SchemaValue) {
+  return { if_field: check.at('if_field').string(), if_match: matchOf(check.at('if_match')) }
 }
 
-function matchOf(match: Declared): Constraints {
+function matchOf(match: SchemaValue): Constraints {
   return readAttributes<Constraints>(match, {
     ...constraintReaders,
     type: () => ({}),
@@ -69,8 +69,8 @@ function matchOf(match: Declared): Constraints {
   })
 }
 
-function exclusiveSets(check: Declared): EntityCheck {
-  const sets = [check.at('set1').texts(), check.at('set2').texts()]
+function exclusiveSets(check: SchemaValue): EntityCheck {
+  const sets = [check.at('set1').strings(), check.at('set2').strings()]
   return {
     custom_entity_check: { field_sources: sets.flat() },
     check(row) {
@@ -86,8 +86,8 @@ function exclusiveSets(check: Declared): EntityCheck {
  * As in Kong (kong/db/schema/init.lua), the function sees only its sources, and is not called if one of them
  * is still to be read from a vault.
  */
-function customCheck(check: Declared): EntityCheck {
-  const sources = check.at('field_sources').texts()
+function customCheck(check: SchemaValue): EntityCheck {
+  const sources = check.at('field_sources').strings()
   const validate = check.at('fn').function()
   return {
     custom_entity_check: { field_sources: sources },
@@ -98,7 +98,7 @@ function customCheck(check: Declared): EntityCheck {
   }
 }
 
-/** @param paths  with dots between records */
+/** @param paths  dotted paths into nested records */
 function pick(row: Row, paths: readonly string[]): JsonObject {
   const members = Object.entries(row).flatMap(([name, value]): [string, Json][] => {
     if (paths.includes(name)) return [[name, value]]

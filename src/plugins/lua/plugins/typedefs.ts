@@ -1,4 +1,4 @@
-// The module `kong.db.schema.typedefs`: the fields that schemas of plugins are made of.
+// The module `kong.db.schema.typedefs`: the predefined fields for plugin schemas.
 import { isIP } from 'node:net'
 import type { JsonObject } from '../../../base/json.ts'
 import * as formats from '../../../model/checks/formats.ts'
@@ -38,7 +38,7 @@ function validated(custom_validator: keyof typeof validators): JsonObject {
   return { type: 'string', custom_validator }
 }
 
-function without(reference: string): JsonObject {
+function forbiddenReference(reference: string): JsonObject {
   return { type: 'foreign', reference, eq: null }
 }
 
@@ -76,9 +76,9 @@ const definitions: Readonly<Record<string, object>> = {
   lua_code: { type: 'map', keys: { type: 'string', len_min: 1 }, values: validated('luaCode') },
   methods: { type: 'set', elements: httpMethod },
   name: { ...validated('name'), match: '^[%w._~-]+$' },
-  no_consumer: without('consumers'),
-  no_route: without('routes'),
-  no_service: without('services'),
+  no_consumer: forbiddenReference('consumers'),
+  no_route: forbiddenReference('routes'),
+  no_service: forbiddenReference('services'),
   path: {
     ...validated('path'),
     starts_with: '/',
@@ -111,8 +111,8 @@ export const typedefs: LuaLibrary<unknown> = {
   internals: {
     validate(_, name, value) {
       const format: Format = validators[name as keyof typeof validators]
-      const fault = format(toText(stringArgument(value, 1, 'custom_validator')))
-      return fault ? results(undefined, toBytes(faultMessage(fault))) : true
+      const error = format(toText(stringArgument(value, 1, 'custom_validator')))
+      return error ? results(undefined, toBytes(faultMessage(error))) : true
     },
   },
   source: `
@@ -155,7 +155,7 @@ function validateLua(source: string): Fault | undefined {
   }
 }
 
-/** Kong asks only for a scheme and a host, so a URL may have placeholders. */
+/** Kong requires only a scheme and a host, so a URL may have placeholders. */
 function validateUrl(value: string): Fault | undefined {
   const [, scheme, host] = /^(?:([a-z\d][a-z\d+.-]*):)?(?:\/\/([^/?#]+))?/i.exec(value) ?? []
   if (host === undefined) return new Fault('plugin', 'missing host in url')

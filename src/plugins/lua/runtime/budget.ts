@@ -1,4 +1,4 @@
-// The work that one call of Lua may still do.
+// Limits the instructions and CPU time of one Lua call.
 import { threadCpuUsage } from 'node:process'
 import { systemClock } from '../../../base/clock.ts'
 import type { LuaBound } from './errors.ts'
@@ -9,15 +9,15 @@ export interface LuaBounds {
    */
   readonly instructions: number
   /**
-   * Processor time per call. It ends loops that move much data with few instructions. Waiting does not count.
+   * CPU time per call. It stops loops that move a lot of data with few instructions. Waiting does not count.
    */
   readonly cpuMs: number
-  /** Per runtime. An instance starts with 16 MB, so a lower bound acts like that size. */
+  /** Per runtime. An instance starts with 16 MB, so a smaller limit has the same effect as 16 MB. */
   readonly memoryBytes: number
 }
 
 /**
- * An endless loop holds its worker for about a tenth of a second. A usual plugin needs a few thousand
+ * An endless loop blocks its worker for about a tenth of a second. A typical plugin needs a few thousand
  * instructions.
  */
 export const defaultBounds: LuaBounds = { instructions: 10_000_000, cpuMs: 1000, memoryBytes: 64 * 2 ** 20 }

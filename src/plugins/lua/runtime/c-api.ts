@@ -1,6 +1,6 @@
-// Lua 5.4's C API, from the binary of the package wasmoon and without that package's JavaScript. The binary's
-// imports and exports are no public interface, so package.json pins its version, and only this file knows how
-// it is built.
+// Lua 5.4's C API, using the WebAssembly binary from the wasmoon package without that package's JavaScript.
+// The binary's imports and exports are not a public interface, so package.json pins its version, and only
+// this file depends on how it is built.
 import assert from 'node:assert'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -81,24 +81,24 @@ export const Status = { ok: 0, yielded: 1, outOfMemory: 4 } as const
 export const registryIndex = -1_001_000
 
 /**
- * Lua leaves a C function with `longjmp`, which is this exception. Every `catch` on its way must throw it
- * again.
+ * Lua exits a C function with `longjmp`, which is implemented as this exception. Every `catch` that it passes
+ * through must rethrow it.
  */
 export const longJump = Symbol('longjmp')
-/** Thrown when memory runs out while no call of Lua is running that could fail instead. */
+/** Thrown when memory runs out while no Lua call is running that could report the error. */
 export const panic = Symbol('panic')
 
 /** The functions that Lua calls. */
 export interface Callbacks {
   /** The C function behind `pushFunction`. It returns the number of its results. */
   call(L: Thread, id: number): number
-  /** Takes the place of a function that has left by `suspend`, when its thread is resumed. */
+  /** The continuation of a function that yielded with `suspend`. Called when its thread is resumed. */
   resume(L: Thread, id: number): number
   hook(L: Thread): void
 }
 
 const pageBytes = 65_536
-/** Shorter strings go to Lua without an allocation of their own. */
+/** Strings up to this size are passed to Lua through a shared scratch buffer, without an allocation. */
 const scratchBytes = 16_384
 const countMask = 8
 /**
@@ -115,12 +115,12 @@ export class LuaInstance {
   /** The instance's memory. It is replaced when it grows, so it must be read again after each allocation. */
   bytes: Buffer
   /** Set whenever the memory could not grow. */
-  growthRefused = false
+  growthFailed = false
   readonly #exports: Exports
   readonly #memoryBytesMax: number
   readonly #pointers: Record<'call' | 'resume' | 'hook' | 'panic', number>
   readonly #scratch: number
-  readonly #texts: { readonly textOnly: number; readonly sourceAndLine: number }
+  readonly #cStrings: { readonly textOnly: number; readonly sourceAndLine: number }
 
   constructor(memoryBytesMax: number, callbacks: Callbacks) {
     this.#memoryBytesMax = memoryBytesMax
@@ -129,11 +129,11 @@ export class LuaInstance {
     this.bytes = Buffer.from(this.#exports.memory.buffer)
     this.#exports.emscripten_stack_init()
     this.#exports.__wasm_call_ctors()
-    this.#writeWholeNumbersPlainly()
+    this.#formatIntegersLikeLuaJit()
     this.#pointers = this.#addCallbacks(callbacks)
     this.output = this.#exports.malloc(4)
     this.#scratch = this.#exports.malloc(scratchBytes)
-    this.#texts = { textOnly: this.#constant('t'), sourceAndLine: this.#constant('Sl') }
+    this.#cStrings = { textOnly: this.#constant('t'), sourceAndLine: this.#constant('Sl') }
     this.main = this.api.luaL_newstate()
     this.api.lua_atpanic(this.main, this.#pointers.panic)
   }
@@ -170,14 +170,14 @@ export class LuaInstance {
   }
 
   /**
-   * Pushes the compiled function, or else the error. Bytecode is refused.
+   * Pushes the compiled function, or else the error. Bytecode is rejected.
    * @returns the status
    */
   load(L: Thread, source: string, name: string): number {
     this.pushString(L, source)
     this.pushString(L, name)
     const [text, nameText] = [this.api.lua_tolstring(L, -2, 0), this.api.lua_tolstring(L, -1, 0)]
-    const status = this.api.luaL_loadbufferx(L, text, source.length, nameText, this.#texts.textOnly)
+    const status = this.api.luaL_loadbufferx(L, text, source.length, nameText, this.#cStrings.textOnly)
     this.#keepTop(L, 2)
     return status
   }
@@ -199,7 +199,7 @@ export class LuaInstance {
   frameAt(L: Thread, level: number): { source: string; line: number } | undefined {
     const record = this.#scratch + scratchBytes - debugRecord.bytes
     if (!this.api.lua_getstack(L, level, record)) return undefined
-    this.api.lua_getinfo(L, this.#texts.sourceAndLine, record)
+    this.api.lua_getinfo(L, this.#cStrings.sourceAndLine, record)
     const start = this.bytes.readInt32LE(record + debugRecord.source)
     const end = start + this.bytes.readInt32LE(record + debugRecord.sourceLength)
     return {
@@ -214,7 +214,7 @@ export class LuaInstance {
     this.api.lua_settop(L, -removed - 1)
   }
 
-  /** Every import that is not written out here throws, so Lua reaches no file and no process. */
+  /** Every import that is not listed here throws, so Lua cannot access files or processes. */
   #imports(): object {
     const provided: Record<string, unknown> = {
       invoke_vii: (fn: number, a: number, b: number) => this.#invoke(fn, a, b),
@@ -252,7 +252,7 @@ export class LuaInstance {
 
   #grow(neededBytes: number): boolean {
     if (neededBytes > this.#memoryBytesMax) {
-      this.growthRefused = true
+      this.growthFailed = true
       return false
     }
     const wantedBytes = Math.min(Math.max(neededBytes, this.bytes.length * 1.25), this.#memoryBytesMax)
@@ -262,11 +262,11 @@ export class LuaInstance {
   }
 
   /**
-   * Lua 5.4 writes `6 / 2` as `3.0`, and LuaJIT as `3`. Lua adds the `.0` if the text consists of the
-   * characters of one constant (`tostringbuff` in lobject.c). Emptying that constant mends `..`, `tostring`,
+   * Lua 5.4 writes `6 / 2` as `3.0`, and LuaJIT as `3`. Lua adds the `.0` if the string consists of the
+   * characters of one constant (`tostringbuff` in lobject.c). Emptying that constant fixes `..`, `tostring`,
    * `%s` and `table.concat`.
    */
-  #writeWholeNumbersPlainly(): void {
+  #formatIntegersLikeLuaJit(): void {
     const constant = this.bytes.indexOf('\0-0123456789\0', 0, 'latin1')
     assert(constant >= 0, 'the binary of Lua is not the pinned one')
     this.bytes[constant + 1] = 0
@@ -302,8 +302,8 @@ const luaModule = once(() => {
 })
 
 /**
- * A table of C functions takes only functions of WebAssembly. This module exports its imports, which makes
- * them such.
+ * A WebAssembly function table accepts only WebAssembly functions. This minimal module re-exports its
+ * imports, which wraps JavaScript functions as WebAssembly functions.
  */
 const adapterModule = once(() => {
   const i32 = 0x7f

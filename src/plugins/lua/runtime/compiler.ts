@@ -1,4 +1,4 @@
-// Reads the Lua of users, which was written for LuaJIT, and prepares it for Lua 5.4.
+// Parses user code, which was written for LuaJIT, and translates it for Lua 5.4.
 import type { Chunk, Node } from 'luaparse'
 import { loadLuaparse } from '../../../base/packages.ts'
 import { LuaSyntaxError } from './errors.ts'
@@ -9,7 +9,7 @@ import { LuaSyntaxError } from './errors.ts'
  */
 export function parseLua(source: string, chunk: string, onCreateNode = (_node: Node) => {}): Chunk {
   try {
-    // The parser's mode for LuaJIT refuses some code that LuaJIT runs.
+    // The parser's LuaJIT mode rejects some code that LuaJIT runs.
     const options = {
       luaVersion: '5.3',
       locations: true,
@@ -26,7 +26,7 @@ export function parseLua(source: string, chunk: string, onCreateNode = (_node: N
 
 /**
  * Makes every number in the source a float. LuaJIT has no integers, so its products never wrap around, and
- * `n % 0` is no error. The lines stay as they are.
+ * `n % 0` is not an error. Line numbers do not change.
  * @throws {LuaSyntaxError}
  */
 export function translate(source: string, chunk: string): string {

@@ -17,21 +17,24 @@ export class LuaSyntaxError extends TroopError {
 }
 
 /** The innermost line of a user's code that was running. */
-export interface LuaPlace {
+export interface LuaLocation {
   readonly chunk: string
   readonly line: number
 }
 
 export type LuaBound = 'instructions' | 'time' | 'memory'
 
-/** A call ended with an error, or at a bound. The message begins with `chunk:line:` if the place is known. */
+/**
+ * A call failed with an error, or reached a resource limit (`bound`). The message begins with `chunk:line:`
+ * if the source location (`place`) is known.
+ */
 export class LuaError extends TroopError {
-  readonly place: LuaPlace | undefined
+  readonly place: LuaLocation | undefined
   readonly bound: LuaBound | undefined
 
-  constructor(reason: string, place?: LuaPlace, bound?: LuaBound) {
-    const isPlaced = place === undefined || /^[^\n]*?:\d+: /.test(reason)
-    super('lua-failed', isPlaced ? reason : `${place.chunk}:${place.line}: ${reason}`)
+  constructor(reason: string, place?: LuaLocation, bound?: LuaBound) {
+    const needsNoPrefix = place === undefined || /^[^\n]*?:\d+: /.test(reason)
+    super('lua-failed', needsNoPrefix ? reason : `${place.chunk}:${place.line}: ${reason}`)
     this.place = place
     this.bound = bound
   }

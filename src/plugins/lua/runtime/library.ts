@@ -1,5 +1,5 @@
-// How functions of the host and Lua of Troop's own are declared. The runtime, the check of a plugin and the
-// manual all read these declarations.
+// The declaration format for Lua libraries: host (JavaScript) functions and Troop's own Lua source. The
+// runtime, `troop plugin check` and the manual all read these declarations.
 import { readFileSync } from 'node:fs'
 import { memoize } from '../../../base/memoize.ts'
 import type { HostValue, LuaValue } from './values.ts'
@@ -12,11 +12,17 @@ export interface LuaLibrary<Context> {
    * `require`.
    */
   readonly kind: 'global' | 'module'
-  /** True if the module reaches the network, so that a snippet needs the permission of the settings. */
+  /**
+   * True if the module accesses the network. A snippet can then use it only if the node's settings allow
+   * that.
+   */
   readonly network?: boolean
   /** True if the library exists only in a runtime that isolates snippets, and only for plugins. */
   readonly forPlugins?: true
-  /** A user's file of this name comes first. A new module without this could hide a file that works. */
+  /**
+   * A user's module with the same name takes precedence. Without this flag, adding a library could shadow a
+   * user's working file.
+   */
   readonly replaceable?: true
   readonly functions?: Readonly<Record<string, HostFunction<Context>>>
   readonly constants?: Readonly<Record<string, HostValue>>
@@ -24,9 +30,9 @@ export interface LuaLibrary<Context> {
   readonly internals?: Readonly<Record<string, HostFunction<Context>>>
   /**
    * Lua 5.4, or a `.lua` file, that begins with `local M, host = ...`. `M` is the library's table, with its
-   * functions and constants, and `host` has the internals, `hold`, `used_bytes`, `null` and `array_mt`. A
-   * result of the source takes the place of `M`. It must not wait. Its `require` is not restricted, and
-   * errors name the line of the user's code that called it.
+   * functions and constants, and `host` has the internals, `hold`, `used_bytes`, `null` and `array_mt`. If
+   * the source returns a value, that value replaces `M`. It must not wait. Its `require` is not restricted,
+   * and errors name the line of the user's code that called it.
    */
   readonly source?: string | URL
   /** The public names that `source` adds. A method is written with a colon, such as `:request_uri`. */
@@ -34,8 +40,8 @@ export interface LuaLibrary<Context> {
 }
 
 /**
- * Throwing a `LuaFault` raises an error in Lua, which `pcall` can catch. Any other exception ends the whole
- * call, and the caller of `LuaRuntime.call` receives it. A promise suspends the call; its rejection is
+ * Throwing a `LuaFault` raises an error in Lua, which `pcall` can catch. Any other exception aborts the
+ * entire call, and the caller of `LuaRuntime.call` receives it. A promise suspends the call; its rejection is
  * treated like an exception.
  */
 export type HostFunction<Context> = (

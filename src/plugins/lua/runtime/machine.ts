@@ -1,13 +1,13 @@
-// Runs calls of Lua, each in a coroutine. A call leaves its coroutine in one of three ways: it returns or
-// fails, it waits for a promise, or it is ended from outside. The last two yield, so that `pcall` cannot
-// intercept them.
+// Runs Lua calls, each in a coroutine. A call leaves its coroutine in one of three ways: it returns or fails,
+// it waits for a promise, or the host terminates it. The last two yield, so that `pcall` cannot intercept
+// them.
 
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import { type WithSecrets, withoutSecrets } from '../../../base/secret-text.ts'
 import { toBytes, toText } from '../strings.ts'
 import { BoundReached, Budget, instructionsPerCheck, type LuaBounds } from './budget.ts'
 import { LuaInstance, longJump, panic, Status, type Thread, Type, typeNames } from './c-api.ts'
-import { LuaError, LuaFault, type LuaPlace, LuaSyntaxError } from './errors.ts'
+import { LuaError, LuaFault, type LuaLocation, LuaSyntaxError } from './errors.ts'
 import { endCall, type HostFunction, type HostResult, Results } from './library.ts'
 import { Stack } from './stack.ts'
 import type { HostValue, LuaRef, LuaValue } from './values.ts'
@@ -30,16 +30,18 @@ interface Call<Context> {
   /** The promise for which the call is suspended, and then its outcome. */
   awaited: Promise<HostResult> | undefined
   outcome: Outcome | undefined
-  /** Set once the call must not go on. Without an error it ends as a success. */
-  ending: { readonly error?: unknown } | undefined
+  /** Set once the call must stop. Without an `error`, the call counts as successful. */
+  termination: { readonly error?: unknown } | undefined
 }
 
 /** Most calls never wait, so few coroutines are in use at a time. */
 const idleCoroutinesMax = 32
-/** Prices in instructions. That of a wait ends a loop of waits after some thousand turns. */
+/**
+ * Costs, counted as instructions. The cost of a wait stops a loop of waits after a few thousand iterations.
+ */
 const instructionsPerHostCall = 20
 const instructionsPerWait = 1000
-/** The search for the user's line looks at this many frames, since Troop's own Lua is never nested deeper. */
+/** The search for the user's line inspects this many frames, since Troop's own Lua is never nested deeper. */
 const framesSearched = 40
 /** The two reasons for which a function is suspended. */
 const Suspension = { wait: 0, relay: 1 } as const
@@ -50,7 +52,7 @@ export class Machine<Context> {
   /** True after a failure that may have left Lua's state inconsistent. */
   broken = false
   readonly #bounds: LuaBounds
-  readonly #afterShortage: () => void
+  readonly #afterOutOfMemory: () => void
   readonly #functions: NativeFunction[] = []
   readonly #idle: Coroutine[] = []
   readonly #waiting = new Set<Call<Context>>()
@@ -59,10 +61,10 @@ export class Machine<Context> {
   /** The thread that called the running host function. Lua counts nested calls through it. */
   #caller: Thread = 0
 
-  /** @param afterShortage  called after a call during which the memory could not grow */
-  constructor(bounds: LuaBounds, afterShortage: () => void, memory?: ParseMemory) {
+  /** @param afterOutOfMemory  called after a call during which the memory could not grow */
+  constructor(bounds: LuaBounds, afterOutOfMemory: () => void, memory?: ParseMemory) {
     this.#bounds = bounds
-    this.#afterShortage = afterShortage
+    this.#afterOutOfMemory = afterOutOfMemory
     this.instance = new LuaInstance(bounds.memoryBytes, {
       call: (L, id) => this.#dispatch(L, this.#functions[id] as NativeFunction),
       resume: (L, id) => this.#dispatch(L, () => this.#continue(L, id)),
@@ -93,8 +95,8 @@ export class Machine<Context> {
     return this.#run(call, args.length)
   }
 
-  /** Calls Lua that uses no host function with a context. */
-  callOwn(fn: LuaRef, args: readonly HostValue[]): LuaValue[] {
+  /** Calls Troop's internal Lua, which must not use a host function that needs a context. */
+  callInternal(fn: LuaRef, args: readonly HostValue[]): LuaValue[] {
     return this.call(fn, args, undefined as Context, false) as LuaValue[]
   }
 
@@ -107,12 +109,12 @@ export class Machine<Context> {
   abandon(context: Context, error: Error): void {
     for (const call of this.#waiting) {
       if (call.context !== context) continue
-      call.ending = { error }
+      call.termination = { error }
       call.coroutine.reference.release()
     }
   }
 
-  /** Keeps the value that `push` leaves on the main thread. */
+  /** Returns a reference to the value that `push` leaves on the main thread's stack. */
   keep(push: (L: Thread) => void): LuaRef {
     const { api, main } = this.instance
     try {
@@ -150,35 +152,35 @@ export class Machine<Context> {
   }
 
   /**
-   * Lua calls this after each `coroutine.resume`. If the inner coroutine has yielded in order to wait, this
-   * one yields too, and later returns true. The caller then resumes the inner one again.
+   * Lua calls this after each `coroutine.resume`. If the inner coroutine has yielded in order to wait, the
+   * calling coroutine yields too, and later returns true. The caller then resumes the inner coroutine.
    */
   relay(L: Thread): number {
     const call = this.#call
-    // Each coroutine counts its instructions from 0, so the hook never sees a short one.
+    // Each coroutine counts its instructions from 0, so the hook never fires in a short coroutine.
     call.budget.spend(instructionsPerHostCall)
     if (call.awaited === undefined) return 0
     if (this.instance.api.lua_isyieldable(L)) return this.instance.suspend(L, Suspension.relay)
     const { awaited } = call
     call.awaited = undefined
-    throw refuseWait(awaited)
+    throw cannotWaitError(awaited)
   }
 
   /** The innermost line of a user's code on the thread, or else on the thread of the call. */
-  placeIn(L: Thread): LuaPlace | undefined {
+  locationIn(L: Thread): LuaLocation | undefined {
     for (let level = 0; level < framesSearched; level++) {
       const frame = this.instance.frameAt(L, level)
       if (frame === undefined) break
       if (frame.source.startsWith('@')) return { chunk: frame.source.slice(1), line: frame.line }
     }
     const outer = this.#current?.coroutine.L
-    return outer === undefined || outer === L ? undefined : this.placeIn(outer)
+    return outer === undefined || outer === L ? undefined : this.locationIn(outer)
   }
 
   /** The `chunk:line: ` with which Lua begins its messages. */
   where(L: Thread): string {
-    const place = this.placeIn(L)
-    return place ? toBytes(`${place.chunk}:${place.line}: `) : ''
+    const location = this.locationIn(L)
+    return location ? toBytes(`${location.chunk}:${location.line}: `) : ''
   }
 
   get #call(): Call<Context> {
@@ -200,7 +202,8 @@ export class Machine<Context> {
     this.#current = call
     try {
       const status = this.#resume(call.coroutine.L, caller, argCount)
-      if (status === Status.yielded && call.awaited && !call.ending) return this.#runAfter(call, call.awaited)
+      if (status === Status.yielded && call.awaited && !call.termination)
+        return this.#runAfter(call, call.awaited)
       return this.#finish(call, status)
     } catch (thrown) {
       call.coroutine.reference.release()
@@ -208,7 +211,7 @@ export class Machine<Context> {
     } finally {
       this.#current = outer
       this.#caller = caller
-      if (this.instance.growthRefused && !outer) this.#recover()
+      if (this.instance.growthFailed && !outer) this.#recover()
     }
   }
 
@@ -230,19 +233,19 @@ export class Machine<Context> {
       call.outcome = { thrown }
     }
     this.#waiting.delete(call)
-    if (call.ending) throw call.ending.error
+    if (call.termination) throw call.termination.error
     call.awaited = undefined
     return this.#run(call, 0)
   }
 
   /** Only a coroutine that has returned is used again. */
-  #finish({ coroutine, budget, ending }: Call<Context>, status: number): LuaValue[] {
-    if (ending) {
-      if ('error' in ending) throw ending.error
+  #finish({ coroutine, budget, termination }: Call<Context>, status: number): LuaValue[] {
+    if (termination) {
+      if ('error' in termination) throw termination.error
       coroutine.reference.release()
       return []
     }
-    if (status !== Status.ok) throw this.#failureOf(coroutine.L, status)
+    if (status !== Status.ok) throw this.#errorOfFailedCall(coroutine.L, status)
     const values = this.stack.readAll(coroutine.L, budget)
     this.instance.api.lua_settop(coroutine.L, 0)
     if (this.#idle.length < idleCoroutinesMax) this.#idle.push(coroutine)
@@ -250,63 +253,63 @@ export class Machine<Context> {
     return values
   }
 
-  #failureOf(L: Thread, status: number): LuaError {
-    const place = this.placeIn(L)
-    if (status === Status.outOfMemory) return this.#memoryError(place)
-    if (status === Status.yielded) return new LuaError('attempt to yield from outside a coroutine', place)
+  #errorOfFailedCall(L: Thread, status: number): LuaError {
+    const location = this.locationIn(L)
+    if (status === Status.outOfMemory) return this.#memoryError(location)
+    if (status === Status.yielded) return new LuaError('attempt to yield from outside a coroutine', location)
     const type = this.instance.api.lua_type(L, -1)
-    if (type !== Type.string) return new LuaError(`the error is a ${typeNames[type]} value`, place)
-    // A line of Troop's own Lua would tell the user nothing.
+    if (type !== Type.string) return new LuaError(`the error is a ${typeNames[type]} value`, location)
+    // Strip a location in Troop's internal Lua, which is of no use to the user.
     const message = toText(this.instance.readString(L, -1)).replace(/^\[[\w.-]+\]:\d+: /, '')
     // A function that rejects an argument often quotes it.
-    return new LuaError(withoutSecrets(message, (this.#call.context ?? {}) as WithSecrets), place)
+    return new LuaError(withoutSecrets(message, (this.#call.context ?? {}) as WithSecrets), location)
   }
 
-  #memoryError(place?: LuaPlace): LuaError {
-    return new LuaError(`Lua needs more than ${this.#bounds.memoryBytes} bytes of memory`, place, 'memory')
+  #memoryError(location?: LuaLocation): LuaError {
+    return new LuaError(`Lua needs more than ${this.#bounds.memoryBytes} bytes of memory`, location, 'memory')
   }
 
-  #errorOf(thrown: unknown, place?: LuaPlace): unknown {
-    if (thrown instanceof BoundReached) return new LuaError(thrown.reason, place, thrown.bound)
-    if (thrown instanceof LuaFault) return new LuaError(toText(thrown.message), place)
+  #errorOf(thrown: unknown, location?: LuaLocation): unknown {
+    if (thrown instanceof BoundReached) return new LuaError(thrown.reason, location, thrown.bound)
+    if (thrown instanceof LuaFault) return new LuaError(toText(thrown.message), location)
     if (thrown !== panic) return thrown
     this.broken = true
-    return this.#memoryError(place)
+    return this.#memoryError(location)
   }
 
   #recover(): void {
     if (this.broken || this.#isRecovering) return
-    // The collection is a call too, and may itself find the memory full.
+    // Garbage collection is a call too, and may itself find the memory full.
     this.#isRecovering = true
     try {
-      this.#afterShortage()
+      this.#afterOutOfMemory()
     } finally {
       this.#isRecovering = false
-      this.instance.growthRefused = false
+      this.instance.growthFailed = false
     }
   }
 
   /**
-   * Every way from Lua to JavaScript leads through here, so no exception but `longJump` ever unwinds Lua's
-   * frames.
+   * Every call from Lua to JavaScript goes through this method, so no exception but `longJump` ever unwinds
+   * Lua's frames.
    */
   #dispatch(L: Thread, fn: NativeFunction): number {
     const call = this.#call
-    if (call.ending) return this.#halt(L)
+    if (call.termination) return this.#halt(L)
     this.#caller = L
     try {
       return fn(L, call.budget)
     } catch (thrown) {
       if (thrown === longJump) throw thrown
       if (thrown instanceof LuaFault) return this.#raise(L, this.where(L) + thrown.message)
-      call.ending = thrown === endCall ? {} : { error: this.#errorOf(thrown, this.placeIn(L)) }
+      call.termination = thrown === endCall ? {} : { error: this.#errorOf(thrown, this.locationIn(L)) }
       return this.#halt(L)
     }
   }
 
   /**
-   * Yields for good. A callback of a C function, such as that of `table.sort`, cannot yield. It gets an error
-   * instead, and the hook tries again at the next instruction.
+   * Yields and is never resumed. A callback of a C function, such as that of `table.sort`, cannot yield. It
+   * gets an error instead, and the hook tries again at the next instruction.
    */
   #halt(L: Thread): number {
     if (this.instance.api.lua_isyieldable(L)) return this.instance.api.lua_yieldk(L, 0, 0, 0)
@@ -329,7 +332,7 @@ export class Machine<Context> {
 
   #wait(L: Thread, promise: Promise<HostResult>): number {
     const call = this.#call
-    if (!call.mayWait || !this.instance.api.lua_isyieldable(L)) throw refuseWait(promise)
+    if (!call.mayWait || !this.instance.api.lua_isyieldable(L)) throw cannotWaitError(promise)
     call.awaited = promise
     return this.instance.suspend(L, Suspension.wait)
   }
@@ -351,7 +354,7 @@ function countInstructions(_L: Thread, budget: Budget): number {
   return 0
 }
 
-function refuseWait(promise: Promise<unknown>): LuaFault {
+function cannotWaitError(promise: Promise<unknown>): LuaFault {
   promise.catch(() => {})
   return new LuaFault('this function has to wait, which is not possible here')
 }

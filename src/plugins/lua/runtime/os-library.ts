@@ -1,4 +1,5 @@
-// The part of Lua's `os` that concerns time. Lua's own is never opened, since it reaches files and processes.
+// The time functions of Lua's `os` library. The original library is never opened, since it can access files
+// and processes.
 import { threadCpuUsage } from 'node:process'
 import { LuaFault } from './errors.ts'
 import type { LuaLibrary } from './library.ts'
@@ -40,14 +41,17 @@ const months = 'January February March April May June July August September Octo
   ' ',
 )
 
-/** A time as a wall clock shows it. The UTC fields of `wall` are that clock's. */
+/** A local time. The UTC fields of `wall` hold the local wall-clock values. */
 interface WallTime {
   readonly wall: Date
   readonly offsetMinutes: number
   readonly seconds: number
 }
 
-/** The conversions of C's `strftime` in the locale "C". A text stands for other conversions. */
+/**
+ * The conversions of C's `strftime` in the locale "C". A string value is a format that expands to other
+ * conversions.
+ */
 const conversions: Readonly<Record<string, string | ((time: WallTime) => string)>> = {
   a: ({ wall }) => (days[wall.getUTCDay()] as string).slice(0, 3),
   A: ({ wall }) => days[wall.getUTCDay()] as string,
@@ -95,9 +99,9 @@ function date(format: string, time: number): HostValue {
 }
 
 function formatTime(format: string, time: WallTime): string {
-  return format.replace(/%(.)/gs, (whole, letter: string) => {
+  return format.replace(/%(.)/gs, (match, letter: string) => {
     const conversion = conversions[letter]
-    if (conversion === undefined) return whole
+    if (conversion === undefined) return match
     return typeof conversion === 'string' ? formatTime(conversion, time) : conversion(time)
   })
 }

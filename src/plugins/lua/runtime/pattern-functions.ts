@@ -1,5 +1,5 @@
-// The functions of the string library that search. They read their arguments in Lua's memory, because a loop
-// over the matches of a long text would otherwise copy that text in every turn.
+// The pattern-matching functions of the string library. They read their arguments directly from Lua's memory,
+// because a loop over the matches of a long string would otherwise copy that string in every iteration.
 import type { Budget } from './budget.ts'
 import { type LuaInstance, type Thread, Type, typeNames } from './c-api.ts'
 import { LuaFault } from './errors.ts'
@@ -9,7 +9,7 @@ import { badArgument } from './values.ts'
 
 const caret = '^'.charCodeAt(0)
 const specials = new Set(Buffer.from('^$*+?.([%-'))
-/** The price of a search, and of each replacement, in instructions. */
+/** The cost of a search, and of each replacement, in instructions. */
 const instructionsPerSearch = 10
 const bytesPerInstruction = 4
 
@@ -42,7 +42,8 @@ class Search {
     this.#name = name
     this.#subject = this.#spanAt(1)
     this.#pattern = this.#spanAt(2)
-    // Converting a number to a string allocates, so the memory is taken only after the last such conversion.
+    // Converting a number to a string allocates, which can replace the memory buffer, so the buffer is read
+    // only after the last such conversion.
     if (name === 'gsub') this.#spanAt(3)
     this.#matcher = new PatternMatcher(instance.bytes, this.#subject, this.#pattern.end, budget)
     budget.spend(instructionsPerSearch)
@@ -52,7 +53,7 @@ class Search {
   find(): number {
     const isPlain = this.#instance.api.lua_toboolean(this.#L, 4) !== 0 || !this.#hasSpecials()
     const found = isPlain
-      ? this.#searchPlainly(this.#start())
+      ? this.#searchLiteral(this.#start())
       : this.#search(this.#start(), this.#isAnchored())
     if (found === undefined) return this.#pushNil()
     return this.#pushRange(found) + this.#pushCaptures(this.#matcher.captures)
@@ -76,7 +77,7 @@ class Search {
 
   /** `string.gsub(subject, pattern, replacement, limit)`, where the replacement is a string. */
   replace(): number {
-    const template = this.#textOf(this.#spanAt(3))
+    const template = this.#readString(this.#spanAt(3))
     const isAnchored = this.#isAnchored()
     const limit = Math.min(this.#integerAt(4) ?? Infinity, isAnchored ? 1 : Infinity)
     let [text, count, copied, from] = ['', 0, this.#subject.start, this.#subject.start]
@@ -85,12 +86,12 @@ class Search {
       if (found === undefined) break
       const replacement = this.#expand(template, found)
       this.#budget.spend(instructionsPerSearch + replacement.length / bytesPerInstruction)
-      text += this.#textOf({ start: copied, end: found.start }) + replacement
+      text += this.#readString({ start: copied, end: found.start }) + replacement
       count++
       copied = found.end
       from = Math.max(found.end, found.start + 1)
     }
-    this.#instance.pushString(this.#L, text + this.#textOf({ start: copied, end: this.#subject.end }))
+    this.#instance.pushString(this.#L, text + this.#readString({ start: copied, end: this.#subject.end }))
     this.#instance.api.lua_pushnumber(this.#L, count)
     return 2
   }
@@ -106,13 +107,13 @@ class Search {
     return undefined
   }
 
-  #searchPlainly(from: number): Span | undefined {
+  #searchLiteral(from: number): Span | undefined {
     if (this.#pattern.start === this.#pattern.end) return { start: from, end: from }
     const { bytes } = this.#instance
     const upToEnd = new Uint8Array(bytes.buffer, 0, this.#subject.end)
     const first = bytes[this.#pattern.start] as number
     for (let start = upToEnd.indexOf(first, from); start >= 0; start = upToEnd.indexOf(first, start + 1)) {
-      const end = this.#matcher.matchPlainlyAt(start, this.#pattern.start)
+      const end = this.#matcher.matchLiteralAt(start, this.#pattern.start)
       if (end !== noMatch) return { start, end }
     }
     return undefined
@@ -128,7 +129,7 @@ class Search {
     return false
   }
 
-  /** The address that the argument `init` means. LuaJIT moves a start beyond the subject back to its end. */
+  /** The memory address for the `init` argument. LuaJIT moves a start beyond the subject back to its end. */
   #start(): number {
     const { start, end } = this.#subject
     const init = this.#integerAt(3) ?? 1
@@ -142,22 +143,22 @@ class Search {
       const capture = sign === '0' ? found : this.#capturesOr(found)[Number(sign) - 1]
       if (capture === undefined) throw new LuaFault('invalid capture index')
       if (capture.end === positionCapture) return String(this.#positionOf(capture))
-      // A long template can repeat a long capture, so the result is paid for while it grows.
+      // A long template can repeat a long capture, so the budget is charged while the result grows.
       const length = this.#matcher.finished(capture).end - capture.start
       this.#budget.spend(length / bytesPerInstruction)
-      return this.#textOf(capture)
+      return this.#readString(capture)
     })
   }
 
-  #capturesOr(whole: Span): readonly Capture[] {
-    return this.#matcher.captures.length > 0 ? this.#matcher.captures : [whole]
+  #capturesOr(fullMatch: Span): readonly Capture[] {
+    return this.#matcher.captures.length > 0 ? this.#matcher.captures : [fullMatch]
   }
 
   #positionOf({ start }: Span): number {
     return start - this.#subject.start + 1
   }
 
-  #textOf({ start, end }: Span): string {
+  #readString({ start, end }: Span): string {
     return this.#instance.bytes.toString('latin1', start, end)
   }
 

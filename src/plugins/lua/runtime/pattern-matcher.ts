@@ -1,10 +1,12 @@
-// Lua's patterns as LuaJIT matches them (Lua 5.1 manual, 5.4.1). Lua's own matcher is a C function, which no
-// hook can interrupt, and a client can choose a text on which a common pattern takes quadratic time. This one
-// counts its steps.
+// Lua's patterns as LuaJIT matches them (Lua 5.1 manual, 5.4.1). Lua's built-in matcher is a C function,
+// which no hook can interrupt, and a client can choose an input on which a common pattern takes quadratic
+// time. This matcher charges its steps to the call's budget.
+//
+// As in Lua's source, `s` is an address in the subject string, and `p` is an address in the pattern.
 import type { Budget } from './budget.ts'
 import { LuaFault } from './errors.ts'
 
-/** A range of the memory. */
+/** A range of addresses in Lua's memory. */
 export interface Span {
   readonly start: number
   readonly end: number
@@ -24,12 +26,15 @@ const unfinished = -1
 /** LuaJIT's limits. */
 const capturesMax = 32
 const depthMax = 200
-/** A step takes about as long as an instruction, and counts as one. They are reported in batches. */
+/**
+ * A step takes about as long as an instruction, and counts as one. Steps are charged to the budget in
+ * batches.
+ */
 const stepsPerCharge = 4096
 
 const code = (character: string) => character.charCodeAt(0)
 const [percent, dot, caret, dollar] = [code('%'), code('.'), code('^'), code('$')]
-const [star, plus, minus, question] = [code('*'), code('+'), code('-'), code('?')]
+const [star, plus, minus, questionMark] = [code('*'), code('+'), code('-'), code('?')]
 const [openRound, closeRound, openSquare, closeSquare] = [code('('), code(')'), code('['), code(']')]
 const [letterB, letterF, digit0, digit9] = [code('b'), code('f'), code('0'), code('9')]
 
@@ -56,7 +61,7 @@ const classes: (Uint8Array | undefined)[] = Array.from({ length: 256 }, (_, lett
   return pattern && Uint8Array.from({ length: 256 }, (_, byte) => Number(has(byte)))
 })
 
-/** All positions are addresses in the memory, so that no text is copied. */
+/** All positions are addresses in Lua's memory, so that no string is copied. */
 export class PatternMatcher {
   /** The captures of the last match. */
   readonly captures: Capture[] = []
@@ -77,17 +82,17 @@ export class PatternMatcher {
   /** @returns the end of a match that begins at `s`, or `noMatch` */
   matchAt(s: number, p: number): number {
     const end = this.#match(s, p)
-    if (end !== noMatch) this.#chargeRest()
+    if (end !== noMatch) this.#chargeRemainingSteps()
     return end
   }
 
   /** Like `matchAt`, for a pattern in which no character is special. */
-  matchPlainlyAt(s: number, p: number): number {
+  matchLiteralAt(s: number, p: number): number {
     const end = s + this.#patternEnd - p
     return this.#equals(s, p, end - s) ? end : noMatch
   }
 
-  /** Forgets the captures before the next match. */
+  /** Clears the captures before the next match. */
   reset(): void {
     if (this.captures.length > 0) this.captures.length = 0
   }
@@ -104,7 +109,7 @@ export class PatternMatcher {
     this.#budget.spend(stepsPerCharge)
   }
 
-  #chargeRest(): void {
+  #chargeRemainingSteps(): void {
     this.#budget.spend(this.#steps)
     this.#steps = 0
   }
@@ -120,7 +125,10 @@ export class PatternMatcher {
     return end
   }
 
-  /** Walks over the items that leave no choice, and hands the first other one to its method. */
+  /**
+   * Loops over the pattern items that need no backtracking, and delegates the first item that does to its own
+   * method.
+   */
   #matchItems(from: number, first: number): number {
     let s = from
     let p = first
@@ -128,7 +136,7 @@ export class PatternMatcher {
       this.#step()
       if (p === this.#patternEnd) return s
       const item = this.#at(p)
-      // A string of Lua ends with a zero byte, so this read stays inside the pattern.
+      // A Lua string ends with a zero byte, so this read stays inside the pattern.
       const next = this.#at(p + 1)
       if (item === openRound) return this.#openCapture(s, p + 1)
       if (item === closeRound) return this.#closeCapture(s, p + 1)
@@ -149,7 +157,7 @@ export class PatternMatcher {
         if (repetition === minus) return this.#matchShortest(s, p, end)
         const matches = this.#matchesOne(s, p, end)
         if (repetition === plus) return matches ? this.#matchLongest(s + 1, p, end) : noMatch
-        if (repetition === question) {
+        if (repetition === questionMark) {
           const result = matches ? this.#match(s + 1, end + 1) : noMatch
           if (result !== noMatch) return result
           p = end + 1

@@ -1,6 +1,7 @@
 /**
- * The first Lua of a runtime. It receives the tables of Lua's libraries, and returns the functions that the
- * runtime calls. `new_realm` copies those tables and defines `require`; no other code sees the originals.
+ * The first Lua code that a runtime executes. It receives the tables of Lua's libraries, and returns the
+ * functions that the runtime calls. `new_realm` creates a realm (one set of globals and modules): it copies
+ * those tables and defines `require`. No other code sees the originals.
  */
 export const prelude = `
 local base, string_library, table_library, math_library, coroutine_library = ...
@@ -15,7 +16,7 @@ end
 
 local function used_bytes() return collectgarbage("count") * 1024 end
 
--- Strings have one metatable. It gives the functions of plugins, and those that snippets add only to snippets.
+-- All strings share one metatable. String functions that snippets add are visible only to snippets.
 local function share_string_methods(string, core)
   strings[core.is_isolated and "snippets" or "plugins"] = string
   string_metatable.__index = strings.plugins or strings.snippets
@@ -27,7 +28,7 @@ local function share_string_methods(string, core)
   })
 end
 
--- The arrays of plugins have this metatable too, so snippets get a stand-in for it.
+-- The arrays of plugins have this metatable too, so snippets get a substitute for it.
 local function hide_array_mt(_G, core)
   local real, stand_in = core.array_mt, {}
   core.array_mt = stand_in
@@ -46,13 +47,13 @@ local function new_realm(core)
   _G.math, _G.coroutine = copy(math_library), copy(coroutine_library)
   share_string_methods(_G.string, core)
   if core.is_isolated then hide_array_mt(_G, core) end
-  -- A user's module can have the name of one of Troop, which other code still gets.
+  -- A user's module can have the same name as a built-in module, which other code still gets.
   local loaded, user_modules = {}, {}
 
   core.used_bytes = used_bytes
   function core.hold(value) return setmetatable({ value }, core.hold_mt) end
 
-  -- The globals of Troop's own Lua. Its errors name the line of the user's code.
+  -- The globals of Troop's own Lua. Its errors report the line of the user's code.
   local own_globals = setmetatable({}, { __index = _G })
 
   function own_globals.error(message, level)
@@ -65,7 +66,7 @@ local function new_realm(core)
     return source and source(M, setmetatable(internals, { __index = core })) or M
   end
 
-  -- The globals that the modules of users share. Other code does not inherit them.
+  -- The globals that user modules share. Other code does not inherit them.
   local module_globals = setmetatable({}, { __index = _G })
 
   -- Libraries look for the standard names with rawget and pairs too.

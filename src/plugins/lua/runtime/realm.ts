@@ -1,6 +1,7 @@
-// One set of globals and modules. As in Kong, plugins and snippets usually share one. Where plugins read
-// files or credentials, snippets get a second one, which shares no table with the first. They can then
-// neither name those functions, nor replace a function that plugins call.
+// A realm is one set of Lua globals and modules. As in Kong, plugins and snippets (Lua code from a
+// configuration) normally share a realm. If plugins read files or credentials, snippets get a second realm,
+// which shares no table with the first. Snippets can then neither reach those functions nor replace a
+// function that plugins call.
 import type { Clock } from '../../../base/clock.ts'
 import { systemRandom } from '../../../base/random.ts'
 import { toBytes, toText } from '../strings.ts'
@@ -10,22 +11,28 @@ import { LuaFault, LuaSyntaxError } from './errors.ts'
 import { type HostFunction, type HostResult, type LuaLibrary, namesOf, results, sourceOf } from './library.ts'
 import type { Machine } from './machine.ts'
 import { patternFunctions } from './pattern-functions.ts'
-import { refusalOfMissing, standardLibraries } from './standard-library.ts'
+import { missingModuleMessage, standardLibraries } from './standard-library.ts'
 import { type HostValue, type LuaRef, type LuaValue, stringArgument } from './values.ts'
 
 export interface RealmOptions<Context> {
-  /** The standard library is always there. */
+  /** The standard library is always included. */
   readonly libraries: readonly LuaLibrary<Context>[]
   /** For `os.time` and `os.date`. */
   readonly clock: Clock
-  /** Asked at every `require` in a snippet. A text refuses the module, and becomes the error. */
-  refusalOfModule?(name: string): string | undefined
   /**
-   * Finds a module of a user, at every `require`. The runtime runs it once, and keeps its result
+   * Called at every `require` in a snippet. If it returns a string, the module is rejected with that error
+   * message.
+   */
+  moduleRejectionReason?(name: string): string | undefined
+  /**
+   * Finds a user module, at every `require`. The runtime runs it once, and keeps its result
    * under the name.
    */
   findModule?(name: string, context: Context): { source: string; chunk: string } | undefined
-  /** True for a call of an installed plugin. The texts that it loads see the global variables of modules. */
+  /**
+   * True for a call of an installed plugin. Code that it loads with `loadstring` sees the global variables of
+   * modules.
+   */
   runsPlugin?(context: Context): boolean
   /** Gives snippets a realm of their own, and plugins the libraries with `forPlugins`. */
   readonly isolatesSnippets?: boolean
@@ -43,18 +50,18 @@ type RealmParts = [
 ]
 
 export class Realm<Context> {
-  /** The `require` of users. */
+  /** The `require` function for user code. */
   readonly require: LuaRef
   readonly #machine: Machine<Context>
   readonly #options: RealmOptions<Context>
   readonly #isIsolated: boolean
   readonly #modules: ReadonlyMap<string, LuaLibrary<Context>>
-  readonly #ownGlobals: LuaRef
+  readonly #internalGlobals: LuaRef
   readonly #metatable: LuaRef
   readonly #moduleGlobals: LuaRef
   readonly #moduleMetatable: LuaRef
 
-  /** @param snippets  returns the realm of snippets, unless this is their isolated one */
+  /** @param snippets  returns the realm for snippets. Omitted if this is the isolated snippet realm itself */
   constructor(
     machine: Machine<Context>,
     newRealm: LuaRef,
@@ -64,14 +71,14 @@ export class Realm<Context> {
     this.#machine = machine
     this.#options = options
     this.#isIsolated = snippets === undefined
-    const hasAll = options.isolatesSnippets && !this.#isIsolated
-    const libraries = options.libraries.filter(({ forPlugins }) => hasAll || !forPlugins)
+    const includesPluginLibraries = options.isolatesSnippets && !this.#isIsolated
+    const libraries = options.libraries.filter(({ forPlugins }) => includesPluginLibraries || !forPlugins)
     const modules = [...standardLibraries, ...libraries].filter(({ kind }) => kind === 'module')
     this.#modules = new Map(modules.map((one) => [one.name, one]))
-    const parts = machine.callOwn(newRealm, [this.#core(snippets ?? (() => this))]) as RealmParts
-    const [openGlobal, seal, require, ownGlobals, metatable, moduleGlobals, moduleMetatable] = parts
+    const parts = machine.callInternal(newRealm, [this.#core(snippets ?? (() => this))]) as RealmParts
+    const [openGlobal, seal, require, internalGlobals, metatable, moduleGlobals, moduleMetatable] = parts
     this.require = require
-    this.#ownGlobals = ownGlobals
+    this.#internalGlobals = internalGlobals
     this.#moduleGlobals = moduleGlobals
     this.#moduleMetatable = moduleMetatable
     this.#metatable = metatable
@@ -112,14 +119,14 @@ export class Realm<Context> {
     return {
       null: null,
       is_isolated: this.#isIsolated,
-      array_mt: machine.stack.arrayMark,
-      hold_mt: machine.stack.holdMark,
+      array_mt: machine.stack.arrayMetatable,
+      hold_mt: machine.stack.holdMetatable,
       seed: Number.parseInt(systemRandom.hex(6), 16),
       ...Object.fromEntries(Object.entries(natives).map(([name, fn]) => [name, machine.native(fn)])),
       ...this.#functionsOf({
         now: () => this.#options.clock.now(),
         runs_plugin: (context) => context === undefined || this.#options.runsPlugin?.(context),
-        snippet_globals: () => snippets().#ownGlobals,
+        snippet_globals: () => snippets().#internalGlobals,
         is_installed: (context) => this.#isInstalled(context),
         check_module: (context, name) => this.#checkModule(stringArgument(name, 1, 'require'), context),
         library: (_, name) => this.#library(name as string),
@@ -142,7 +149,7 @@ export class Realm<Context> {
 
   #openGlobals(libraries: readonly LuaLibrary<Context>[], open: LuaRef): void {
     for (const library of libraries.filter(({ kind }) => kind === 'global'))
-      this.#machine.callOwn(open, [library.name.split('.'), ...this.#partsOf(library)])
+      this.#machine.callInternal(open, [library.name.split('.'), ...this.#setUpArguments(library)])
   }
 
   #seal(seal: LuaRef): void {
@@ -150,14 +157,14 @@ export class Realm<Context> {
     for (const library of globals) {
       const tables = library.name === '_G' ? globals.map(({ name }) => name) : []
       const declared = new Map([...namesOf(library), ...tables].map((name) => [name, true]))
-      this.#machine.callOwn(seal, [library.name, declared])
+      this.#machine.callInternal(seal, [library.name, declared])
     }
   }
 
   /** The arguments of the prelude's `set_up`. */
-  #partsOf({ name, functions, constants, internals, source }: LuaLibrary<Context>): HostValue[] {
+  #setUpArguments({ name, functions, constants, internals, source }: LuaLibrary<Context>): HostValue[] {
     const members = { ...constants, ...this.#functionsOf(functions) }
-    const setUp = source && this.#load(sourceOf(source), `=[${name}]`, this.#ownGlobals)
+    const setUp = source && this.#load(sourceOf(source), `=[${name}]`, this.#internalGlobals)
     return [members, this.#functionsOf(internals), setUp]
   }
 
@@ -169,21 +176,23 @@ export class Realm<Context> {
     })
   }
 
-  /** Returns true for a module of the user, and false for one of Troop. */
+  /** Returns true for a user module, and false for a built-in module. */
   #checkModule(name: string, context: Context): boolean {
-    const refusal = this.#isInstalled(context) ? undefined : this.#options.refusalOfModule?.(toText(name))
-    if (refusal !== undefined) throw new LuaFault(toBytes(refusal))
+    const rejection = this.#isInstalled(context)
+      ? undefined
+      : this.#options.moduleRejectionReason?.(toText(name))
+    if (rejection !== undefined) throw new LuaFault(toBytes(rejection))
     const builtIn = this.#modules.get(name) ?? standardLibraries.find((library) => library.name === name)
     if (builtIn && !builtIn.replaceable) return false
     // A plugin's module stays hidden from other code once it is loaded, because it may reach the network.
-    const isOfUser = !this.#isIsolated && this.#options.findModule?.(toText(name), context) !== undefined
-    if (!isOfUser && !builtIn) throw new LuaFault(toBytes(refusalOfMissing(toText(name))))
-    return isOfUser
+    const isUserModule = !this.#isIsolated && this.#options.findModule?.(toText(name), context) !== undefined
+    if (!isUserModule && !builtIn) throw new LuaFault(toBytes(missingModuleMessage(toText(name))))
+    return isUserModule
   }
 
   #library(name: string): HostResult {
     const library = this.#modules.get(name)
-    return library && results(...this.#partsOf(library))
+    return library && results(...this.#setUpArguments(library))
   }
 
   /**

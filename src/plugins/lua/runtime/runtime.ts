@@ -1,4 +1,5 @@
-// A Lua for the code of users: it has LuaJIT's habits and the given libraries, and it runs within bounds.
+// The Lua runtime for user code. It emulates LuaJIT's behaviour, provides the given libraries, and limits
+// instructions, CPU time and memory.
 import type { Clock } from '../../../base/clock.ts'
 import { once } from '../../../base/packages.ts'
 import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
@@ -13,10 +14,11 @@ export interface LuaRuntimeOptions<Context> extends RealmOptions<Context> {
   readonly bounds?: Partial<LuaBounds>
   /** The budget for copies of large tables, which lie outside of Lua's own memory. */
   readonly memory?: ParseMemory
-  /** Drops optional work before the runtime is given up. Returns false if there is none left. */
+  /** Drops optional work before the runtime is discarded. Returns false if there is none left. */
   shed?(): boolean
 }
 
+/** An open request that has values in the runtime. */
 export interface Tenant {
   /** Drops all references to the runtime. */
   evict(): void
@@ -25,15 +27,18 @@ export interface Tenant {
 /** The results of the prelude. */
 type Prelude = [newRealm: LuaRef, measure: LuaRef, identity: LuaRef]
 
-/** A runtime is given up if a collection leaves more than this share of its memory in use. */
+/** A runtime is discarded if garbage collection leaves more than this share of its memory in use. */
 export const liveShareMax = 0.5
-/** This leaves room below `liveShareMax` for the work that has been accepted. */
-const shortShare = 1 / 3
+/**
+ * Above this share, memory counts as low. The gap to `liveShareMax` is for work that has already been
+ * accepted.
+ */
+const lowMemoryShare = 1 / 3
 
 export class LuaRuntime<Context> {
   /** The open requests that have values here, and so keep this runtime's memory alive. */
   readonly tenants = new Set<Tenant>()
-  /** Each realm is set up at its first use. They are the same one without `isolatesSnippets`. */
+  /** Each realm is set up at its first use. Both return the same realm without `isolatesSnippets`. */
   readonly plugins: () => Realm<Context>
   readonly snippets: () => Realm<Context>
   readonly #bounds: LuaBounds
@@ -41,18 +46,18 @@ export class LuaRuntime<Context> {
   readonly #measure: LuaRef
   readonly #identity: LuaRef
   readonly #clock: Clock
-  #collected = { liveBytes: 0, atMs: 0 }
+  #lastCollection = { liveBytes: 0, atMs: 0 }
   #isFull = false
   #isRetired = false
 
   constructor(options: LuaRuntimeOptions<Context>) {
     this.#bounds = { ...defaultBounds, ...options.bounds }
     this.#clock = options.clock
-    const afterShortage = () => {
+    const afterOutOfMemory = () => {
       while (!this.#isFull && this.collectGarbage() > this.#bounds.memoryBytes * liveShareMax)
         this.#isFull = !options.shed?.()
     }
-    this.#machine = new Machine(this.#bounds, afterShortage, options.memory)
+    this.#machine = new Machine(this.#bounds, afterOutOfMemory, options.memory)
     const [newRealm, measure, identity] = this.#runPrelude()
     this.#measure = measure
     this.#identity = identity
@@ -63,21 +68,19 @@ export class LuaRuntime<Context> {
   }
 
   /**
-   * True if the memory is full of values that are still in use, or after `retire`. The owner should then make
-   * a new runtime.
+   * True if the memory is full of values that are still in use, or after `retire`. The owner should then
+   * create a new runtime.
    */
   get exhausted(): boolean {
     return this.#isFull || this.#isRetired || this.broken
   }
 
-  /** Lets the runtime end the work that it has begun, and take no more. */
+  /** Lets the runtime finish its current work, but accept no new work. */
   retire(): void {
     this.#isRetired = true
   }
 
-  /**
-   * True if no further call may run. A runtime that is only full can still end the work that it has begun.
-   */
+  /** True if no further call may run. A runtime that is only full can still finish its current work. */
   get broken(): boolean {
     return this.#machine.broken
   }
@@ -89,7 +92,8 @@ export class LuaRuntime<Context> {
 
   /**
    * Returns the function's results, or a promise of them if a host function waits.
-   * @throws {LuaError} for an error in Lua and at a bound; other exceptions of host functions pass unchanged
+   * @throws {LuaError} for an error in Lua and when a limit is reached; other exceptions of host functions
+   *   pass unchanged
    */
   call(fn: LuaRef, args: readonly HostValue[], context: Context): LuaValue[] | Promise<LuaValue[]> {
     return this.#machine.call(fn, args, context, true)
@@ -107,7 +111,7 @@ export class LuaRuntime<Context> {
     this.#machine.budget.spend(instructions)
   }
 
-  /** Gives the running call its whole bounds on instructions and time again. */
+  /** Resets the instruction and CPU time budget of the running call. */
   renewBounds(): void {
     this.#machine.budget.renew()
   }
@@ -117,15 +121,15 @@ export class LuaRuntime<Context> {
     this.#machine.abandon(context, error)
   }
 
-  /** True if more than this share of the memory is in use. Optional work should then be refused. */
-  isShort(share = shortShare): boolean {
+  /** True if more than this share of the memory is in use. Optional work should then be rejected. */
+  isLowOnMemory(share = lowMemoryShare): boolean {
     const { memoryBytes } = this.#bounds
-    const usedBytes = this.#machine.callOwn(this.#measure, [false])[0] as number
+    const usedBytes = this.#machine.callInternal(this.#measure, [false])[0] as number
     if (usedBytes <= memoryBytes * share) return false
-    // Only a collection tells garbage from values. It is slow, so its result counts for a while.
-    const { liveBytes, atMs } = this.#collected
-    const isOld = usedBytes > liveBytes + memoryBytes / 10 || this.#clock.monotonic() > atMs + 1000
-    return (isOld ? this.collectGarbage() : liveBytes) > memoryBytes * share
+    // Only garbage collection shows how much memory is live. It is slow, so its result is reused for a while.
+    const { liveBytes, atMs } = this.#lastCollection
+    const isStale = usedBytes > liveBytes + memoryBytes / 10 || this.#clock.monotonic() > atMs + 1000
+    return (isStale ? this.collectGarbage() : liveBytes) > memoryBytes * share
   }
 
   /** Builds a value in Lua once, so that many calls can receive the same table. */
@@ -133,15 +137,15 @@ export class LuaRuntime<Context> {
     return this.#machine.keep((L) => this.#machine.stack.push(L, value))
   }
 
-  /** Returns the content that a held value has now. */
+  /** Returns a copy of the current content of a value from `hold`. */
   copy(held: LuaRef): LuaValue {
-    return this.#machine.callOwn(this.#identity, [held])[0]
+    return this.#machine.callInternal(this.#identity, [held])[0]
   }
 
   /** @returns the bytes that are still in use */
   collectGarbage(): number {
-    const liveBytes = this.#machine.callOwn(this.#measure, [true])[0] as number
-    this.#collected = { liveBytes, atMs: this.#clock.monotonic() }
+    const liveBytes = this.#machine.callInternal(this.#measure, [true])[0] as number
+    this.#lastCollection = { liveBytes, atMs: this.#clock.monotonic() }
     return liveBytes
   }
 
@@ -149,7 +153,7 @@ export class LuaRuntime<Context> {
     const { instance, stack } = this.#machine
     const tables = Array.from({ length: instance.openLibraries() }, () => stack.popReference(instance.main))
     const fn = this.#machine.keep((L) => this.#machine.load(L, prelude, '=[prelude]'))
-    return this.#machine.callOwn(fn, tables.reverse()) as Prelude
+    return this.#machine.callInternal(fn, tables.reverse()) as Prelude
   }
 }
 

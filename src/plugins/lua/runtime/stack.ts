@@ -7,19 +7,20 @@ import { LuaFault } from './errors.ts'
 import { type HostValue, type LuaRef, LuaTable, type LuaValue } from './values.ts'
 
 /**
- * Limits the nesting of a copy, since a table can contain itself. The values of the deepest JSON that cjson
- * reads must fit.
+ * Limits the nesting of a copy, since a table can contain itself. The most deeply nested JSON that cjson
+ * accepts must fit.
  */
 const depthMax = 1000
 /**
- * The price of a copy in instructions. A table may hold one large value many times, so a copy needs a bound.
+ * The cost of a copy in instructions. A table may hold one large value many times, so a copy needs a bound.
  */
 const instructionsPerEntry = 10
 const bytesPerInstruction = 16
 
 /**
  * The cost of a copy is unknown until it is made, so the memory is checked as the copy grows. Each check
- * covers the next entries. For a copy out of Lua, it also covers the text that an encoder makes of it.
+ * covers the next entries. For a copy out of Lua, it also covers the string that an encoder later produces
+ * from it.
  */
 const entriesPerMemoryCheck = 20_000
 const bytesPerEntry = { copied: 400, encoded: 80 }
@@ -43,12 +44,12 @@ class Reference implements LuaRef {
 
 export class Stack {
   /** The metatable of tables that are arrays even when they are empty. */
-  readonly arrayMark: LuaRef
+  readonly arrayMetatable: LuaRef
   /** The metatable of `{ value }`, which JavaScript gets as a reference to the value, not as a copy. */
-  readonly holdMark: LuaRef
+  readonly holdMetatable: LuaRef
   readonly #instance: LuaInstance
   readonly #api: CApi
-  readonly #addresses: { readonly arrayMark: number; readonly holdMark: number }
+  readonly #addresses: { readonly arrayMetatable: number; readonly holdMetatable: number }
   readonly #unreachable = new FinalizationRegistry<number>((slot) => this.#free(slot))
   readonly #memory: ParseMemory
   #entriesCopied = 0
@@ -60,9 +61,12 @@ export class Stack {
     this.#api = api
     api.lua_createtable(main, 0, 0)
     api.lua_createtable(main, 0, 0)
-    this.#addresses = { arrayMark: api.lua_topointer(main, -1), holdMark: api.lua_topointer(main, -2) }
-    this.arrayMark = this.popReference(main)
-    this.holdMark = this.popReference(main)
+    this.#addresses = {
+      arrayMetatable: api.lua_topointer(main, -1),
+      holdMetatable: api.lua_topointer(main, -2),
+    }
+    this.arrayMetatable = this.popReference(main)
+    this.holdMetatable = this.popReference(main)
   }
 
   /** Copies all values of the thread's current frame. */
@@ -143,13 +147,13 @@ export class Stack {
       throw new LuaFault(`a table is nested more than ${depthMax} deep, or contains itself`)
     this.reserve(L, 4)
     const metatable = this.#metatableOf(L, index)
-    if (metatable === this.#addresses.holdMark) {
+    if (metatable === this.#addresses.holdMetatable) {
       this.#api.lua_rawgeti(L, index, 1n)
       return this.popReference(L)
     }
     if (depth === 0) this.#entriesCopied = 0
     const table = new LuaTable()
-    table.markedAsArray = metatable === this.#addresses.arrayMark
+    table.markedAsArray = metatable === this.#addresses.arrayMetatable
     this.#api.lua_pushnil(L)
     const key = this.#api.lua_gettop(L)
     while (this.#api.lua_next(L, index)) {
@@ -192,7 +196,7 @@ export class Stack {
     for (const [key, value] of table instanceof Map ? table : Object.entries(table))
       this.#pushEntry(L, key, value, depth)
     if (table instanceof LuaTable && table.markedAsArray) {
-      this.push(L, this.arrayMark)
+      this.push(L, this.arrayMetatable)
       this.#api.lua_setmetatable(L, -2)
     }
   }

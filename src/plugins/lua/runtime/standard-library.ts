@@ -1,12 +1,15 @@
-// The standard library as LuaJIT has it, built on that of Lua 5.4. A member that is not named here is
+// The standard library as LuaJIT has it, built on that of Lua 5.4. A member that is not listed here is
 // removed.
 import type { LuaLibrary } from './library.ts'
 import { osLibrary } from './os-library.ts'
 
 const words = (text: string) => text.trim().split(/\s+/)
 
-/** LuaJIT cuts off the fraction of an argument that must be whole, where Lua 5.4 raises an error. */
-const whole = `
+/**
+ * Lua source of the helper `truncateSource`, which truncates a value to an integer. LuaJIT truncates an
+ * argument that must be an integer, where Lua 5.4 raises an error.
+ */
+const truncateSource = `
 local tointeger, tonumber = math.tointeger, tonumber
 
 local function whole(value)
@@ -44,7 +47,7 @@ function M.ipairs(list)
   return next_raw, list, 0
 end
 
--- Code recognises JSON's null by this text.
+-- Code recognises JSON's null by this string.
 local null = host.null
 function M.tostring(...)
   if ... == null then return "userdata: NULL" end
@@ -57,7 +60,7 @@ function M.tonumber(value, base)
   return number and number * 1.0
 end
 
--- LuaJIT never calls the __gc of a table. Lua 5.4 would call it outside the bounds, but only if it is there now.
+-- LuaJIT never calls the __gc of a table. Lua 5.4 would call it without CPU limits, but only if it is set during this call.
 function M.setmetatable(object, metatable)
   local finalizer = type(metatable) == "table" and rawget(metatable, "__gc") or nil
   if finalizer == nil then return setmetatable(object, metatable) end
@@ -67,7 +70,7 @@ function M.setmetatable(object, metatable)
   return object
 end
 
--- The hook is off while the handler of its own error runs. Any host function stops a call that has been ended.
+-- The hook is off while the handler of a hook error runs. Calling any host function stops a terminated call.
 function M.xpcall(fn, handler, ...)
   return xpcall(fn, function(message)
     host.now()
@@ -95,7 +98,7 @@ const string: LuaLibrary<unknown> = {
   names: words('byte char find format gmatch gsub len lower match rep reverse sub upper'),
   source: `
 local M, host = ...
-${whole}
+${truncateSource}
 local byte, format, rep, sub = M.byte, M.format, M.rep, M.sub
 local concat, unpack, select, type = table.concat, table.unpack, select, type
 local next_match, replace = host.next_match, host.replace
@@ -110,7 +113,7 @@ function M.byte(text, first, last)
   return byte(text, first and whole(first), last and whole(last))
 end
 
--- Repeating nothing takes no memory, so no bound would end it.
+-- Repeating an empty string takes no memory, so no limit would stop it.
 function M.rep(text, count, separator)
   if text == "" and (separator or "") == "" then return "" end
   return rep(text, whole(count), separator)
@@ -189,7 +192,7 @@ const table: LuaLibrary<unknown> = {
   names: words('clear clone concat getn insert isarray isempty maxn move new nkeys pack remove sort unpack'),
   source: `
 local M = ...
-${whole}
+${truncateSource}
 local insert, remove, next, rawlen, rawset, select, type = M.insert, M.remove, next, rawlen, rawset, select, type
 local concat, unpack = M.concat, M.unpack
 
@@ -286,7 +289,7 @@ const math: LuaLibrary<unknown> = {
     sin sqrt tan`),
   source: `
 local M, host = ...
-${whole}
+${truncateSource}
 local ceil, floor, log, random = M.ceil, M.floor, M.log, M.random
 
 M.randomseed(host.seed)
@@ -419,11 +422,11 @@ export const standardLibraries: readonly LuaLibrary<unknown>[] = [
   ...tableModules,
 ]
 
-const noC = 'Lua cannot call C in Troop'
+const noFfiReason = 'Lua cannot call C in Troop'
 
 /** Modules that Troop will never have, with the reason. */
-export const refusedModules: Readonly<Record<string, string>> = {
-  ffi: noC,
+export const unsupportedModules: Readonly<Record<string, string>> = {
+  ffi: noFfiReason,
   jit: 'Troop does not run LuaJIT',
   io: 'only installed plugins can read files',
   lfs: 'Lua cannot list or change files in Troop',
@@ -433,7 +436,8 @@ export const refusedModules: Readonly<Record<string, string>> = {
 }
 
 /** The error of `require` for a module that does not exist. */
-export function refusalOfMissing(name: string): string {
-  if (Object.hasOwn(refusedModules, name)) return `module '${name}' is not available: ${refusedModules[name]}`
+export function missingModuleMessage(name: string): string {
+  if (Object.hasOwn(unsupportedModules, name))
+    return `module '${name}' is not available: ${unsupportedModules[name]}`
   return `module '${name}' not found`
 }

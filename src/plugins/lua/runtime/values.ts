@@ -1,4 +1,4 @@
-// Values on their way between JavaScript and Lua.
+// Types and conversions for values that pass between JavaScript and Lua.
 
 import { formatNumber, toBytes, toText } from '../strings.ts'
 import { LuaError, LuaFault } from './errors.ts'
@@ -52,20 +52,23 @@ export function typeOf(value: LuaValue): string {
 }
 
 /**
- * Two bytes of a client's body can be a value, which takes some hundred bytes outside of Lua's bound on
- * memory.
+ * Two bytes of a request body can decode to one value, which takes a few hundred bytes that Lua's memory
+ * limit does not cover.
  */
 export const decodedValuesMax = 500_000
 
-/** @throws {LuaError} which `pcall` cannot catch, since a guard may let a body pass that it cannot read */
+/**
+ * @throws {LuaError} which `pcall` cannot catch, since a security plugin might otherwise accept a body that
+ *   it could not read
+ */
 export function checkDecodedValues(count: number): void {
   if (count > decodedValuesMax)
     throw new LuaError(`Lua cannot decode more than ${decodedValuesMax} values at once`, undefined, 'memory')
 }
 
 /**
- * Prepares JSON-like data for Lua: texts and keys become UTF-8.
- * @param nullAs  the value in the place of null
+ * Prepares JSON-like data for Lua: strings and keys become UTF-8.
+ * @param nullAs  the value that replaces null
  */
 export function fromData(data: unknown, nullAs: null | undefined): HostValue {
   if (data === null) return nullAs
@@ -76,8 +79,8 @@ export function fromData(data: unknown, nullAs: null | undefined): HostValue {
 }
 
 /**
- * Reads a value as JSON-like data. A table is an array if its keys are 1 to n; an empty one only if it is
- * marked.
+ * Reads a value as JSON-like data. A table is an array if its keys are 1 to n; an empty table only if it is
+ * `markedAsArray`.
  */
 export function toData(value: LuaValue): unknown {
   if (typeof value === 'string') return toText(value)

@@ -1,4 +1,5 @@
-// The declaration of pre-function and post-function. It loads nothing of Lua until a configuration needs it.
+// The declaration of pre-function and post-function. It does not load the Lua runtime until a configuration
+// needs it.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { harmlessOnlyIfUnset } from '../../../model/edition-defaults.ts'
@@ -17,8 +18,8 @@ import type { Plugin } from '../../api/plugin.ts'
 import { defineShippedPlugin, type NodeHost } from '../../api/shipped.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
 import { loadSnippets, loadSourceCheck } from '../parts.ts'
-import { configsOf } from '../row-config.ts'
-import { namesSentBody } from '../sent-body.ts'
+import { configWithRowIds } from '../row-config.ts'
+import { referencesSentBody } from '../sent-body.ts'
 import type { SnippetPhases } from './snippets.ts'
 
 const phaseNames = ['certificate', 'rewrite', 'access', 'header_filter', 'body_filter', 'log'] as const
@@ -47,15 +48,15 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
       },
     },
     checkStored: ({ certificate }) =>
-      Array.isArray(certificate) && certificate.length > 0 ? noCertificate : undefined,
+      Array.isArray(certificate) && certificate.length > 0 ? certificatePhaseMessage : undefined,
     rewritesFirst: ({ rewrite }) => Array.isArray(rewrite) && rewrite.length > 0,
     hasAccess: ({ access }) => Array.isArray(access) && access.length > 0,
     readsBodyLate: ({ header_filter, body_filter, log }) =>
       [header_filter, body_filter, log].some((code) => Array.isArray(code) && code.length > 0),
     readsSentBody: memoize(({ header_filter, body_filter, log }: JsonObject) =>
-      [header_filter, body_filter, log].flat().some(namesSentBody),
+      [header_filter, body_filter, log].flat().some(referencesSentBody),
     ),
-    configOfRow: (config, row) => (namesOwnRow(config) ? configsOf(row)(config) : config),
+    configOfRow: (config, row) => (usesPluginRow(config) ? configWithRowIds(row)(config) : config),
     example: { access: ['kong.service.request.set_header("X-Example", "1")'] },
     schema: {
       fields: {
@@ -63,7 +64,7 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
         ...forAllProtocols,
         config: record({
           certificate: withoutEffect(
-            snippets('certificate', noCertificate),
+            snippets('certificate', certificatePhaseMessage),
             'Lua does not run during TLS handshakes, so the list must be empty',
           ),
           rewrite: snippets(
@@ -85,18 +86,21 @@ export function snippetPlugin(name: string, priority: number, purpose: string): 
   })
 }
 
-/** Equal configurations share their compiled code, unless the code asks for the id of its row. */
-const namesOwnRow = memoize((config: JsonObject) => /kong\.plugin\b/.test(JSON.stringify(config)))
+/**
+ * Equal configurations share their compiled code, unless the code uses `kong.plugin`, which exposes the id of
+ * its plugin row.
+ */
+const usesPluginRow = memoize((config: JsonObject) => /kong\.plugin\b/.test(JSON.stringify(config)))
 
 function warn(source: string): string | undefined {
   return loadSourceCheck().warnOfLua(source)
 }
 
-const noCertificate = 'Lua does not run in the certificate phase'
+const certificatePhaseMessage = 'Lua does not run in the certificate phase'
 
 function validateSnippet(plugin: string, phase: string, source: string): Fault | undefined {
-  if (phase === 'certificate') return new Fault('plugin', noCertificate)
-  const reason = loadSnippets().findSyntaxFault(source)
+  if (phase === 'certificate') return new Fault('plugin', certificatePhaseMessage)
+  const reason = loadSnippets().findSyntaxError(source)
   return reason === undefined ? undefined : new Fault('plugin', `error parsing ${plugin}: ${reason}`)
 }
 

@@ -18,7 +18,7 @@ export type SnippetConfig = Readonly<Record<SnippetPhase, readonly (string | nul
 
 export type SnippetPhases = LuaPhases<SnippetConfig> & { stop(): Promise<void> }
 
-export function findSyntaxFault(source: string): string | undefined {
+export function findSyntaxError(source: string): string | undefined {
   try {
     checkSyntax(source, 'snippet')
     return undefined
@@ -50,18 +50,19 @@ export function snippetPhases(host: NodeHost, name: string): SnippetPhases {
 function runFrom(index: number, snippets: LuaRef[], context: PdkContext): unknown {
   const snippet = snippets[index]
   if (!snippet) return undefined
-  const secrets = setUp.get(snippet)
+  const secrets = returnedFunctions.get(snippet)
   if (secrets && context.state) noteSecrets(context.state.request, secrets)
   const exitsBefore = context.state?.response.exits
   return andThen(context.call(snippet), ([result]) => {
     if (context.state?.response.exits !== exitsBefore) return undefined
-    if (typeOf(result) !== 'function' || setUp.has(snippet)) return runFrom(index + 1, snippets, context)
-    // A snippet that returns a function is set up once, and the function takes its place.
+    if (typeOf(result) !== 'function' || returnedFunctions.has(snippet))
+      return runFrom(index + 1, snippets, context)
+    // A snippet that returns a function is set up once, and the function replaces it.
     snippets[index] = result as LuaRef
-    setUp.set(result as LuaRef, context.state?.request.secrets)
+    returnedFunctions.set(result as LuaRef, context.state?.request.secrets)
     return runFrom(index, snippets, context)
   })
 }
 
 /** The functions that snippets have returned, each with the vault values that it may have kept. */
-const setUp = new WeakMap<LuaRef, readonly string[] | undefined>()
+const returnedFunctions = new WeakMap<LuaRef, readonly string[] | undefined>()

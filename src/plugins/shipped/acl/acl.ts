@@ -1,4 +1,4 @@
-// Allows or refuses callers by their groups.
+// Allows or rejects callers by their groups.
 
 import { described, flag, list, notForConsumers, record, text } from '../../../model/fields.ts'
 import { andThen, Refusal } from '../../api/plugin.ts'
@@ -56,7 +56,7 @@ export const acl = defineShippedPlugin({
       const check = (groups: readonly string[], header: string): undefined => {
         const value = checkGroups(groups, config.allow, config.deny)
         request.headers.remove('X-Consumer-Groups')
-        // The groups that session has set stay beside the consumer's.
+        // Keep the groups that the session plugin has set, in addition to the consumer's groups.
         if (config.hide_groups_header || !authenticatedGroups)
           request.headers.remove('X-Authenticated-Groups')
         if (!config.hide_groups_header) request.headers.set(header, value)

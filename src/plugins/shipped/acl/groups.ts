@@ -1,4 +1,4 @@
-// Allows or refuses callers by their groups.
+// Allows or rejects callers by their groups.
 import type { Row } from '../../../base/json.ts'
 import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
 import { Refusal } from '../../api/plugin.ts'
@@ -11,8 +11,8 @@ export function namesOf(rows: readonly Row[]): readonly string[] {
 type Groups = readonly string[] | null | undefined
 
 /**
- * Returns the header value that names the groups.
- * @param allow  without any, all groups may pass that are not in `deny`
+ * Returns the header value that lists the groups.
+ * @param allow  if empty, all groups that are not in `deny` are allowed
  * @throws {Refusal} 403
  */
 export function checkGroups(groups: readonly string[], allow: Groups, deny: Groups): string {
@@ -21,7 +21,7 @@ export function checkGroups(groups: readonly string[], allow: Groups, deny: Grou
   return groups.map(headerValue).join(', ')
 }
 
-/** Says why a consumer may pass or not. */
+/** Explains why a consumer is allowed or rejected. */
 export function explainGroups(
   consumer: Unchecked<ConsumerRow>,
   groups: readonly string[],
@@ -31,8 +31,8 @@ export function explainGroups(
   const name = consumer.username ?? consumer.id
   const list = (allow?.length ? allow : deny) ?? []
   if (list.length === 0) return 'it lists no groups'
-  const own = groups.find((group) => list.includes(group))
-  if (own !== undefined) return `${name} is in the group ${own}`
+  const matched = groups.find((group) => list.includes(group))
+  if (matched !== undefined) return `${name} is in the group ${matched}`
   const [verb, last] = [allow?.length ? 'allows' : 'refuses', list.at(-1)]
   if (list.length === 1) return `it ${verb} the group ${last}; ${name} is not in it`
   const where = list.length === 2 ? 'in neither' : 'in none of them'

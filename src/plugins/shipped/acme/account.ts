@@ -1,11 +1,11 @@
-// Signs in at the issuer with the cluster's account, and replaces that account if the issuer has closed it or
-// `eab_kid` changes.
+// Signs in at the ACME issuer with the cluster's account, and replaces that account if the issuer has closed
+// it or `eab_kid` (the external account binding) changes.
 //
-// The column `api_uri` names the rows of Troop's own keys. The row with the directory's URL alone has the key
-// that has signed in last, and nodes of 0.3.0 read only that row. Other rows append a digest: of the
-// `eab_kid` that their key belongs to, or of the closed account that their key succeeds. A key is stored
-// before it is registered, and takes the place of another only afterwards, since an external binding may work
-// only once.
+// The keys that Troop generates are stored in rows that are identified by the `api_uri` column. The row with
+// the plain directory URL holds the key that signed in most recently, and 0.3.0 nodes read only that row.
+// Other rows append a digest to the URL: either of the `eab_kid` that their key belongs to, or of the closed
+// account that their key replaces. A key is stored before it is registered, and replaces another key only
+// afterwards, since an external binding may work only once.
 import { createHash, createPrivateKey, type KeyObject } from 'node:crypto'
 import { describeError } from '../../../base/errors.ts'
 import type { Row } from '../../../base/json.ts'
@@ -17,7 +17,7 @@ import { acmeAccounts } from './acme-entities.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { AccountClosed } from './errors.ts'
 import type { Account, Issuer } from './issuer.ts'
-import { makeKey } from './signing.ts'
+import { generateKey } from './signing.ts'
 
 export interface AccountDeps extends Pick<AdminHost, 'logger'> {
   readonly tools: JobTools
@@ -31,17 +31,17 @@ export async function signIn(issuer: Issuer, deps: AccountDeps): Promise<void> {
   const { account_key, account_email } = config
   const account = account_key
     ? await issuer.signIn(await transact(tools, (rows) => configuredKey(rows, account_key, tools)))
-    : await new OwnAccount(issuer, deps).signIn()
+    : await new ManagedAccount(issuer, deps).signIn()
   const contact = `mailto:${account_email}`
   if (!account_email || account.contacts.includes(contact)) return
-  // An address that the issuer refuses must not let certificates expire.
+  // An address that the issuer rejects must not let certificates expire.
   await issuer.updateContact(account, contact).catch((error) => {
     tools.signal.throwIfAborted()
     logger.warn('the issuer has not taken account_email', { reason: describeError(error) })
   })
 }
 
-class OwnAccount {
+class ManagedAccount {
   readonly #issuer: Issuer
   readonly #deps: AccountDeps
   readonly #latestName: string
@@ -76,7 +76,8 @@ class OwnAccount {
       (row) => row.api_uri === this.#boundName || (row !== latest && row.key === latest?.key),
     )
     if (isKnown) return this.#signInAs(this.#boundName)
-    // The key is new, or 0.3.0 has stored it. Only the issuer can tell that its account has another binding.
+    // The key is new, or 0.3.0 has stored it. Only the issuer can report that its account has another
+    // binding.
     const found = await this.#signInAs(this.#latestName)
     const { bindingKid = config.eab_kid } = found.account
     return bindingKid === config.eab_kid ? found : this.#signInAs(this.#boundName)
@@ -101,7 +102,7 @@ class OwnAccount {
   #keyOf(api_uri: string): Promise<string> {
     return transact(this.#deps.tools, async (rows) => {
       const stored = await rows.read(accounts, { api_uri })
-      return String((stored ?? (await rows.insert(accounts, { api_uri, key: await makeKey() }))).key)
+      return String((stored ?? (await rows.insert(accounts, { api_uri, key: await generateKey() }))).key)
     })
   }
 

@@ -1,4 +1,4 @@
-// The rows by which the nodes share one account, one order for each name, and its challenge.
+// The tables through which the nodes share one ACME account, one order for each host name, and its challenge.
 import { described, issued, required, text } from '../../../model/fields.ts'
 import type { Entity } from '../../../model/schema.ts'
 

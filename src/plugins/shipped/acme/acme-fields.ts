@@ -1,4 +1,4 @@
-// The configuration of the plugin acme, with Kong's fields.
+// The configuration of the acme plugin, with Kong's fields.
 import type { Json } from '../../../base/json.ts'
 import {
   described,
@@ -18,7 +18,7 @@ import { isOrderable, wildcardRemedy } from './host-names.ts'
 
 const secret = { referenceable: true, encrypted: true } as const
 const off = { type: 'boolean', default: false } as const
-const unused = 'Troop stores accounts, orders and certificates in Postgres'
+const storageUnusedReason = 'Troop stores accounts, orders and certificates in Postgres'
 
 const domain = text({
   match_all: [{ pattern: new LuaPattern('^[^*]*%*?[^*]*$') }],
@@ -29,7 +29,7 @@ const domain = text({
       : `${name} will not get a certificate: use an ASCII host name that contains a dot, without a scheme or port`,
 })
 
-const server = {
+const storageServerFields = {
   host: text(),
   port: integer(0, 65_535),
   https: off,
@@ -56,10 +56,10 @@ const redis = record(
   },
   {
     shorthand_fields: {
-      auth: formerly(text({ len_min: 0 }), 'password'),
-      ssl_server_name: formerly(text(), 'server_name'),
-      namespace: formerly(text({ len_min: 0 }), 'extra_options', 'namespace'),
-      scan_count: formerly({ type: 'integer' }, 'extra_options', 'scan_count'),
+      auth: deprecatedAlias(text({ len_min: 0 }), 'password'),
+      ssl_server_name: deprecatedAlias(text(), 'server_name'),
+      namespace: deprecatedAlias(text({ len_min: 0 }), 'extra_options', 'namespace'),
+      scan_count: deprecatedAlias({ type: 'integer' }, 'extra_options', 'scan_count'),
     },
   },
 )
@@ -68,9 +68,9 @@ const storages = record({
   shm: record({ shm_name: text({ default: 'kong' }) }),
   kong: record({}),
   redis,
-  consul: record(server),
+  consul: record(storageServerFields),
   vault: record({
-    ...server,
+    ...storageServerFields,
     tls_verify: { type: 'boolean', default: true },
     tls_server_name: text(),
     auth_method: text({ default: 'token', one_of: ['token', 'kubernetes'] }),
@@ -136,7 +136,7 @@ export const acmeFields = {
   ),
   storage: withoutEffect(
     text({ default: 'shm', one_of: ['kong', 'shm', 'redis', 'consul', 'vault'] }),
-    unused,
+    storageUnusedReason,
   ),
   storage_config: unusedStorage(storages),
 } as const
@@ -151,15 +151,18 @@ export function warnOfConfig(config: Json): string | undefined {
     return "an issuer with terms of service, such as Let's Encrypt, requires tos_accepted: true"
   if (!domains?.length && !allow_any_domain) return 'no certificates will be ordered: set domains'
   if (!eab_kid !== !eab_hmac_key) return 'eab_kid and eab_hmac_key must be set together'
-  const open = domains?.length ? domains.find((entry) => entry.includes('*')) : 'allow_any_domain'
-  return open && `${open} covers only the hosts of routes: ${wildcardRemedy}`
+  const wildcard = domains?.length ? domains.find((entry) => entry.includes('*')) : 'allow_any_domain'
+  return wildcard && `${wildcard} covers only the hosts of routes: ${wildcardRemedy}`
 }
 
-function formerly(field: Field, ...path: readonly string[]): Alias {
+function deprecatedAlias(field: Field, ...path: readonly string[]): Alias {
   return { ...field, deprecation: { replaced_with: [{ path }], removal_in_version: '4.0' } }
 }
 
 function unusedStorage(field: Field): Field {
   const inner = Object.entries(field.fields ?? {}).map(([name, one]) => [name, unusedStorage(one)])
-  return { ...withoutEffect(field, unused), ...(field.fields && { fields: Object.fromEntries(inner) }) }
+  return {
+    ...withoutEffect(field, storageUnusedReason),
+    ...(field.fields && { fields: Object.fromEntries(inner) }),
+  }
 }

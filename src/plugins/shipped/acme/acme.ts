@@ -1,6 +1,6 @@
-// Gets certificates from an ACME server such as Let's Encrypt (RFC 8555), once for the cluster. Workers only
-// answer the challenges. The main threads order and renew (keeper.ts), and load that code once the plugin is
-// configured.
+// Obtains certificates from an ACME server such as Let's Encrypt (RFC 8555), once for the cluster. Workers
+// only respond to the challenges. The main threads order and renew (certificate-manager.ts), and load that
+// code once the plugin is configured.
 
 import { withoutCloud } from '../../../model/edition-defaults.ts'
 import { notForConsumers, record, required, to, when } from '../../../model/fields.ts'
@@ -11,7 +11,7 @@ import { defineShippedPlugin } from '../../api/shipped.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
 import { acmeAccounts, acmeChallenges, acmeOrders } from './acme-entities.ts'
 import { acmeFields, warnOfConfig } from './acme-fields.ts'
-import { acmeRoutes, keepers } from './acme-routes.ts'
+import { acmeRoutes, certificateManagers } from './acme-routes.ts'
 
 const challengePath = /^\/\.well-known\/acme-challenge\/([\w-]{22,256})$/
 
@@ -50,17 +50,20 @@ export const acme = defineShippedPlugin({
   },
   adminRoutes: acmeRoutes,
   async backgroundJob(host, tools) {
-    const keeper = import('./keeper.ts').then(({ Keeper }) => new Keeper(host, tools))
-    keepers.set(host, keeper)
-    tools.signal.addEventListener('abort', () => keepers.delete(host))
-    await (await keeper).run()
+    const manager = import('./certificate-manager.ts').then(
+      ({ CertificateManager }) => new CertificateManager(host, tools),
+    )
+    certificateManagers.set(host, manager)
+    tools.signal.addEventListener('abort', () => certificateManagers.delete(host))
+    await (await manager).run()
   },
   phases: {
     rewrite({ incoming }, _config, { catalog }) {
       const token = challengePath.exec(incoming.target)?.[1]
       if (token === undefined) return undefined
       const table = tableOf(acmeChallenges)
-      // Other tokens go on to the routes, since a service can order certificates of its own.
+      // Requests for unknown tokens continue to the routes, since a service can order certificates of its
+      // own.
       return andThen(catalog.one(table, lookupBy(table, 'token'), token), (challenge) =>
         challenge
           ? { status: 200, body: String(challenge.answer), headers: { 'Content-Type': 'text/plain' } }

@@ -1,21 +1,21 @@
-/** The issuer has refused a request, or has found an order invalid (RFC 8555, 6.7). */
+/** The issuer has rejected a request, or has found an order invalid (RFC 8555, 6.7). */
 export class IssuerRefusal extends Error {
-  /** Such as `badNonce`; empty if the issuer names no type. */
+  /** Such as `badNonce`; empty if the issuer reports no type. */
   readonly type: string
   readonly detail: string
   /** True if the same order can succeed later. */
   readonly isPassing: boolean
-  /** The wait that the issuer asks for. */
+  /** The delay from the issuer's `Retry-After` header. */
   readonly retryAfterMs: number
 
   /** @param status  undefined for the problem of an invalid order */
   constructor(problem: Problem, status?: number, retryAfterMs = 0) {
     const name = String(problem.type ?? '').replace('urn:ietf:params:acme:error:', '')
-    const said = detailsOf(problem, name).join('; ').slice(0, detailMax)
-    super(`the issuer says: ${said.replaceAll(/\p{Cc}+/gu, ' ').toWellFormed()} (${name || status})`)
+    const details = detailsOf(problem, name).join('; ').slice(0, detailMax)
+    super(`the issuer says: ${details.replaceAll(/\p{Cc}+/gu, ' ').toWellFormed()} (${name || status})`)
     this.name = 'IssuerRefusal'
     this.type = name
-    this.detail = said
+    this.detail = details
     this.isPassing = status !== undefined && (status >= 500 || status === 429 || name === 'badNonce')
     this.retryAfterMs = retryAfterMs
   }
@@ -37,8 +37,8 @@ export interface Problem {
 }
 
 /**
- * The reason can stand in the subproblems alone (RFC 8555, 6.7.1), and new terms are accepted on a page
- * (7.3.3).
+ * The reason may be only in the subproblems (RFC 8555, 6.7.1), and new terms of service are accepted on the
+ * page that `instance` links to (7.3.3).
  */
 function detailsOf({ detail, subproblems, instance }: Problem, type: string): string[] {
   const inner = Array.isArray(subproblems) ? subproblems.flatMap((one) => one?.detail ?? []) : []
@@ -46,10 +46,10 @@ function detailsOf({ detail, subproblems, instance }: Problem, type: string): st
   return [detail ?? 'no reason', ...inner, ...remedy]
 }
 
-/** The text stands in the log and in `troop status`, and can quote a page of any server. */
+/** The message appears in the log and in `troop status`, and can quote a page from any server. */
 const detailMax = 500
 
-/** Another node has taken the name, because this one did not extend its hold in time. */
+/** Another node has taken over the host name, because this node did not extend its lease in time. */
 export class TurnLost extends Error {
   constructor() {
     super('another node has taken over the order')

@@ -1,5 +1,5 @@
-// Decides which names get certificates. Only the configuration counts: no client can cause an order by a
-// handshake.
+// Decides which names get certificates. Only the configuration counts: no client can trigger an order with a
+// TLS handshake.
 import type { RouteRow, Unchecked } from '../../../model/entity-rows.ts'
 
 export interface Domains {
@@ -7,7 +7,10 @@ export interface Domains {
   readonly allow_any_domain?: boolean | null
 }
 
-/** True for a name in lower case that HTTP-01 can prove: no address, no wildcard, and at least two labels. */
+/**
+ * True for a lowercase name that HTTP-01 can validate: not an IP address, not a wildcard, and at least two
+ * labels.
+ */
 export function isOrderable(name: string): boolean {
   return name.length <= 253 && /^(?:[a-z\d][a-z\d-]{0,62}\.)+[a-z][a-z\d-]{0,62}$/.test(name)
 }
@@ -23,11 +26,14 @@ function covers(entry: string, name: string): boolean {
 }
 
 /** Returns the entries with `*`, and `allow_any_domain`, if they cover none of `names`. */
-export function idleWildcards({ domains, allow_any_domain }: Domains, names: readonly string[]): string[] {
-  const isIdle = (entry: string) =>
+export function unmatchedWildcards(
+  { domains, allow_any_domain }: Domains,
+  names: readonly string[],
+): string[] {
+  const isUnmatched = (entry: string) =>
     entry.includes('*') && !names.some((name) => covers(entry.toLowerCase(), name))
-  const idle = new Set((domains ?? []).filter(isIdle))
-  return allow_any_domain && names.length === 0 ? [...idle, 'allow_any_domain'] : [...idle]
+  const unmatched = new Set((domains ?? []).filter(isUnmatched))
+  return allow_any_domain && names.length === 0 ? [...unmatched, 'allow_any_domain'] : [...unmatched]
 }
 
 export const wildcardRemedy =
@@ -35,7 +41,7 @@ export const wildcardRemedy =
 
 export interface NameSources {
   readonly routes: () => readonly Unchecked<RouteRow>[]
-  /** Names that have a certificate of the plugin, or for which the Admin API has asked. */
+  /** Names that already have a certificate from the plugin, or that were requested through the Admin API. */
   readonly known: readonly string[]
   /** The server names of the operator's own certificates, in lower case. */
   readonly own: ReadonlySet<string>
@@ -43,15 +49,15 @@ export interface NameSources {
 
 export function wantedNames(config: Domains, { routes, known, own }: NameSources): ReadonlySet<string> {
   const listed = (config.domains ?? []).map((entry) => entry.toLowerCase())
-  const isOpen = config.allow_any_domain || listed.some((entry) => entry.includes('*'))
-  const routed = (isOpen ? routes() : [])
+  const hasWildcard = config.allow_any_domain || listed.some((entry) => entry.includes('*'))
+  const routed = (hasWildcard ? routes() : [])
     .flatMap(namesOf)
     .filter((name) => !own.has(name.replace(/^[^.]*/, '*')) && !own.has(name.replace(/[^.]*$/, '*')))
   return new Set([...listed, ...routed, ...known].filter((name) => !own.has(name) && isAllowed(config, name)))
 }
 
 function namesOf({ hosts, snis, protocols }: Unchecked<RouteRow>): readonly string[] {
-  // The service of such a route has the certificate.
+  // With TLS passthrough, the service presents the certificate.
   if (Array.isArray(protocols) && protocols.includes('tls_passthrough')) return []
   return [hosts ?? [], snis ?? []].flat().map((host) => String(host).toLowerCase().replace(/:\d+$/, ''))
 }

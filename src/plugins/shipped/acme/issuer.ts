@@ -1,4 +1,4 @@
-// Speaks to an ACME server (RFC 8555), and asks it when to renew (RFC 9773).
+// An ACME client (RFC 8555), which also fetches the server's suggested renewal window (RFC 9773).
 import type { KeyObject } from 'node:crypto'
 import type { Clock } from '../../../base/clock.ts'
 import { describeError } from '../../../base/errors.ts'
@@ -7,7 +7,7 @@ import type { HttpCall, HttpClient, HttpResult } from '../../kit/http/http-clien
 import { retryAfterMs } from '../../kit/retry-after.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { AccountClosed, IssuerRefusal } from './errors.ts'
-import type { Advice } from './schedule.ts'
+import type { RenewalWindow } from './schedule.ts'
 import { accountBinding, kidOfBinding, publicJwk, signedMessage, thumbprint } from './signing.ts'
 
 export interface IssuerDeps {
@@ -20,9 +20,9 @@ export interface IssuerDeps {
 /** An account as the issuer describes it (RFC 8555, 7.1.2). */
 export interface Account {
   readonly url: string
-  /** Empty if the issuer keeps no addresses, as Let's Encrypt. */
+  /** Empty if the issuer stores no contact addresses, as with Let's Encrypt. */
   readonly contacts: readonly unknown[]
-  /** The key id of its external binding, if the issuer shows that. */
+  /** The key id of its external binding, if the issuer reports it. */
   readonly bindingKid: string | undefined
 }
 
@@ -35,10 +35,12 @@ interface Directory {
 }
 
 const timeoutMs = 30_000
-/** A refusal for a bad nonce brings a fresh one, so more than a few in a row mean a broken server. */
+/** A `badNonce` error comes with a fresh nonce, so more than a few in a row indicate a broken server. */
 const nonceTries = 10
 
-/** One conversation with the issuer. Its calls must not overlap, as each takes the nonce of the last. */
+/**
+ * One session with the issuer. Its calls must not overlap, as each uses the nonce from the previous response.
+ */
 export class Issuer {
   readonly #deps: IssuerDeps
   #directory: Directory | undefined
@@ -49,15 +51,18 @@ export class Issuer {
     this.#deps = deps
   }
 
-  /** Returns undefined if the issuer gives no usable advice, for whichever reason. */
-  async advice(certificateId: string): Promise<Advice | undefined> {
+  /**
+   * Returns the suggested renewal window, or undefined if the issuer provides no usable window for any
+   * reason.
+   */
+  async renewalWindow(certificateId: string): Promise<RenewalWindow | undefined> {
     try {
       const { renewalInfo } = await this.#readDirectory()
       if (!renewalInfo) return undefined
       const result = await this.#send(`${renewalInfo.replace(/\/$/, '')}/${certificateId}`)
       const { start, end } = jsonOf(result).suggestedWindow as { start: string; end: string }
       const [fromMs, toMs] = [Date.parse(start), Date.parse(end)]
-      return fromMs < toMs ? { fromMs, toMs, askAgainMs: this.retryAfterMs(result) } : undefined
+      return fromMs < toMs ? { fromMs, toMs, recheckAfterMs: this.retryAfterMs(result) } : undefined
     } catch {
       return undefined
     }
@@ -94,7 +99,7 @@ export class Issuer {
 
   /**
    * Returns the URL of a new order.
-   * @param replaces  the id of a certificate, which exempts the order from limits
+   * @param replaces  the id of a certificate, which exempts the order from rate limits
    */
   async order(name: string, replaces?: string): Promise<string> {
     const { newOrder, renewalInfo } = await this.#readDirectory()
@@ -103,19 +108,24 @@ export class Issuer {
     try {
       return locationOf(await this.post(newOrder, { ...plain, replaces }))
     } catch (error) {
-      // The certificate can be replaced already, or be one of another account or issuer.
+      // Retry without `replaces`: the certificate may be replaced already, or belong to another account or
+      // issuer.
       if (error instanceof IssuerRefusal && error.type !== 'rateLimited' && error.retryAfterMs === 0)
         return this.order(name)
       throw error
     }
   }
 
+  /**
+   * Returns the key authorization for a challenge token, which is the body of the challenge response (RFC
+   * 8555, 8.1).
+   */
   answerTo(token: string): string {
     return `${token}.${thumbprint(this.#account.key)}`
   }
 
   /**
-   * Without a payload it reads the resource.
+   * Sends a signed request. Without a payload, it only reads the resource (POST-as-GET).
    * @throws {IssuerRefusal}
    */
   async post(url: string, payload?: JsonObject): Promise<HttpResult> {
@@ -155,7 +165,7 @@ export class Issuer {
   async #readDirectory(): Promise<Directory> {
     if (this.#directory) return this.#directory
     const url = new URL(String(this.#deps.config.api_uri))
-    // Kong takes the issuer's origin, too (kong/plugins/acme/client.lua).
+    // Kong also accepts the issuer's bare origin (kong/plugins/acme/client.lua).
     if (url.pathname === '/') url.pathname = '/directory'
     const found = jsonOf(await this.#send(url.href))
     if (![found.newNonce, found.newAccount, found.newOrder].every((one) => typeof one === 'string'))
@@ -187,7 +197,7 @@ export class Issuer {
   }
 }
 
-/** Returns an empty object for any other body than a JSON object. */
+/** Returns an empty object if the body is not a JSON object. */
 export function jsonOf({ body }: HttpResult): JsonObject {
   return tryParseObject(body.toString()) ?? {}
 }

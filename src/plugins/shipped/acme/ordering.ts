@@ -1,5 +1,5 @@
-// Takes an order from wherever it stands to its certificate. Each step follows from the order's state at the
-// issuer, so a node that takes over needs only the order's URL and key.
+// Drives an ACME order from its current state to a certificate. Each step follows from the order's state at
+// the issuer, so a node that takes over needs only the order's URL and key.
 import { createPrivateKey } from 'node:crypto'
 import type { AdminHost } from '../../api/admin.ts'
 import type { KeyPair } from '../../api/plugin.ts'
@@ -7,16 +7,17 @@ import type { HttpResult } from '../../kit/http/http-client.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { IssuerRefusal, type Problem } from './errors.ts'
 import { type Issuer, jsonOf } from './issuer.ts'
+import { challenges, type OrderLease } from './order-lease.ts'
 import { clamp } from './schedule.ts'
-import { certificateRequest, makeKey } from './signing.ts'
+import { certificateRequest, generateKey } from './signing.ts'
 import { issuerNameOf, parseCertificate } from './stored-certificates.ts'
-import { challenges, type Turn } from './turn.ts'
 
 export interface OrderingDeps extends Pick<AdminHost, 'clock' | 'logger'> {
   readonly config: AcmeConfig
-  /** Is signed in. */
+  /** Already signed in. */
   readonly issuer: Issuer
-  readonly turn: Turn
+  /** This node's lease on the host name. */
+  readonly turn: OrderLease
   readonly signal: AbortSignal
 }
 
@@ -42,17 +43,22 @@ interface Authorization {
   readonly challenge: Challenge | undefined
 }
 
-/** RFC 8555 has the last three for authorizations only (7.1.6), but some issuers also give them to orders. */
+/**
+ * RFC 8555 defines the last three for authorizations only (7.1.6), but some issuers also give them to orders.
+ */
 const failedStates: readonly unknown[] = ['invalid', 'expired', 'deactivated', 'revoked']
 
-/** An issuer that takes longer gets the same order again after the wait for a failure. */
+/** If the issuer takes longer, the attempt fails, and the same order is resumed after the backoff. */
 const orderLimitMs = 5 * 60_000
-const pollLeastMs = 500
-const pollMostMs = 60_000
-/** A node that stays behind must not keep the cluster from its certificate for ever. */
+const pollMinMs = 500
+const pollMaxMs = 60_000
+/**
+ * The longest wait for all nodes to receive the challenge. A lagging node must not block the certificate
+ * forever.
+ */
 const deliveryLimitMs = 60_000
-/** The challenge of a turn that has never ended is deleted after this time. */
-const challengeLifeMs = 60 * 60_000
+/** A challenge is deleted after this time, in case its lease was never released. */
+const challengeTtlMs = 60 * 60_000
 
 export class Ordering {
   readonly #deps: OrderingDeps
@@ -76,38 +82,38 @@ export class Ordering {
       const order = jsonOf(result) as Order
       if (order.status === 'valid') return this.#download(String(order.certificate), key)
       if (failedStates.includes(order.status)) throw new IssuerRefusal(await this.#problemOf(order))
-      if (order.status === 'pending') await this.#prove(order)
+      if (order.status === 'pending') await this.#completeChallenge(order)
       if (order.status === 'ready') await this.#finalize(order, key)
-      const waitMs = Math.max(issuer.retryAfterMs(result), round * pollLeastMs)
-      await clock.sleep(clamp(waitMs, pollLeastMs, pollMostMs), signal)
+      const waitMs = Math.max(issuer.retryAfterMs(result), round * pollMinMs)
+      await clock.sleep(clamp(waitMs, pollMinMs, pollMaxMs), signal)
     }
     const reason = this.#checkProblem ? `; ${new IssuerRefusal(this.#checkProblem).message}` : ''
     throw new Error(`the issuer has not finished the order within ${orderLimitMs / 60_000} minutes${reason}`)
   }
 
   async #open(replaces: string | undefined): Promise<{ url: string; key: string }> {
-    const { issuer, turn, config, logger } = this.#deps
-    const { url, key } = turn.order
+    const { issuer, turn: lease, config, logger } = this.#deps
+    const { url, key } = lease.order
     if (url && key) {
       logger.info('resuming the order of a certificate', { host: this.#host })
       return { url, key }
     }
-    const made = await makeKey(config.cert_type === 'ecc' ? undefined : (config.rsa_key_size ?? 4096))
-    const opened = { url: await issuer.order(this.#host, replaces), key: made }
-    await turn.save(opened)
+    const newKey = await generateKey(config.cert_type === 'ecc' ? undefined : (config.rsa_key_size ?? 4096))
+    const opened = { url: await issuer.order(this.#host, replaces), key: newKey }
+    await lease.save(opened)
     logger.info('ordering a certificate', { host: this.#host })
     return opened
   }
 
-  /** The state of an order can lag behind that of its authorization, at some issuers for good. */
-  async #prove(order: Order): Promise<void> {
+  /** The state of an order can lag behind that of its authorization, at some issuers indefinitely. */
+  async #completeChallenge(order: Order): Promise<void> {
     const { status, challenge } = await this.#authorizationOf(order)
     this.#checkProblem = challenge?.error
     if (status === 'valid') return
     if (failedStates.includes(status) || challenge?.status === 'invalid')
       throw new IssuerRefusal(challenge?.error ?? { type: 'invalid', detail: 'the authorization has ended' })
     if (!challenge) throw new IssuerRefusal({ type: 'unsupported', detail: 'there is no http-01 challenge' })
-    // The end of an earlier turn has withdrawn the answer, although the issuer may still be checking.
+    // Releasing an earlier lease withdrew the challenge response, although the issuer may still be checking.
     if (challenge.token !== this.#publishedToken) await this.#publish(challenge.token)
     this.#publishedToken = challenge.token
     if (challenge.status === 'pending') await this.#deps.issuer.post(challenge.url, {})
@@ -123,21 +129,21 @@ export class Ordering {
     return { status, challenge: offered.find(({ type }) => type === 'http-01') }
   }
 
-  /** The issuer can ask any node, so all must have the answer first. */
+  /** The issuer's request can reach any node, so all nodes must have the challenge response first. */
   async #publish(token: string): Promise<void> {
-    const { turn, issuer, clock, logger, signal } = this.#deps
+    const { turn: lease, issuer, clock, logger, signal } = this.#deps
     const host = this.#host
-    const row = { host, token, answer: issuer.answerTo(token), expires_at: clock.now() + challengeLifeMs }
+    const row = { host, token, answer: issuer.answerTo(token), expires_at: clock.now() + challengeTtlMs }
     const startMs = clock.monotonic()
     while (!signal.aborted) {
-      const lagging = await turn.save({}, async (rows) => {
+      const lagging = await lease.save({}, async (rows) => {
         await rows.remove(challenges, { host })
         await rows.insert(challenges, row)
       })
       if (lagging.length === 0) return
       if (clock.monotonic() - startMs > deliveryLimitMs)
         return logger.warn('some nodes lack the challenge that the issuer will check', { host, lagging })
-      await clock.sleep(pollLeastMs, signal)
+      await clock.sleep(pollMinMs, signal)
     }
   }
 
@@ -162,11 +168,13 @@ export class Ordering {
     throw new IssuerRefusal({ type: 'invalid', detail: 'the certificate is for another name or key' })
   }
 
-  async #preferredChain(usual: HttpResult): Promise<string> {
+  async #preferredChain(defaultResponse: HttpResult): Promise<string> {
     const { issuer, config } = this.#deps
-    const chain = usual.body.toString()
+    const chain = defaultResponse.body.toString()
     if (!config.preferred_chain || rootOf(chain) === config.preferred_chain) return chain
-    for (const [, url = ''] of String(usual.headers.link).matchAll(/<([^>]+)>\s*;\s*rel="?alternate/g)) {
+    for (const [, url = ''] of String(defaultResponse.headers.link).matchAll(
+      /<([^>]+)>\s*;\s*rel="?alternate/g,
+    )) {
       const other = (await issuer.post(url)).body.toString()
       if (rootOf(other) === config.preferred_chain) return other
     }

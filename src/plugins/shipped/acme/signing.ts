@@ -1,4 +1,4 @@
-// Keys, and the messages that they sign: requests to the issuer (RFC 7515) and requests for certificates (RFC
+// Generates keys, and signs requests to the issuer (JWS, RFC 7515) and certificate signing requests (RFC
 // 2986).
 import { createHash, createHmac, createPublicKey, generateKeyPair, type KeyObject, sign } from 'node:crypto'
 import { promisify } from 'node:util'
@@ -10,8 +10,10 @@ const curveBits: Readonly<Record<string, number>> = { 'P-256': 256, 'P-384': 384
 /** The longest common name (RFC 5280, appendix A). */
 const commonNameMax = 64
 
-/** Returns a private key in PEM: for RSA with `rsaBits`, else for P-256. It is made off this thread. */
-export async function makeKey(rsaBits?: number): Promise<string> {
+/**
+ * Returns a private key in PEM: for RSA with `rsaBits`, else for P-256. It is generated in the thread pool.
+ */
+export async function generateKey(rsaBits?: number): Promise<string> {
   const generate = promisify(generateKeyPair)
   const { privateKey } = await (rsaBits === undefined
     ? generate('ec', { namedCurve: 'P-256' })
@@ -19,7 +21,7 @@ export async function makeKey(rsaBits?: number): Promise<string> {
   return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
 }
 
-/** Has the members of the thumbprint, in its order (RFC 7638). */
+/** Returns the JWK members that the thumbprint covers, in the order that it requires (RFC 7638). */
 export function publicJwk(key: KeyObject): JsonObject {
   const { kty, crv = '', x = '', y = '', e = '', n = '' } = createPublicKey(key).export({ format: 'jwk' })
   if (kty === 'RSA') return { e, kty, n }
@@ -73,7 +75,7 @@ function message(
   return { ...parts, signature: signature.toString('base64url') }
 }
 
-/** Returns a request for a certificate with one name, in DER. */
+/** Returns a certificate signing request for one name, in DER. */
 export function certificateRequest(name: string, key: KeyObject): Buffer {
   const commonName = element(0x31, sequence(oid('2.5.4.3'), element(0x0c, Buffer.from(name))))
   const alternativeName = sequence(

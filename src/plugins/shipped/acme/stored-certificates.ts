@@ -1,5 +1,5 @@
-// The plugin's certificates are ordinary rows of `certificates` and `snis`, with a tag. It never changes
-// other rows.
+// The plugin's certificates are ordinary rows of `certificates` and `snis`, with a tag. The plugin never
+// changes other rows.
 import { X509Certificate } from 'node:crypto'
 import type { JsonObject, Row } from '../../../base/json.ts'
 import { acmeTag, certificates as certificateEntity } from '../../../model/entities/certificates.ts'
@@ -54,13 +54,13 @@ export async function storeCertificate(
   })
 }
 
-/** Returns the certificate of a row if it is valid for the name. A server name can be led to any row. */
+/** Returns the certificate of a row if it is valid for the name. An SNI can point to any certificate row. */
 export function certificateFor(name: string, row: Row | undefined): X509Certificate | undefined {
   const certificate = parseCertificate(row?.cert)
   return certificate?.checkHost(name) ? certificate : undefined
 }
 
-/** Returns undefined if the text is no certificate, such as a reference to a vault. */
+/** Returns undefined if the value is not a certificate, such as a vault reference. */
 export function parseCertificate(pem: unknown): X509Certificate | undefined {
   try {
     return new X509Certificate(String(pem))
@@ -73,7 +73,7 @@ export function issuerNameOf({ issuer }: X509Certificate): string | null {
   return /^CN=(.*)$/m.exec(issuer)?.[1] ?? null
 }
 
-/** Has the members of Kong's `GET /acme/certificates`. */
+/** Returns the same fields as Kong's `GET /acme/certificates`. */
 export function describeCertificate(host: string, certificate: X509Certificate, nowMs: number): JsonObject {
   const { validFromDate, validToDate, publicKey } = certificate
   const timeOf = (date: Date) => date.toISOString().slice(0, 19).replace('T', ' ')

@@ -4,7 +4,7 @@ import type { JsonObject } from '../../../base/json.ts'
 import { record } from '../../../model/fields.ts'
 import { defineShippedPlugin, takesDraft } from '../../api/shipped.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
-import { orderFault } from '../../kit/limits/limits.ts'
+import { validateLimitOrder } from '../../kit/limits/limits.ts'
 import { periodLimitChecks, periodLimitPlainFields } from '../../kit/limits/period-limit.ts'
 import { usesRedis } from '../../kit/limits/redis-fields.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
@@ -33,8 +33,8 @@ export const aiBudget = defineShippedPlugin({
     fields: {
       ...forHttp,
       config: record(budgetFields, {
-        check: (config: JsonObject) => orderFault(config, 'The'),
-        warn: warnOfLimit,
+        check: (config: JsonObject) => validateLimitOrder(config, 'The'),
+        warn: maxTokensWarning,
       }),
     },
     entity_checks: periodLimitChecks,
@@ -42,7 +42,7 @@ export const aiBudget = defineShippedPlugin({
   open: (host) => lazyPhases(async () => new (await import('./budget.ts')).Budget(host)),
 })
 
-function warnOfLimit({ max_tokens: tokens, ...config }: JsonObject): string | undefined {
+function maxTokensWarning({ max_tokens: tokens, ...config }: JsonObject): string | undefined {
   const period = periods.find((name) => config[name] != null && Number(tokens) >= Number(config[name]))
   if (!period) return undefined
   return `max_tokens of ${tokens} does not fit in the budget of ${config[period]} per ${period}, so every request without a lower limit is rejected: lower or remove max_tokens`

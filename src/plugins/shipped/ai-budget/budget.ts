@@ -6,26 +6,26 @@ import { type Phases, Refusal } from '../../api/plugin.ts'
 import type { LogRecord, RequestTimes } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { abortSignalOf, type NodeHost, type TypedRequest, type TypedTools } from '../../api/shipped.ts'
-import type { AnswerMeter, Usage } from '../../kit/ai/answer-meter.ts'
+import type { CompletionMeter, Usage } from '../../kit/ai/completion-meter.ts'
 import { meterOf, type UsageMeter } from '../../kit/ai/usage-meter.ts'
 import { identifierOf } from '../../kit/limits/period-limit.ts'
 import { PolicyCounters } from '../../kit/limits/policy-counters.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { Account, redisKey } from './account.ts'
 import type { BudgetConfig } from './budget-fields.ts'
+import { budgetRejection, setBudgetHeaders } from './budget-responses.ts'
 import { type Demand, demandOf } from './demand.ts'
 import { budgetTokens } from './metrics.ts'
-import { Reservation, type Verdict } from './reservation.ts'
-import { answerBudgetUsage } from './usage.ts'
-import { refusalOf, setBudgetHeaders } from './verdict-messages.ts'
+import { Reservation, type ReservationResult } from './reservation.ts'
+import { handleBudgetUsage } from './usage.ts'
 import { WaitingRequests } from './waiting-requests.ts'
 
 interface Decision {
   readonly reservation: Reservation
-  readonly verdict: Verdict
+  readonly result: ReservationResult
   readonly meter: UsageMeter
   /** True if the newest attempt has not reached its provider, and so costs nothing. */
-  isUnreached: boolean
+  missedProvider: boolean
 }
 
 export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
@@ -44,28 +44,31 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   async access(request: TypedRequest, config: BudgetConfig, tools: TypedTools): Promise<undefined> {
     const demand = await demandOf(request, config)
     if (!demand) return
-    // If the client has left, the cleanups have run, and nothing would end a reservation.
+    // If the client has disconnected, the cleanups have run, and nothing would end a reservation.
     const signal = abortSignalOf(request)
     if (signal.aborted) throw new Refusal(429, 'The request has ended')
     const account = new Account(this.#counters, tools.plugin, config, identifierOf(request, config))
     const reservation = this.#reserveOnce(account, demand, signal, tools)
     request.cleanups = [...(request.cleanups ?? []), () => this.#track(reservation.end())]
-    const verdict = await reservation.verdict
-    if (!verdict) throw new Refusal(500, 'An unexpected error occurred')
+    const result = await reservation.result
+    if (!result) throw new Refusal(500, 'An unexpected error occurred')
     const meter = meterOf(request)
-    this.#decisions.set(request, { reservation, verdict, meter, isUnreached: false })
-    if (verdict.outcome !== 'granted') throw refusalOf(verdict, reservation, config)
+    this.#decisions.set(request, { reservation, result, meter, missedProvider: false })
+    if (result.outcome !== 'granted') throw budgetRejection(result, reservation, config)
     request.lateReader = (cause) => {
-      const answer = meter.lateReader(cause)
-      if (answer) this.#chargeLater(reservation, answer, labelsOf(request))
-      return answer
+      const answerMeter = meter.lateReader(cause)
+      if (answerMeter) this.#chargeLater(reservation, answerMeter, labelsOf(request))
+      return answerMeter
     }
   }
 
-  /** A change of the configuration can make `access` run again. An equal demand keeps its reservation. */
+  /**
+   * A change of the configuration can make `access` run again. If the token demand is the same, the
+   * reservation is kept.
+   */
   #reserveOnce(account: Account, demand: Demand, signal: AbortSignal, { once }: TypedTools): Reservation {
     const held = once('reservation', (): { key?: string; reservation?: Reservation } => ({}))
-    const key = `${account.id} ${demand.least} ${demand.most}`
+    const key = `${account.id} ${demand.minTokens} ${demand.maxTokens}`
     if (held.reservation && held.key === key) return held.reservation
     if (held.reservation) this.#track(held.reservation.end())
     held.key = key
@@ -85,28 +88,28 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
   headers(response: PluginResponse, config: BudgetConfig, request: TypedRequest): void {
     const decision = this.#decisions.get(request)
     if (!decision) return
-    const { meter, verdict } = decision
+    const { meter, result } = decision
     meter.hideUsageEvent(response)
-    if (!config.hide_client_headers) setBudgetHeaders(response.headers, verdict)
+    if (!config.hide_client_headers) setBudgetHeaders(response.headers, result)
     // A provider that has timed out may have read the prompt.
-    decision.isUnreached =
-      response.source === 'error' && meter.answer.status === undefined && response.originalStatus !== 504
+    decision.missedProvider =
+      response.source === 'error' && meter.attempt.status === undefined && response.originalStatus !== 504
   }
 
   log(_record: LogRecord, _config: BudgetConfig, request?: TypedRequest, times?: RequestTimes): void {
-    // A request that a plugin has answered, such as proxy-cache, was not sent and costs nothing.
+    // A request that a plugin has responded to, such as proxy-cache, was not sent and costs nothing.
     if (!request || times?.sentAt === undefined) return
     const decision = this.#decisions.get(request)
-    if (!decision || decision.isUnreached || decision.meter.isLate) return
-    this.#charge(decision.reservation, decision.meter.answer.usage, labelsOf(request))
+    if (!decision || decision.missedProvider || decision.meter.isLate) return
+    this.#charge(decision.reservation, decision.meter.attempt.usage, labelsOf(request))
   }
 
   /** The usage can come hours after the request has ended, so this must not refer to the request. */
-  #chargeLater(reservation: Reservation, answer: AnswerMeter, labels: readonly string[]): void {
-    const charged = answer.finalUsage.then((usage) => this.#charge(reservation, usage, labels))
+  #chargeLater(reservation: Reservation, answerMeter: CompletionMeter, labels: readonly string[]): void {
+    const charged = answerMeter.finalUsage.then((usage) => this.#charge(reservation, usage, labels))
     this.#track(charged)
     // A provider that hangs must not block the caller for as long as the gateway keeps reading.
-    reservation.holdUntil(Promise.race([charged, answer.timedOut]))
+    reservation.holdUntil(Promise.race([charged, answerMeter.timedOut]))
   }
 
   #charge(reservation: Reservation, { totalTokens, isEstimated }: Usage, labels: readonly string[]): void {
@@ -119,7 +122,7 @@ export class Budget implements Phases<BudgetConfig, TypedRequest, TypedTools> {
     config: BudgetConfig,
     plugin: PluginRow,
   ): Promise<PeriodUsages | undefined> {
-    return answerBudgetUsage(request, config, plugin, this.#counters, this.#host.clock)
+    return handleBudgetUsage(request, config, plugin, this.#counters, this.#host.clock)
   }
 
   async stop(): Promise<void> {

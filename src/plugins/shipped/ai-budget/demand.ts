@@ -2,7 +2,7 @@
 
 import type { JsonObject } from '../../../base/json.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
-import { answerLimitOf } from '../../kit/ai/answer-limit.ts'
+import { completionLimitOf } from '../../kit/ai/completion-limit.ts'
 import { type Endpoint, endpointOf, type ProviderAddress } from '../../kit/ai/endpoints.ts'
 import { requirePrompt, reserveForPrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
 import { meterOf } from '../../kit/ai/usage-meter.ts'
@@ -10,13 +10,15 @@ import type { BudgetConfig } from './budget-fields.ts'
 
 export interface Demand {
   /** The tokens that must fit into the budget. */
-  readonly least: number
+  readonly minTokens: number
   /** The tokens to reserve, as far as they fit. */
-  readonly most: number
+  readonly maxTokens: number
 }
 
-/** The answer that is reserved for a request without a limit. The real one can be longer. */
-const usualAnswerTokens = 1024
+/**
+ * The completion tokens that are reserved for a request without a limit. The real completion can be longer.
+ */
+const defaultCompletionTokens = 1024
 
 /**
  * Prepares the prompt for counting. Returns undefined for a request that costs nothing.
@@ -33,26 +35,26 @@ export async function demandOf(request: TypedRequest, config: BudgetConfig): Pro
   // The response to a cancellation repeats a usage that was charged before.
   if (isFree && Object.keys(prompt).length === 0) return undefined
 
-  const { tokens: asked, choices } = answerLimitOf(prompt, endpoint)
+  const { tokens: requested, choices } = completionLimitOf(prompt, endpoint)
   const { tokensMax = Infinity } = meter.providers ?? {}
   const configured = tokensMax < Infinity ? tokensMax : config.max_tokens
-  const limitsAnswer = configured !== null && endpoint?.limitNames !== undefined
-  const tokens = asked ?? configured ?? usualAnswerTokens
-  meter.budget = { tokens, choices, limitsAnswer, fileTokens: config.file_tokens }
-  meter.mayAskForUsage &&= config.include_usage
+  const limitsCompletion = configured !== null && endpoint?.limitNames !== undefined
+  const tokens = requested ?? configured ?? defaultCompletionTokens
+  meter.budget = { tokens, choices, limitsCompletion, fileTokens: config.file_tokens }
+  meter.mayRequestUsage &&= config.include_usage
   const prepared = prepare(request, prompt, endpoint)
-  // ai-proxy prepares each attempt for its own provider. Otherwise the prompt is encoded anew even if it is
+  // ai-proxy prepares each attempt for its own provider. Otherwise the prompt is re-encoded even if it is
   // unchanged, so that a provider cannot read another value of a member that the client has sent twice.
   if (!meter.providers && endpoint) writePrompt(request, prepared)
-  if (isFree) return { least: 0, most: 0 }
+  if (isFree) return { minTokens: 0, maxTokens: 0 }
 
-  const { promptTokens } = meter.answer.usage
-  const most = promptTokens + tokens * choices
-  const needed = asked !== undefined || limitsAnswer ? most : promptTokens
-  return { least: needed - meter.opaqueTokens, most }
+  const { promptTokens } = meter.attempt.usage
+  const maxTokens = promptTokens + tokens * choices
+  const needed = requested !== undefined || limitsCompletion ? maxTokens : promptTokens
+  return { minTokens: needed - meter.opaqueTokens, maxTokens }
 }
 
-/** Estimating the tokens writes the whole prompt. */
+/** Reserves memory first, because estimating the tokens serializes the entire prompt. */
 function prepare(request: TypedRequest, prompt: JsonObject, endpoint: Endpoint | undefined): JsonObject {
   using _reservation = reserveForPrompt(request)
   return meterOf(request).prepare(prompt, endpoint)

@@ -4,7 +4,7 @@ import { type Account, type Balance, type ReservedTokens, remainingOf } from './
 import type { Demand } from './demand.ts'
 import type { WaitingRequests } from './waiting-requests.ts'
 
-/** A third of the shortest life of a reservation; see account.ts. */
+/** A third of the shortest lifetime of a reservation; see account.ts. */
 const renewMs = 10_000
 
 /**
@@ -19,14 +19,17 @@ const largeShare = 0.05
 interface ReservationOptions {
   readonly clock: Clock
   readonly waiting: WaitingRequests
-  /** Aborts when the client leaves. */
+  /** Aborts when the client disconnects. */
   readonly signal: AbortSignal
 }
 
-export interface Verdict {
-  /** `spent`: the spent tokens leave too little. `reserved`: only other requests' reservations do. */
+export interface ReservationResult {
+  /**
+   * `spent`: too little is left after the spent tokens. `reserved`: too little is left only because of other
+   * requests' reservations.
+   */
   readonly outcome: 'granted' | 'spent' | 'reserved'
-  /** They include this reservation if it is granted. */
+  /** The balances include this reservation if it is granted. */
   readonly balances: readonly Balance[]
 }
 
@@ -35,7 +38,7 @@ export class Reservation {
   /** The start of the latest attempt to reserve, in milliseconds since 1970. */
   takenAt = 0
   /** Resolves with undefined if the tokens could not be counted. */
-  readonly verdict: Promise<Verdict | undefined>
+  readonly result: Promise<ReservationResult | undefined>
   readonly #account: Account
   readonly #clock: Clock
   /** The counters that have `#tokens` in their window of `#renewedAt`. */
@@ -52,18 +55,19 @@ export class Reservation {
     this.#account = account
     this.demand = demand
     this.#clock = clock
-    this.verdict = this.#decide(waiting, signal)
+    this.result = this.#decide(waiting, signal)
       .catch(() => undefined)
-      .then((verdict) => {
-        if (verdict?.outcome === 'granted') this.#renewLater()
+      .then((result) => {
+        if (result?.outcome === 'granted') this.#renewLater()
         else this.#release()
-        return verdict
+        return result
       })
   }
 
   /** Charges the tokens of one attempt. Call it only after a grant. The reservation may have ended since. */
   charge(usedTokens: number): void {
-    // The reserved tokens belong to the windows that granted them, and further ones to the present windows.
+    // The reserved tokens belong to the windows that granted them, and any further tokens to the current
+    // windows.
     const covered = Math.max(0, Math.min(usedTokens, this.#grantedTokens - this.#chargedTokens))
     this.#account.spend(covered, this.takenAt)
     this.#account.spend(usedTokens - covered)
@@ -75,18 +79,19 @@ export class Reservation {
     this.#attemptEnds.push(attemptEnd)
   }
 
-  /** Releases the tokens. It may be called again, or before the verdict. Never rejects. */
+  /** Releases the tokens. It may be called again, or before `result` has resolved. Never rejects. */
   end(): Promise<void> {
-    this.#ending ??= this.verdict.then(async (verdict) => {
-      if (verdict?.outcome !== 'granted') return
+    this.#ending ??= this.result.then(async (result) => {
+      if (result?.outcome !== 'granted') return
       await Promise.all(this.#attemptEnds)
-      const isLarge = verdict.balances.some(({ limit, spent }) => this.#tokens > largeShare * (limit - spent))
-      const mayLag = this.#account.isAhead && !isLarge
-      // The store has a change once it has answered a later read.
+      const isLarge = result.balances.some(({ limit, spent }) => this.#tokens > largeShare * (limit - spent))
+      const mayLag = this.#account.usesCachedCounts && !isLarge
+      // A read flushes the charge: the store has applied a change once it has replied to a later read.
       if (this.#chargedTokens > 0) await this.#account.balances(mayLag).catch(() => undefined)
       const counters = this.#held
       this.#release()
-      if (this.#account.isAhead && isLarge) await Promise.allSettled(counters.map((one) => one.read()))
+      if (this.#account.usesCachedCounts && isLarge)
+        await Promise.allSettled(counters.map((one) => one.read()))
     })
     return this.#ending
   }
@@ -95,52 +100,56 @@ export class Reservation {
    * A failed attempt holds its tokens for a moment, and can block a request that fits. So a waiting request
    * holds nothing, and reserves again only after a read has shown enough free tokens.
    */
-  async #decide(waiting: WaitingRequests, signal: AbortSignal): Promise<Verdict> {
-    let verdict = await this.#reserve()
-    if (verdict.outcome !== 'reserved') return verdict
+  async #decide(waiting: WaitingRequests, signal: AbortSignal): Promise<ReservationResult> {
+    let result = await this.#reserve()
+    if (result.outcome !== 'reserved') return result
     using entry = waiting.enter(this.#account.id)
-    if (!entry) return verdict
+    if (!entry) return result
     for (const pauseMs of pausesMs) {
       this.#release()
       await this.#clock.sleep(pauseMs, signal)
       if (signal.aborted) break
-      verdict = await this.#read()
-      if (verdict.outcome === 'granted') verdict = await this.#reserve()
-      if (verdict.outcome !== 'reserved') break
+      result = await this.#read()
+      if (result.outcome === 'granted') result = await this.#reserve()
+      if (result.outcome !== 'reserved') break
     }
-    return verdict
+    return result
   }
 
-  /** Returns the verdict that an attempt would get now, and reserves nothing. */
-  async #read(): Promise<Verdict> {
+  /** Returns the result that an attempt would get now, and reserves nothing. */
+  async #read(): Promise<ReservationResult> {
     this.takenAt = this.#clock.now()
     const reserved = await Promise.all(this.#account.reservationsAt(this.takenAt).map((one) => one.read()))
     const balances = await this.#account.balances(false, reserved)
     return { outcome: this.#outcomeOf(balances), balances }
   }
 
-  async #reserve(): Promise<Verdict> {
+  async #reserve(): Promise<ReservationResult> {
     const account = this.#account
     this.takenAt = this.#clock.now()
-    // A request that cannot fit must not block others, even for a moment. Cached counts never refuse one.
+    // A request that cannot fit must not block others, even for a moment. A request is never rejected from
+    // cached counts alone.
     let balances = await account.balances(true)
     if (this.#outcomeOf(balances) !== 'granted') balances = await account.balances(false)
     if (this.#outcomeOf(balances) !== 'granted') return { outcome: 'spent', balances }
 
     const counters = account.reservationsAt(this.takenAt)
-    balances = await account.balances(account.isAhead, await this.#take(counters, this.#shareOf(balances)))
-    if (account.isAhead && this.#outcomeOf(balances) !== 'granted') {
+    balances = await account.balances(
+      account.usesCachedCounts,
+      await this.#take(counters, this.#tokensToReserve(balances)),
+    )
+    if (account.usesCachedCounts && this.#outcomeOf(balances) !== 'granted') {
       const others = counters.map(async (counter) => (await counter.read()) - this.#tokens)
       balances = await account.balances(false, await Promise.all(others))
     }
     const outcome = this.#outcomeOf(balances)
     if (outcome !== 'granted') return { outcome, balances }
-    this.#grantedTokens = Math.min(this.#tokens, this.#shareOf(balances))
+    this.#grantedTokens = Math.min(this.#tokens, this.#tokensToReserve(balances))
     this.#shrinkTo(this.#grantedTokens)
     return { outcome, balances: balances.map((one) => ({ ...one, reserved: one.reserved + this.#tokens })) }
   }
 
-  /** Returns the tokens that other requests have reserved in each counter. */
+  /** Reserves the tokens, and returns those that other requests have reserved in each counter. */
   async #take(counters: readonly ReservedTokens[], tokens: number): Promise<number[]> {
     this.#tokens = tokens
     this.#renewedAt = this.#clock.now()
@@ -149,19 +158,19 @@ export class Reservation {
       if (others !== undefined) this.#held.push(counter)
       return others ?? Number.POSITIVE_INFINITY
     })
-    // After a failure, `#held` must still get the counters that answer later.
+    // After a failure, `#held` must still get the counters that reply later.
     await Promise.allSettled(takes)
     return Promise.all(takes)
   }
 
-  #outcomeOf(balances: readonly Balance[]): Verdict['outcome'] {
-    const { least } = this.demand
-    if (balances.some(({ limit, spent }) => limit - spent < least)) return 'spent'
-    return balances.some((balance) => remainingOf(balance) < least) ? 'reserved' : 'granted'
+  #outcomeOf(balances: readonly Balance[]): ReservationResult['outcome'] {
+    const { minTokens } = this.demand
+    if (balances.some(({ limit, spent }) => limit - spent < minTokens)) return 'spent'
+    return balances.some((balance) => remainingOf(balance) < minTokens) ? 'reserved' : 'granted'
   }
 
-  #shareOf(balances: readonly Balance[]): number {
-    return Math.min(this.demand.most, ...balances.map(remainingOf))
+  #tokensToReserve(balances: readonly Balance[]): number {
+    return Math.min(this.demand.maxTokens, ...balances.map(remainingOf))
   }
 
   #shrinkTo(tokens: number): void {
@@ -175,7 +184,7 @@ export class Reservation {
     this.#held = []
   }
 
-  /** Moves the tokens to the present window of their counters. */
+  /** Moves the tokens to the current window of their counters. */
   #renewLater(): void {
     this.#renewal = this.#clock.after(renewMs, () => {
       const now = this.#clock.now()

@@ -3,13 +3,13 @@ import { windowEndsAt } from '../../../base/calendar.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { PeriodUsages, UsageRequest } from '../../../model/limit-usage.ts'
-import { answerUsage, periodCounter } from '../../kit/limits/caller-usage.ts'
+import { periodCounter, reportUsage } from '../../kit/limits/caller-usage.ts'
 import { identifierOfCaller } from '../../kit/limits/period-limit.ts'
 import type { PolicyCounters } from '../../kit/limits/policy-counters.ts'
 import { Account, remainingOf } from './account.ts'
 import type { BudgetConfig } from './budget-fields.ts'
 
-export function answerBudgetUsage(
+export function handleBudgetUsage(
   { caller, correction }: UsageRequest,
   config: BudgetConfig,
   plugin: PluginRow,
@@ -18,8 +18,8 @@ export function answerBudgetUsage(
 ): Promise<PeriodUsages | undefined> {
   const identifier = identifierOfCaller(caller, config)
   const account = new Account(counters, plugin, { ...config, fault_tolerant: false }, identifier)
-  const spent = periodCounter(counters.exactOf(config), account.ask, clock)
-  return answerUsage([{ ...spent, read: () => usageOf(account, clock.now()) }], correction)
+  const spent = periodCounter(counters.exactOf(config), account.spentCounter, clock)
+  return reportUsage([{ ...spent, read: () => usageOf(account, clock.now()) }], correction)
 }
 
 async function usageOf(account: Account, now: number): Promise<PeriodUsages> {

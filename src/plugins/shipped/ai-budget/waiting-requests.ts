@@ -1,7 +1,10 @@
 // Counts the requests of a worker that wait for other requests' reservations to end.
 import { admits, capacityOf } from '../../../base/admission.ts'
 
-/** Each one keeps its prompt in memory. The reserve is for callers with few waiting requests. */
+/**
+ * Each waiting request keeps its prompt in memory. Part of the capacity is reserved for callers with few
+ * waiting requests.
+ */
 const capacity = capacityOf(400)
 
 export class WaitingRequests {

@@ -25,7 +25,7 @@ export const aiPromptDecorator = defineShippedPlugin({
     purpose: 'Adds your own messages to each chat with a model.',
   },
   priority: 772,
-  // The plugin refuses some requests, and edits the others before ai-prompt-guard reads them.
+  // The plugin rejects some requests, and edits the others before ai-prompt-guard reads them.
   traits: { role: 'unknown' },
   schema: {
     fields: {

@@ -11,8 +11,11 @@ interface DecoratorConfig {
   readonly llm_format: LlmFormat | null
 }
 
-/** Returns the client's list between the configured messages, of which `convert` can leave some out. */
-type Surround = (own: Json | undefined, convert: (message: Message) => JsonObject | []) => Json[]
+/**
+ * Returns the client's messages between the configured `prepend` and `append` messages. `convert` returns []
+ * to omit a configured message.
+ */
+type Surround = (clientMessages: Json | undefined, convert: (message: Message) => JsonObject | []) => Json[]
 
 export async function decoratePrompt(
   request: PluginRequest,
@@ -22,15 +25,15 @@ export async function decoratePrompt(
   const messages = llm_format === 'gemini' ? prompt.contents : prompt.messages
   if (!Array.isArray(messages) || messages.length === 0 || hasOtherSpelling(prompt, ['messages']))
     throw badPrompt('this LLM route only supports llm/chat type requests')
-  const surround: Surround = (own, convert) => [
+  const surround: Surround = (clientMessages, convert) => [
     ...(prompts?.prepend ?? []).flatMap(convert),
-    ...[own ?? []].flat(),
+    ...[clientMessages ?? []].flat(),
     ...(prompts?.append ?? []).flatMap(convert),
   ]
   writePrompt(request, decorators[llm_format ?? 'openai'](prompt, surround))
 }
 
-/** Bedrock and Gemini keep the system's messages apart from the conversation. */
+/** Bedrock and Gemini keep system messages separate from the conversation. */
 const decorators: Record<LlmFormat, (prompt: JsonObject, surround: Surround) => JsonObject> = {
   openai: (prompt, surround) => ({ ...prompt, messages: surround(prompt.messages, (message) => message) }),
   bedrock(prompt, surround) {

@@ -1,4 +1,4 @@
-// Allows or refuses the prompts for a model by regular expressions.
+// Allows or rejects the prompts for a model by regular expressions.
 import { described, flag, list, record, text, when } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { llmFormat, maxRequestBodySize } from '../../kit/ai/llm-fields.ts'

@@ -1,4 +1,5 @@
-// Collects the texts of a prompt, and compares them with the patterns. An unreadable prompt is refused.
+// Extracts the text of a prompt, and matches it against the patterns. A prompt that cannot be parsed is
+// rejected.
 import { isObject, type Json, type JsonObject, memberAt, stringsIn } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { bytesPerMatch } from '../../../base/parsing/text-cost.ts'
@@ -22,21 +23,24 @@ interface GuardConfig {
   readonly llm_format: LlmFormat | null
 }
 
-/** Each format has its prompt in one of these members. With two, the provider might read the wrong one. */
+/**
+ * Each format has its prompt in one of these members. With two, the provider might read the member that was
+ * not checked.
+ */
 const promptNames = ['messages', 'prompt', 'contents', 'input']
 const systemNames = ['system', 'systemInstruction', 'system_instruction']
-/** A model reads these members beside the prompt. All but the first are llama.cpp's. */
-const sideNames = ['suffix', 'input_prefix', 'input_suffix', 'input_extra', 'chat_template_kwargs']
+/** A model reads these members in addition to the prompt. All but the first are llama.cpp's. */
+const auxiliaryNames = ['suffix', 'input_prefix', 'input_suffix', 'input_extra', 'chat_template_kwargs']
 /** In OpenAI's Responses API, these members refer to messages that the provider has stored. */
 const historyNames = ['previous_response_id', 'conversation']
 const innerNames = ['role', 'content', 'parts', 'type', 'text', 'output', 'instructions']
-const readNames = [...promptNames, ...systemNames, ...sideNames, ...historyNames, ...innerNames]
+const readNames = [...promptNames, ...systemNames, ...auxiliaryNames, ...historyNames, ...innerNames]
 
 const textTypes = new Set<unknown>(['text', 'input_text', 'output_text'])
-/** Anthropic's parts that a client returns with the result of a tool. `sideTexts` reads them. */
+/** Anthropic content types that a client sends back with the result of a tool. `denyOnlyTexts` reads them. */
 const callTypes = new Set<unknown>(['tool_use', 'thinking'])
 
-/** A provider may take any further role for the user. */
+/** The known roles. Other roles are rejected, because a provider may treat them as the user. */
 const roles = new Set<unknown>(['user', 'system', 'developer', 'assistant', 'model', 'tool', 'function'])
 
 const jsonEscape = /\\(?:u[\da-fA-F]{4}|["\\/bfnrt])/g
@@ -49,7 +53,7 @@ const patternsOf = memoize(({ allow_patterns, deny_patterns }: GuardConfig) => (
 export async function checkPrompt(request: PluginRequest, config: GuardConfig): Promise<undefined> {
   const prompt = await requirePrompt(request)
   checkTexts(request, prompt, config)
-  // Of a member that the client has sent twice, the provider must get only the checked value.
+  // If the client has sent a JSON member twice, the provider must get only the checked value.
   writePrompt(request, prompt)
 }
 
@@ -57,11 +61,13 @@ function checkTexts(request: PluginRequest, prompt: JsonObject, config: GuardCon
   using _reservation = reserveForPrompt(request, checkCost)
   const { allowed, denied } = patternsOf(config)
   const messages = checkedMessages(prompt, config)
-  if (sideTexts(prompt, messages).some((text) => denied.some((matches) => matches(text)))) refuse()
-  // Providers join the parts of a message with or without a gap, so both readings must pass.
-  for (const text of new Set(['', ' '].map((gap) => checkedText(prompt, messages, config, gap)))) {
-    if (denied.some((matches) => matches(text))) refuse()
-    if (allowed.length > 0 && !allowed.some((matches) => matches(text))) refuse()
+  if (denyOnlyTexts(prompt, messages).some((text) => denied.some((matches) => matches(text)))) rejectPrompt()
+  // Providers join the parts of a message with or without a space, so both variants must pass.
+  for (const text of new Set(
+    ['', ' '].map((separator) => checkedText(prompt, messages, config, separator)),
+  )) {
+    if (denied.some((matches) => matches(text))) rejectPrompt()
+    if (allowed.length > 0 && !allowed.some((matches) => matches(text))) rejectPrompt()
   }
 }
 
@@ -75,28 +81,31 @@ function checkedText(
   { prompt }: JsonObject,
   messages: JsonObject[],
   config: GuardConfig,
-  gap: string,
+  separator: string,
 ): string {
   if (typeof prompt === 'string') return prompt
   const end = config.allow_all_conversation_history ? '' : ' '
-  return messages.reduceRight((text, { role, content }) => text + textOf(content, gap, role) + end, '')
+  return messages.reduceRight((text, { role, content }) => text + textOf(content, separator, role) + end, '')
 }
 
-/** Returns the texts that can refuse a prompt, but not admit it. */
-function sideTexts(prompt: JsonObject, messages: JsonObject[]): string[] {
-  const ofMessages = messages.map(({ role: _, content = null, ...others }) =>
+/**
+ * Returns the strings that are matched only against `deny_patterns`: they can reject a prompt, but not allow
+ * it.
+ */
+function denyOnlyTexts(prompt: JsonObject, messages: JsonObject[]): string[] {
+  const messageExtras = messages.map(({ role: _, content = null, ...others }) =>
     prompt.prompt == null ? [others, callsIn(content)] : content,
   )
-  const texts = stringsIn([ofMessages, sideNames.map((name) => prompt[name] ?? null)])
+  const texts = stringsIn([messageExtras, auxiliaryNames.map((name) => prompt[name] ?? null)])
   // A server may parse the JSON in a call's arguments, so that the model reads it without the escapes.
   const decoded = texts.map((text) => text.replace(jsonEscape, (one) => JSON.parse(`"${one}"`)))
   return [...new Set([...texts, ...decoded])]
 }
 
-/** A model also reads the names in a call's `input`. */
+/** A model also reads the keys in a tool call's `input`. */
 function callsIn(content: Json): Json[] {
   if (!Array.isArray(content)) return []
-  return content.map(readable).map((part) => {
+  return content.map(requireUnambiguous).map((part) => {
     if (callTypes.has(part.type)) return [{ ...part, type: null }, JSON.stringify(part.input ?? '')]
     return part.type === 'tool_result'
       ? [{ ...part, type: null, content: null }, callsIn(part.content ?? null)]
@@ -105,11 +114,11 @@ function callsIn(content: Json): Json[] {
 }
 
 function checkedMessages(prompt: JsonObject, config: GuardConfig): JsonObject[] {
-  if (promptNames.filter((name) => readable(prompt)[name] != null).length !== 1) refuse()
+  if (promptNames.filter((name) => requireUnambiguous(prompt)[name] != null).length !== 1) rejectPrompt()
   // In llama.cpp, this member replaces the conversation.
-  if (memberAt(prompt, ['chat_template_kwargs', 'messages']) != null) refuse()
+  if (memberAt(prompt, ['chat_template_kwargs', 'messages']) != null) rejectPrompt()
   const hasHistory = prompt.input != null && historyNames.some((name) => prompt[name] != null)
-  if (hasHistory && !config.allow_all_conversation_history) refuse()
+  if (hasHistory && !config.allow_all_conversation_history) rejectPrompt()
   return messagesOf(prompt, config.llm_format)
     .filter(({ role }) => config.match_all_roles || role === 'user')
     .slice(config.allow_all_conversation_history ? -1 : 0)
@@ -119,22 +128,22 @@ function messagesOf(prompt: JsonObject, format: LlmFormat | null): JsonObject[] 
   const isGemini = format === 'gemini'
   const listed = isGemini ? prompt.contents : (prompt.messages ?? messagesOfInput(prompt))
   const messages = typeof prompt.prompt === 'string' ? [] : listed
-  if (!Array.isArray(messages)) refuse()
+  if (!Array.isArray(messages)) rejectPrompt()
   const instructions = systemNames.map((name) => prompt[name]).filter((value) => value != null)
   return [
     ...instructions.map((value) => ({ role: 'system', content: memberAt(value, ['parts']) ?? value })),
     ...messages
-      .map(readable)
+      .map(requireUnambiguous)
       .map(({ role = isGemini ? 'user' : null, content = null, parts = null, ...others }) =>
         roles.has(role)
-          ? { ...others, role, content: isGemini ? parts : (content ?? ofCall(others)) }
-          : refuse(),
+          ? { ...others, role, content: isGemini ? parts : (content ?? contentOfToolCall(others)) }
+          : rejectPrompt(),
       ),
   ]
 }
 
 /** A message that calls a tool needs no content. */
-function ofCall({ tool_calls, function_call }: JsonObject): string | null {
+function contentOfToolCall({ tool_calls, function_call }: JsonObject): string | null {
   return (tool_calls ?? function_call) == null ? null : ''
 }
 
@@ -142,37 +151,40 @@ function ofCall({ tool_calls, function_call }: JsonObject): string | null {
 function messagesOfInput({ input, instructions }: JsonObject): JsonObject[] | undefined {
   const items = typeof input === 'string' ? [{ role: 'user', content: input }] : input
   if (!Array.isArray(items)) return undefined
-  const messages = items.map(readable).map(({ type = 'message', ...item }): JsonObject => {
+  const messages = items.map(requireUnambiguous).map(({ type = 'message', ...item }): JsonObject => {
     if (type === 'message') return item
-    if (item.role != null) refuse()
+    if (item.role != null) rejectPrompt()
     if (type === 'function_call') return { role: 'assistant', function_call: item }
     if (type === 'function_call_output')
       return { role: 'tool', content: item.output ?? null, item: { ...item, output: null } }
-    // The provider encrypts or stores its reasoning, so a guard for all roles refuses it.
-    return type === 'reasoning' ? { role: 'assistant' } : refuse()
+    // The provider encrypts or stores its reasoning, so it is rejected if all roles are checked.
+    return type === 'reasoning' ? { role: 'assistant' } : rejectPrompt()
   })
   return instructions == null ? messages : [{ role: 'system', content: instructions }, ...messages]
 }
 
-/** Only an assistant has calls and thoughts. In other messages, a server may read such a part as text. */
-function textOf(content: Json | undefined, gap: string, role?: Json): string {
+/**
+ * Only an assistant has tool calls and thinking parts. In other messages, a server may read such a part as
+ * text.
+ */
+function textOf(content: Json | undefined, separator: string, role?: Json): string {
   if (typeof content === 'string') return content
-  if (!Array.isArray(content)) refuse()
+  if (!Array.isArray(content)) rejectPrompt()
   return content
-    .map(readable)
+    .map(requireUnambiguous)
     .filter(({ type }) => role !== 'assistant' || !callTypes.has(type))
     .map(({ type = 'text', text, content: result }) => {
-      if (type === 'tool_result') return textOf(result ?? '', gap)
-      return textTypes.has(type) && typeof text === 'string' ? text : refuse()
+      if (type === 'tool_result') return textOf(result ?? '', separator)
+      return textTypes.has(type) && typeof text === 'string' ? text : rejectPrompt()
     })
-    .join(gap)
+    .join(separator)
 }
 
-function readable(value: Json): JsonObject {
-  return isObject(value) && !hasOtherSpelling(value, readNames) ? value : refuse()
+function requireUnambiguous(value: Json): JsonObject {
+  return isObject(value) && !hasOtherSpelling(value, readNames) ? value : rejectPrompt()
 }
 
-/** As in Kong, the client does not learn which rule it has met. */
-function refuse(): never {
+/** As in Kong, the response does not reveal which rule matched. */
+function rejectPrompt(): never {
   throw badPrompt('bad request')
 }

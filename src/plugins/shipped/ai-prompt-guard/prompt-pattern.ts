@@ -1,4 +1,5 @@
-// The guard's patterns can have counts above RE2's 1,000, as in `.{1200,}`, which limits a prompt's length.
+// The plugin's patterns can have repetition counts above RE2's limit of 1,000, as in `.{1200,}`, which limits
+// a prompt's length.
 import { withSmallCounts } from '../../../model/regex/regex-counts.ts'
 import { compilePattern, type Pattern } from '../../kit/pattern.ts'
 

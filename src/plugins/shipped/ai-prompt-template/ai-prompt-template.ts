@@ -1,4 +1,4 @@
-// Lets clients name a stored prompt, and fill in its blanks.
+// Lets clients request a stored prompt template, and fill in its placeholders.
 import { described, flag, list, record, required, text } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { maxRequestBodySize } from '../../kit/ai/llm-fields.ts'
@@ -23,7 +23,7 @@ export const aiPromptTemplate = defineShippedPlugin({
     purpose: 'Fills in stored prompt templates with values from clients.',
   },
   priority: 773,
-  // The plugin refuses some requests, and edits the others before ai-prompt-guard reads them.
+  // The plugin rejects some requests, and edits the others before ai-prompt-guard reads them.
   traits: { role: 'unknown', plainFields: ['templates.name'] },
   schema: {
     fields: {

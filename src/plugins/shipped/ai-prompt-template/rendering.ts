@@ -1,4 +1,4 @@
-// Replaces a request's body by the template that it names. The refusals have Kong's words.
+// Replaces a request's body with the template that it refers to. The error messages are the same as Kong's.
 import { isEmptyList, isObject, type Json, type JsonObject } from '../../../base/json.ts'
 import type { LogRecord } from '../../api/request.ts'
 import { holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
@@ -11,7 +11,7 @@ interface TemplateConfig {
   readonly log_original_request: boolean
 }
 
-const blank = /\{\{(\w+)\}\}/g
+const placeholder = /\{\{(\w+)\}\}/g
 
 export async function renderPrompt(request: TypedRequest, config: TemplateConfig): Promise<undefined> {
   if (config.log_original_request) logOriginal(request, await request.readBody())
@@ -46,9 +46,9 @@ function templateNameOf({ messages, prompt }: JsonObject): string | undefined {
   return typeof reference === 'string' ? /^\{template:\/\/(.*)\}$/s.exec(reference)?.[1] : undefined
 }
 
-/** Escapes each value, so that it cannot leave its string in the template. */
+/** Escapes each value, so that it cannot break out of its JSON string in the template. */
 function valuesOf(properties: Json): Map<string, string> {
-  // Clients in Lua and PHP write an empty object as a list.
+  // Lua and PHP clients write an empty object as a list.
   if (isEmptyList(properties)) return new Map()
   if (!isObject(properties)) throw badPrompt('properties must be an object')
   return new Map(
@@ -63,7 +63,7 @@ function valuesOf(properties: Json): Map<string, string> {
 
 function render(template: string, values: ReadonlyMap<string, string>): string {
   const missing = new Set<string>()
-  const rendered = withEscapedBreaks(template).replace(blank, (_, name: string) => {
+  const rendered = withEscapedBreaks(template).replace(placeholder, (_, name: string) => {
     if (!values.has(name)) missing.add(`[${name}]`)
     return values.get(name) ?? ''
   })

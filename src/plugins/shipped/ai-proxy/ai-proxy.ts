@@ -26,7 +26,7 @@ export const aiProxy = defineShippedPlugin({
     ],
   },
   priority: 770,
-  // The plugin lends a key to every caller, so adding it can open as much as removing it.
+  // The plugin gives every caller the use of a key, so adding it can widen access as much as removing it.
   traits: {
     role: 'unknown',
     standIn: 'providers',
@@ -59,7 +59,7 @@ export const aiProxy = defineShippedPlugin({
     const phases = lazyPhases(async () => (await import('./phases.ts')).openPhases(host))
     return {
       ...phases,
-      // An earlier plugin can refuse a request before the phases are loaded.
+      // An earlier plugin can reject a request before the phases are loaded.
       headers(response, config, request) {
         addErrorMember(response)
         return phases.headers?.(response, config, request)
@@ -81,12 +81,12 @@ function normalizeConfig(config: ProxyConfig): ProxyConfig {
   return { ...withCompatibleEndpoint(config, config.route_type), ...(fallbacks && { fallbacks }) }
 }
 
-/** Returns the first finding, with the place of its provider if that is a fallback. */
+/** Returns the first problem found, prefixed with `fallbacks[i]` if it concerns a fallback. */
 function findInProviders(
   config: ProxyConfig,
-  judge: (provider: Provider, routeType: RouteType) => string | undefined,
+  check: (provider: Provider, routeType: RouteType) => string | undefined,
 ): string | undefined {
-  const findings = providersOf(config).map((provider) => judge(provider, config.route_type))
+  const findings = providersOf(config).map((provider) => check(provider, config.route_type))
   const index = findings.findIndex(Boolean)
   return index > 0 ? `fallbacks[${index - 1}]: ${findings[index]}` : findings[0]
 }

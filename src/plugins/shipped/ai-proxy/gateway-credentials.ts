@@ -1,24 +1,24 @@
-// Tells the credentials that a request has for the gateway from the values that are meant for a provider.
+// Distinguishes a request's credentials for the gateway from the values that are meant for a model provider.
 //
 // A shipped authentication plugin declares the names that it reads. Custom code can read any part of a
-// request, so beside it, everything that the client has sent may be a credential.
+// request, so if a route has custom code, everything that the client has sent may be a credential.
 import { type Json, type JsonObject, stringsIn } from '../../../base/json.ts'
 import { secretCharsMin } from '../../../base/secret-text.ts'
 import { declaredRole } from '../../../model/plugin-traits.ts'
 import {
-  type AccessTurn,
+  type AccessSnapshot,
   isCustomCode,
   type ShippedPlugin,
   type TypedRequest,
   traitsKey,
 } from '../../api/shipped.ts'
-import type { AccessStep } from '../../api/stand-in.ts'
+import type { AccessStep } from '../../api/substitute.ts'
 import { apiKeyOf } from '../../kit/ai/key-filter.ts'
 
 export type Pair = [name: string, value: string]
 
 /** Returns the headers or the query parameters of a request. */
-type ReadPairs = (request: Pick<AccessTurn, 'headers' | 'query'>) => Pair[]
+type ReadPairs = (request: Pick<AccessSnapshot, 'headers' | 'query'>) => Pair[]
 
 export const headersOf: ReadPairs = ({ headers }) => Object.entries(headers.toObject())
 export const queryOf: ReadPairs = ({ query }) => [...new URLSearchParams(query)]
@@ -36,9 +36,10 @@ export class GatewayCredentials {
   readonly #sent: readonly Pair[]
   /** The part of `#sent` that no authorization server has seen. */
   readonly #unforwarded: readonly Pair[]
-  readonly #turns: readonly AccessTurn[]
+  /** The state of the request before each plugin's `access` step. */
+  readonly #snapshots: readonly AccessSnapshot[]
   /** The values that an authentication plugin could have used. */
-  readonly #shown: readonly string[]
+  readonly #possibleCredentials: readonly string[]
   readonly #verified: string | undefined
   readonly #transformer: JsonObject | undefined
 
@@ -49,17 +50,17 @@ export class GatewayCredentials {
     this.hasAuthentication = names.length > 0
     this.#request = request
     this.#sent = [...headersOf(sent), ...queryOf(sent)]
-    // forward-auth sends the whole query in `X-Forwarded-Uri`.
+    // forward-auth sends the entire query in `X-Forwarded-Uri`.
     this.#unforwarded = steps.some(({ plugin }) => plugin.name === 'forward-auth')
       ? headersOf(sent)
       : this.#sent
-    this.#turns = [...earlyTurns(request, steps, rewrites), ...(request.turns ?? [])]
+    this.#snapshots = [...earlySnapshots(request, steps, rewrites), ...(request.accessSnapshots ?? [])]
     this.#verified = request.verifiedJwt ?? apiKeyOf(request)
     this.#transformer = steps.find(({ plugin }) => plugin.name === 'request-transformer')?.config
-    // If the only plugin has accepted one value, it has ignored its other names.
+    // If the only authentication plugin has accepted one value, it has ignored its other names.
     this.names = this.#verified && names.length === 1 ? [] : names.flat()
-    const shown = this.#sent.filter(([name]) => this.isCredentialName(name)).flatMap(tokensOf)
-    this.#shown = [...shown, request.callerToken ?? '']
+    const presented = this.#sent.filter(([name]) => this.isCredentialName(name)).flatMap(tokensOf)
+    this.#possibleCredentials = [...presented, request.callerToken ?? '']
   }
 
   isCredentialName(name: string): boolean {
@@ -68,7 +69,7 @@ export class GatewayCredentials {
 
   /** True if an authentication plugin could have used the pair, whether it is valid or not. */
   isCredential([name, value]: Pair): boolean {
-    return this.isCredentialName(name) || this.#quotesCredential(value)
+    return this.isCredentialName(name) || this.#containsCredential(value)
   }
 
   /** True if the client has sent the value, and neither a plugin nor the route could have checked it. */
@@ -90,14 +91,20 @@ export class GatewayCredentials {
     return !this.hasCustomCode && !isMatched && !this.isCredential(pair)
   }
 
-  /** Judges a value of request-transformer. A client must not remove a constant by sending it as its key. */
+  /**
+   * True if a value that request-transformer sets contains a copy of a credential. A client must not be able
+   * to remove a configured constant by sending it as its key.
+   */
   isCopied(value: string): boolean {
-    if (!this.#quotesCredential(value)) return false
+    if (!this.#containsCredential(value)) return false
     return value === this.#verified || !JSON.stringify(this.#transformer).includes(value)
   }
 
-  #quotesCredential(value: string): boolean {
-    return quotes(value, this.#shown) || Boolean(this.#verified && value.includes(this.#verified))
+  #containsCredential(value: string): boolean {
+    return (
+      containsToken(value, this.#possibleCredentials) ||
+      Boolean(this.#verified && value.includes(this.#verified))
+    )
   }
 
   /**
@@ -106,40 +113,41 @@ export class GatewayCredentials {
    * @param isKey  only a key is compared with short values, since an option such as `1` matches by chance
    */
   setByCustomCode(read: ReadPairs, isKey: (name: string) => boolean): Pair[] {
-    const turns = this.#turns
+    const snapshots = this.#snapshots
     let written: Pair[] = []
-    for (const [index, turn] of turns.entries()) {
-      const next = turns[index + 1] ?? this.#request
-      const [before, after] = [new Set(read(turn).map(String)), new Set(read(next).map(String))]
+    for (const [index, snapshot] of snapshots.entries()) {
+      const next = snapshots[index + 1] ?? this.#request
+      const [before, after] = [new Set(read(snapshot).map(String)), new Set(read(next).map(String))]
       written = written.filter((pair) => after.has(String(pair)))
-      const hasIdentified = next.credential !== turn.credential || next.consumer !== turn.consumer
-      if (!isCustomCode(turn.step))
-        written = written.filter(([name]) => !isAmong(name, credentialNames(turn.step) ?? []))
-      else if (hasIdentified || turn.step.plugin.authenticates) written = []
+      const hasIdentified = next.credential !== snapshot.credential || next.consumer !== snapshot.consumer
+      if (!isCustomCode(snapshot.step))
+        written = written.filter(([name]) => !isAmong(name, credentialNames(snapshot.step) ?? []))
+      else if (hasIdentified || snapshot.step.plugin.authenticates) written = []
       else written.push(...read(next).filter((pair) => !before.has(String(pair))))
     }
     const sent = this.#sent.flatMap(tokensOf)
     const long = sent.filter((token) => token.length >= secretCharsMin)
     return written.filter(
-      ([name, value]) => !quotes(value, isKey(name) ? sent : long) && !this.#quotesCredential(value),
+      ([name, value]) => !containsToken(value, isKey(name) ? sent : long) && !this.#containsCredential(value),
     )
   }
 }
 
-function sentBy({ incoming }: TypedRequest): Pick<AccessTurn, 'headers' | 'query'> {
+function sentBy({ incoming }: TypedRequest): Pick<AccessSnapshot, 'headers' | 'query'> {
   return { headers: incoming.headers, query: incoming.target.replace(/^[^?]*/, '') }
 }
 
 /**
- * Nothing is recorded in `rewrite`, or before the consumer of an ai-proxy is known, since other routes would
- * pay for it. Changes until then count as those of custom code, unless authentication could have made them.
+ * Reconstructs the first snapshots of the request. None are recorded in `rewrite`, or before the consumer of
+ * an ai-proxy is known, since that would slow down other routes. Changes until then are attributed to custom
+ * code, unless authentication could have made them.
  */
-function earlyTurns(
+function earlySnapshots(
   request: TypedRequest,
   steps: readonly AccessStep[],
   rewrites: readonly AccessStep[],
-): AccessTurn[] {
-  const [first] = request.turns ?? []
+): AccessSnapshot[] {
+  const [first] = request.accessSnapshots ?? []
   const unrecorded = steps.slice(0, first && steps.indexOf(first.step)).filter(({ phases }) => phases.access)
   const early = [...rewrites, ...unrecorded].filter((step) => isCustomCode(step) || credentialNames(step))
   const custom = early.find(isCustomCode)
@@ -166,10 +174,10 @@ function credentialNames({ plugin, config }: AccessStep): readonly string[] | un
   )
 }
 
-/** key-auth takes `api_key` for `API-Key`. */
+/** Ignores case and treats `_` as `-`, because key-auth accepts `api_key` for `API-Key`. */
 function isAmong(name: string, names: readonly string[]): boolean {
-  const plain = (text: string) => text.toLowerCase().replaceAll('_', '-')
-  return names.map(plain).includes(plain(name))
+  const normalize = (text: string) => text.toLowerCase().replaceAll('_', '-')
+  return names.map(normalize).includes(normalize(name))
 }
 
 /** Returns a value without its scheme, such as `Bearer`, or else the values of its cookies. */
@@ -178,10 +186,10 @@ function tokensOf([name, value]: Pair): string[] {
   return value.split(', ').map((part) => part.replace(/^\S+\s+/, ''))
 }
 
-/** A short token also occurs by chance inside a key, so it counts only as the whole value. */
-function quotes(value: string, tokens: readonly string[]): boolean {
-  const own = tokensOf(['', value])
+/** A short token also occurs by chance inside a key, so it matches only if it is the entire value. */
+function containsToken(value: string, tokens: readonly string[]): boolean {
+  const valueTokens = tokensOf(['', value])
   return tokens.some((token) =>
-    token.length >= secretCharsMin ? value.includes(token) : own.includes(token),
+    token.length >= secretCharsMin ? value.includes(token) : valueTokens.includes(token),
   )
 }

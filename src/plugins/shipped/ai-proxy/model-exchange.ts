@@ -4,8 +4,8 @@ import { appendChunk } from '../../api/body-hold.ts'
 import type { BodyPipe, LogRecord } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { holdBodyOf, type TypedRequest } from '../../api/shipped.ts'
-import type { Destination } from '../../api/stand-in.ts'
-import { noUsage } from '../../kit/ai/answer-meter.ts'
+import type { Destination } from '../../api/substitute.ts'
+import { noUsage } from '../../kit/ai/completion-meter.ts'
 import { KeyFilter } from '../../kit/ai/key-filter.ts'
 import type { Model, Provider } from '../../kit/ai/llm-fields.ts'
 import { reserveForPrompt } from '../../kit/ai/prompt-body.ts'
@@ -15,7 +15,10 @@ import { addModelUse } from '../../kit/ai/usage-record.ts'
 import { recordStatus } from '../../kit/logging/record-member.ts'
 import { type ProxyConfig, providersOf } from './proxy-fields.ts'
 
-/** A log record has no more of a prompt or of an answer, since the queues of loggers hold many records. */
+/**
+ * The most bytes of a prompt or a completion in a log record, since the queues of logging plugins hold many
+ * records.
+ */
 const payloadBytesMax = 256 * 1024
 
 export class ModelExchange {
@@ -24,13 +27,13 @@ export class ModelExchange {
   readonly #clock: Clock
   readonly #keys: KeyFilter
   readonly #meter: UsageMeter
-  /** The model of the newest attempt. It stays undefined if a later plugin answers the request. */
+  /** The model of the newest attempt. It stays undefined if a later plugin responds to the request. */
   #model: Model | undefined
   #sentAt = 0
   /** A request without a body can only retrieve a stored response, whose usage was counted before. */
   #isRetrieval = false
   #loggedPrompt = ''
-  readonly #loggedAnswer: Uint8Array[] = []
+  readonly #loggedResponse: Uint8Array[] = []
 
   constructor(request: TypedRequest, config: ProxyConfig, clock: Clock) {
     this.#request = request
@@ -39,7 +42,7 @@ export class ModelExchange {
     this.#keys = new KeyFilter(providersOf(config))
     this.#meter = meterOf(request)
     this.#meter.hasStatistics = config.logging.log_statistics
-    this.#meter.mayAskForUsage = config.include_usage
+    this.#meter.mayRequestUsage = config.include_usage
     request.observeResponse({
       onHead: (_status, headers) => this.#cleanHead(headers),
       onData() {},
@@ -47,27 +50,33 @@ export class ModelExchange {
     })
   }
 
-  /** Redacts further keys besides the configured ones. */
+  /** Redacts further keys in addition to the configured keys. */
   addKeys(keys: readonly string[]): void {
     this.#keys.add(keys)
   }
 
-  beginAttempt(provider: Provider, question: ProviderRequest): Destination {
+  beginAttempt(provider: Provider, providerRequest: ProviderRequest): Destination {
     this.#model = provider.model
     this.#sentAt = this.#clock.monotonic()
-    this.#isRetrieval = Buffer.isBuffer(question.body) && question.body.length === 0
-    if (Buffer.isBuffer(question.body)) return providerCall(provider, question)
+    this.#isRetrieval = Buffer.isBuffer(providerRequest.body) && providerRequest.body.length === 0
+    if (Buffer.isBuffer(providerRequest.body)) return providerCall(provider, providerRequest)
     using _reservation = reserveForPrompt(this.#request)
     if (this.#config.logging.log_payloads)
-      this.#loggedPrompt = Buffer.from(JSON.stringify(question.body)).toString('utf8', 0, payloadBytesMax)
-    return providerCall(provider, question, (prompt, endpoint) => this.#meter.prepare(prompt, endpoint))
+      this.#loggedPrompt = Buffer.from(JSON.stringify(providerRequest.body)).toString(
+        'utf8',
+        0,
+        payloadBytesMax,
+      )
+    return providerCall(provider, providerRequest, (prompt, endpoint) =>
+      this.#meter.prepare(prompt, endpoint),
+    )
   }
 
   onResponse(response: PluginResponse): void {
     if (response.source !== 'service') return
     const type = response.headers.get('content-type') ?? ''
     const clean: BodyPipe = (body) =>
-      response.originalStatus < 300 ? this.#keys.cleanAnswer(body, type) : this.#keys.cleanBody(body)
+      response.originalStatus < 300 ? this.#keys.cleanCompletion(body, type) : this.#keys.cleanBody(body)
     response.pipeBody(clean, { dropsTrailers: true })
     this.#meter.hideUsageEvent(response)
     if (this.#config.logging.log_payloads) response.pipeBody((body) => this.#keepForLog(body))
@@ -78,7 +87,10 @@ export class ModelExchange {
       )
   }
 
-  /** Also drops the headers about the provider's site. Plugins run later, so their cookies stay. */
+  /**
+   * Redacts keys, and drops the headers that concern the provider's own site. Plugins run later, so their
+   * cookies stay.
+   */
   #cleanHead(headers: PluginResponse['headers']): void {
     for (const name of ['set-cookie', 'alt-svc', 'strict-transport-security']) headers.remove(name)
     this.#keys.cleanHeaders(headers)
@@ -86,17 +98,17 @@ export class ModelExchange {
 
   addTo(record: LogRecord, pluginId: string): void {
     if (!this.#model) return
-    const { status, usage, model } = this.#meter.answer
-    const isUnreached = status === undefined && Number(recordStatus(record)) >= 500
+    const { status, usage, model } = this.#meter.attempt
+    const missedProvider = status === undefined && Number(recordStatus(record)) >= 500
     addModelUse(record, 'proxy', this.#config.logging, {
       pluginId,
       model: this.#model,
       responseModel: model && this.#keys.cleanText(model),
-      usage: isUnreached || this.#isRetrieval ? noUsage : usage,
+      usage: missedProvider || this.#isRetrieval ? noUsage : usage,
       latencyMs: this.#clock.monotonic() - this.#sentAt,
       payload: {
         request: this.#loggedPrompt,
-        response: Buffer.concat(this.#loggedAnswer).toString('utf8', 0, payloadBytesMax),
+        response: Buffer.concat(this.#loggedResponse).toString('utf8', 0, payloadBytesMax),
       },
     })
   }
@@ -104,11 +116,11 @@ export class ModelExchange {
   async *#keepForLog(body: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     const hold = holdBodyOf(this.#request)
     let bytes = 0
-    let hasRoom = true
+    let hasCapacity = true
     for await (const chunk of body) {
-      hasRoom &&= bytes < payloadBytesMax && hold.keep(bytes + chunk.length)
+      hasCapacity &&= bytes < payloadBytesMax && hold.keep(bytes + chunk.length)
       bytes += chunk.length
-      if (hasRoom) appendChunk(this.#loggedAnswer, chunk, bytes)
+      if (hasCapacity) appendChunk(this.#loggedResponse, chunk, bytes)
       yield chunk
     }
   }

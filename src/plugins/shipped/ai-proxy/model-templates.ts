@@ -1,14 +1,19 @@
-// Fills `$(headers.name)`, `$(query_params.name)` and `$(uri_captures.name)` in the texts of `model`.
+// Fills `$(headers.name)`, `$(query_params.name)` and `$(uri_captures.name)` in the strings of `model`.
 import { isObject, type JsonObject, mapObject } from '../../../base/json.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import type { Model } from '../../kit/ai/llm-fields.ts'
 import { badPrompt } from '../../kit/ai/prompt-body.ts'
 import { queryValues } from '../../kit/query.ts'
 
-/** These become a part of the host, where a dot or a slash could lead the key to the client's own server. */
+/**
+ * These become a part of the host, where a dot or a slash could send the provider key to the client's own
+ * server.
+ */
 const hostFields = ['azure_instance', 'aws_region']
 
-/** @throws {Refusal} with 400 if the request lacks a value, or has one that would leave the configured URL */
+/**
+ * @throws {Refusal} with 400 if the request lacks a value, or has one that would escape the configured URL
+ */
 export function filledModel(model: Model, request: PluginRequest): Model {
   const fill = (record: JsonObject): JsonObject =>
     mapObject(record, (value, field) => {

@@ -1,29 +1,32 @@
-// The work of ai-proxy, which is loaded by its first request:
+// The phases of ai-proxy, which are loaded by its first request.
 //
-//   access       checks the prompt, and gives the meter the address and the limit by which ai-budget reserves
-//   prepare      takes the prompt as the later plugins have left it, and lists the providers to try
-//   the proxy    builds each attempt when its turn has come (model-exchange.ts), and sends it
+// `access` checks the prompt, and gives the usage meter the provider's address and the token limit that
+// ai-budget needs for its reservation. `prepare` takes the prompt as the later plugins have left it, and
+// lists the providers to try. The proxy then builds each attempt just before it sends it (model-exchange.ts).
 import type { Clock } from '../../../base/clock.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest, TypedTools } from '../../api/shipped.ts'
-import type { Providers } from '../../api/stand-in.ts'
-import { withLowerLimits } from '../../kit/ai/answer-limit.ts'
+import type { Providers } from '../../api/substitute.ts'
+import { withLowerLimits } from '../../kit/ai/completion-limit.ts'
 import type { Provider } from '../../kit/ai/llm-fields.ts'
 import { readPrompt, writePrompt } from '../../kit/ai/prompt-body.ts'
 import { addressOf, providerUrl, tokensMaxOf } from '../../kit/ai/provider-call.ts'
 import { meterOf } from '../../kit/ai/usage-meter.ts'
 import { PerRequest } from '../../kit/per-request.ts'
-import { clientPath, forFirstProvider, readQuestion } from './client-question.ts'
 import { GatewayCredentials } from './gateway-credentials.ts'
 import { ModelExchange } from './model-exchange.ts'
 import { filledModel } from './model-templates.ts'
 import { checkOtherBody, checkPrompt, chooseModelName } from './prompt-checks.ts'
+import { clientPath, forFirstProvider, readProviderRequest } from './provider-request.ts'
 import { type ProxyConfig, providersOf } from './proxy-fields.ts'
 import { readStreamStart } from './stream-start.ts'
 
-/** A provider that has failed is tried last for this long. Longer spares more clients its timeout. */
-const restMs = 10_000
+/**
+ * A provider that has failed is tried last for this long. A longer cooldown saves more clients from waiting
+ * for its timeout.
+ */
+const cooldownMs = 10_000
 
 /** A provider with the values of one request. */
 interface Candidate extends Provider {
@@ -33,7 +36,7 @@ interface Candidate extends Provider {
 const exchanges = new PerRequest<ModelExchange>()
 
 export function openPhases({ clock }: NodeHost): Phases<ProxyConfig, TypedRequest, TypedTools> {
-  const rests = new Rests(clock)
+  const cooldowns = new ProviderCooldowns(clock)
   return {
     async access(request, config, { plugin }) {
       const candidates = await admit(request, config)
@@ -48,23 +51,23 @@ export function openPhases({ clock }: NodeHost): Phases<ProxyConfig, TypedReques
         readStart: (headers) => readStreamStart(headers, clock),
         async prepare(steps, rewrites) {
           const credentials = new GatewayCredentials(request, steps, rewrites)
-          const question = await readQuestion(request, config, credentials)
-          const first = await forFirstProvider(request, config, question, credentials)
+          const providerRequest = await readProviderRequest(request, config, credentials)
+          const first = await forFirstProvider(request, config, providerRequest, credentials)
           exchange.addKeys(first.keys)
           const keyed = candidates.with(0, { ...(candidates[0] as Candidate), auth: first.auth })
-          const attempts = rests.order(keyed).map((candidate, index, all) => () => {
+          const attempts = cooldowns.order(keyed).map((candidate, index, all) => () => {
             const failed = all[index - 1]
-            if (failed) rests.onFailure(failed)
+            if (failed) cooldowns.onFailure(failed)
             return exchange.beginAttempt(
               candidate,
-              candidate.configured === config ? first.question : question,
+              candidate.configured === config ? first.providerRequest : providerRequest,
             )
           })
           providers.destinations.push(...attempts)
           providers.bodyBytes = (await request.readBody()).length
         },
       }
-      request.standIn = providers
+      request.substitute = providers
       return undefined
     },
     headers: (response, _config, request) => exchanges.get(request)?.onResponse(response),
@@ -102,14 +105,17 @@ async function admit(request: TypedRequest, config: ProxyConfig): Promise<Candid
   })
 }
 
-/** Only an attempt adds a limit, since providers differ in its name. */
+/**
+ * Only lowers existing token limits. A missing limit is added per attempt, since providers use different
+ * names for it.
+ */
 function commonPrompt(prompt: JsonObject, config: ProxyConfig, tokensMax: number): JsonObject {
   const limited = tokensMax < Infinity ? withLowerLimits(prompt, tokensMax) : prompt
   return config.response_streaming === 'always' ? { ...limited, stream: true } : limited
 }
 
-/** Remembers the providers that have failed lately. */
-class Rests {
+/** Tracks the providers that have failed recently, so that they are tried last. */
+class ProviderCooldowns {
   readonly #clock: Clock
   readonly #endsAt = new WeakMap<Provider, number>()
 
@@ -125,7 +131,8 @@ class Rests {
   }
 
   onFailure({ configured, auth }: Candidate): void {
-    // The limits of a client's own key say nothing about those of the configured one.
-    if (auth === configured.auth) this.#endsAt.set(configured, this.#clock.monotonic() + restMs)
+    // A failure with a client's own key, such as a rate limit, does not imply that the configured key would
+    // fail.
+    if (auth === configured.auth) this.#endsAt.set(configured, this.#clock.monotonic() + cooldownMs)
   }
 }

@@ -1,4 +1,4 @@
-// Refuses requests that do not fit the configuration, in Kong's words
+// Rejects requests that do not match the configuration, with Kong's error messages
 // (kong/llm/plugin/shared-filters/normalize-request.lua).
 import type { JsonObject } from '../../../base/json.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -9,7 +9,7 @@ import type { ProxyConfig } from './proxy-fields.ts'
 /** The name of a model goes into a header and into the labels of metrics. */
 const modelName = /^[\x20-\x7e]{1,256}$/
 
-/** Only `preserve` takes other requests than JSON: uploads, and those without a body. */
+/** Only `preserve` accepts non-JSON requests: uploads, and requests without a body. */
 export async function checkOtherBody(request: PluginRequest, routeType: RouteType): Promise<void> {
   const body = await request.readBody()
   const isUpload =
@@ -40,9 +40,9 @@ export function chooseModelName(
   prompt: JsonObject | undefined,
   routeType: RouteType,
 ): string | null {
-  const asked = typeof prompt?.model === 'string' && prompt.model !== '' ? prompt.model : null
-  if (name && asked && asked !== name) throw badPrompt(`cannot use own model - must be: ${name}`)
-  const chosen = name ?? asked
+  const requested = typeof prompt?.model === 'string' && prompt.model !== '' ? prompt.model : null
+  if (name && requested && requested !== name) throw badPrompt(`cannot use own model - must be: ${name}`)
+  const chosen = name ?? requested
   if (!chosen && routeType !== 'preserve')
     throw badPrompt('model parameter not found in request, nor in gateway configuration')
   if (chosen && !modelName.test(chosen))

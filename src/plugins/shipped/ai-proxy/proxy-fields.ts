@@ -38,12 +38,12 @@ export const proxyFields = {
 
 export type ProxyConfig = ValuesOf<typeof proxyFields>
 
-/** Leaves out the fallbacks that cannot be called for now. */
+/** Leaves out the fallbacks whose key is not available from its vault. */
 export function providersOf(config: ProxyConfig): readonly Provider[] {
   return [config, ...(config.fallbacks ?? []).filter((fallback) => !lacksKey(fallback))]
 }
 
-/** Returns true if `auth` has a reference that its vault has not filled. */
+/** Returns true if `auth` has a reference that its vault has not resolved. */
 function lacksKey({ auth }: Provider): boolean {
   const written = auth && writtenFormOf(auth)
   return Object.entries(auth ?? {}).some(([name, value]) => !value && written?.[name])

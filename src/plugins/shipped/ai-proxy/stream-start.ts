@@ -3,7 +3,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { isEmptyList, isObject, type Json, type JsonObject, tryParseObject } from '../../../base/json.ts'
 import { smallBodyBytes } from '../../api/body-hold.ts'
 import type { PluginHeaders } from '../../api/request.ts'
-import type { StreamStart } from '../../api/stand-in.ts'
+import type { StreamStart } from '../../api/substitute.ts'
 import { isProviderError } from '../../kit/ai/key-filter.ts'
 import { dataOf } from '../../kit/ai/usage-event.ts'
 
@@ -16,7 +16,10 @@ const openingTypes = /^(?:ping|message_start|response\.(?:created|queued|in_prog
 /** After this long, a keep-alive ends the wait, since clients and load balancers close idle connections. */
 const waitMsMax = 15_000
 
-/** Such an error passes like status 400. Otherwise one client could make a provider rest for all. */
+/**
+ * Such an error is passed on like a status 400, without a fallback. Otherwise one client could put a provider
+ * into cooldown for all clients.
+ */
 const clientError = /"(?:invalid_request_error|context_length_exceeded)"|"code"\s*:\s*"?4(?:00|13|22)\b/
 
 /** Returns undefined unless the response is an uncompressed event stream. */
@@ -25,23 +28,23 @@ export function readStreamStart(headers: PluginHeaders, clock: Clock): StreamSta
   if (!isStream || (headers.get('content-encoding') ?? 'identity') !== 'identity') return undefined
   const waitEndsAt = clock.monotonic() + waitMsMax
   let held = ''
-  let judged = 0
+  let checkedLength = 0
   return (chunk) => {
     held += Buffer.from(chunk).toString('latin1')
-    const lines = held.slice(judged).match(/[^\r\n]*[\r\n]/gy) ?? []
+    const lines = held.slice(checkedLength).match(/[^\r\n]*[\r\n]/gy) ?? []
     for (const line of lines) {
-      judged += line.length
+      checkedLength += line.length
       if (isOpening(line)) continue
-      const isError = isProviderError(line) || /^event: ?error\b/m.test(held.slice(0, judged))
+      const isError = isProviderError(line) || /^event: ?error\b/m.test(held.slice(0, checkedLength))
       return isError && !clientError.test(line) ? 'failed' : Buffer.from(held, 'latin1')
     }
-    // No budget counts these bytes, so a longer start passes as if it had content.
+    // No memory budget counts these bytes, so a longer start is passed on as if it had content.
     const mayWait = held.length <= smallBodyBytes && clock.monotonic() < waitEndsAt
     return mayWait ? 'waiting' : Buffer.from(held, 'latin1')
   }
 }
 
-/** An unknown line counts as content, so that it never waits. */
+/** An unknown line counts as content, so that it is never held back. */
 function isOpening(line: string): boolean {
   if (/^(?:(?:event|id|retry)?:|\s*$)/.test(line)) return true
   if (isProviderError(line)) return false

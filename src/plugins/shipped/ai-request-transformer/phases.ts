@@ -1,4 +1,4 @@
-// The work of ai-request-transformer, which is loaded by its first request.
+// The phases of ai-request-transformer, which are loaded by its first request.
 import type { Phases } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest, TypedTools } from '../../api/shipped.ts'
 import { BodyRewriter } from '../../kit/ai/body-rewriter.ts'

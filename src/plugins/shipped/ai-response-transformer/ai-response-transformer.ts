@@ -2,11 +2,11 @@
 import { described, flag, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import {
+  commonTransformerFields,
   normalizeTransformer,
   transformerChecks,
   transformerFields,
   transformerTraits,
-  usualTransformerFields,
 } from '../../kit/ai/transformer-schema.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
@@ -16,7 +16,7 @@ export const aiResponseTransformer = defineShippedPlugin({
   about: {
     group: 'Change requests and responses',
     purpose: "Uses a model to rewrite the service's response.",
-    usualFields: usualTransformerFields,
+    usualFields: commonTransformerFields,
   },
   priority: 768,
   traits: transformerTraits,

@@ -1,4 +1,4 @@
-// The work of ai-response-transformer, which is loaded by its first request.
+// The phases of ai-response-transformer, which are loaded by its first request.
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { isObject, type Json } from '../../../base/json.ts'
 import { parseExactBody } from '../../../base/parsing/json-body.ts'
@@ -14,8 +14,8 @@ import { PerRequest } from '../../kit/per-request.ts'
 
 type Config = TransformerConfig & { readonly parse_llm_response_json_instructions: boolean }
 
-/** These headers say how the body is sent, which is not for a model to decide. */
-const framing = connectionHeadersAnd('content-encoding', 'content-length', 'trailer')
+/** These headers control how the body is transferred, so a model must not set them. */
+const framingHeaders = connectionHeadersAnd('content-encoding', 'content-length', 'trailer')
 
 const accessTools = new PerRequest<TypedTools>()
 
@@ -23,10 +23,10 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
   const rewriter = new BodyRewriter(host)
   return {
     access(request, _config, tools) {
-      // In small ranges, a client could fetch the text that the model is meant to remove.
+      // With small range requests, a client could fetch the text that the model is meant to remove.
       request.headers.remove('range')
       accessTools.set(request, tools)
-      request.answerChanges = []
+      request.completionChanges = []
     },
     headers(response, config, request) {
       const tools = accessTools.get(request)
@@ -44,7 +44,7 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
           return apply({ ...error.answer, headers }, response)
         }
       })
-      for (const change of request.answerChanges ?? []) response.changeBody(change)
+      for (const change of request.completionChanges ?? []) response.changeBody(change)
     },
     stop: () => rewriter.stop(),
   }
@@ -54,7 +54,7 @@ export function openPhases(host: NodeHost): Phases<Config, TypedRequest, TypedTo
 function apply({ status, headers = {}, body }: PluginAnswer, response: PluginResponse): Buffer {
   response.status = status
   for (const [name, value] of Object.entries(headers))
-    if (!framing.test(name)) response.headers.set(name, value)
+    if (!framingHeaders.test(name)) response.headers.set(name, value)
   return Buffer.from(typeof body === 'string' ? body : JSON.stringify(body))
 }
 

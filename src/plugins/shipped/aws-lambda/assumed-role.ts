@@ -1,4 +1,5 @@
-// Keeps a session of the role in `aws_assume_role_arn`. Requests share one call of STS.
+// Keeps a session of the role in `aws_assume_role_arn`. Requests share one call to AWS STS (Security Token
+// Service).
 import type { Clock } from '../../../base/clock.ts'
 import { type AwsClient, type Credentials, elementOf, regionalHost } from './aws-client.ts'
 import type { LambdaConfig } from './schema.ts'
@@ -14,10 +15,10 @@ interface Session extends Credentials {
   readonly expiresAt: number
 }
 
-/** A session is renewed this long before its end, so that a short outage of STS fails no request. */
+/** A session is renewed this long before it expires, so that a short outage of STS fails no request. */
 const renewalMs = 300_000
 
-/** A session with less time left could end while a call is on its way. */
+/** A session with less time left could expire while a call is in flight. */
 const leftMsMin = 10_000
 
 export class AssumedRole {
@@ -32,7 +33,7 @@ export class AssumedRole {
   async read(): Promise<Credentials> {
     const leftMs = (this.#session?.expiresAt ?? 0) - this.#options.clock.now()
     if (!this.#session || leftMs < leftMsMin) return this.#renew()
-    // A failure that lasts is reported once the session has ended.
+    // A persistent failure is reported once the session has expired.
     if (leftMs < renewalMs) this.#renew().catch(() => {})
     return this.#session
   }

@@ -1,4 +1,4 @@
-// Sends requests to AWS, signed by its library with Signature Version 4.
+// Sends requests to AWS, signed with Signature Version 4 by the AWS SDK.
 import { Hash } from '@smithy/core/serde'
 import { SignatureV4 } from '@smithy/signature-v4'
 import type { Clock } from '../../../base/clock.ts'
@@ -22,13 +22,13 @@ interface AwsCall {
   readonly signal?: AbortSignal
 }
 
-type LibraryRequest = Parameters<SignatureV4['presign']>[0]
+type SdkRequest = Parameters<SignatureV4['presign']>[0]
 
 const sha256 = Hash.bind(null, 'sha256')
 
 const staleCodes = /^(?:ExpiredToken|InvalidClientTokenId|UnrecognizedClient)/
 
-/** AWS has refused credentials that have expired, or that it does not know. */
+/** AWS has rejected the credentials as expired or unknown. */
 export class StaleCredentials extends Error {}
 
 export class AwsClient {
@@ -42,24 +42,24 @@ export class AwsClient {
 
   /**
    * @throws {Refusal} for Lambda's 413 and 429
-   * @throws {Error} for another status from 400, and as `HttpClient.send` does
+   * @throws {Error} for any other status of 400 or above, and as `HttpClient.send` does
    */
   async post(call: AwsCall, config: LambdaConfig): Promise<HttpResult> {
     const { service, url, body, signal } = call
     const headers = await this.#sign(call, regionOf(config))
     const result = await this.#client.send({ url, method: 'POST', headers, body, signal }, config)
     if (result.status < 400) return result
-    if (service === 'lambda') refuseAsLambda(result)
+    if (service === 'lambda') forwardClientErrors(result)
     // The message of an error can quote the request with its session token, so only the code is logged.
     const code = result.headers['x-amzn-errortype']?.[0] ?? elementOf(result.body, 'Code') ?? 'no code'
     const message = `${service} returned ${result.status} (${code}) for ${config.function_name}`
     throw staleCodes.test(code) ? new StaleCredentials(message) : new Error(message)
   }
 
-  /** Returns a handler that gives the library's own calls of STS the proxy and the timeout of `config`. */
+  /** Returns a handler that gives the SDK's own STS calls the proxy and the timeout of `config`. */
   handlerFor(config: LambdaConfig) {
     return {
-      handle: async ({ protocol, hostname, port, path, method, headers, body }: LibraryRequest) => {
+      handle: async ({ protocol, hostname, port, path, method, headers, body }: SdkRequest) => {
         const url = new URL(`${protocol}//${hostname}:${port ?? ''}${path}`)
         const result = await this.#client.send({ url, method, headers, body }, config)
         return { response: { statusCode: result.status, headers: {}, body: result.body } }
@@ -83,7 +83,7 @@ export class AwsClient {
 }
 
 /** Passes on the errors that a client can act on, by sending less or by retrying later. */
-function refuseAsLambda({ status, headers }: HttpResult): void {
+function forwardClientErrors({ status, headers }: HttpResult): void {
   if (status === 413) throw new Refusal(413, 'Payload too large')
   if (status === 429)
     throw new Refusal(429, 'Too many requests', { 'Retry-After': headers['retry-after']?.[0] ?? '1' })
@@ -100,7 +100,7 @@ export function regionalHost(service: string, config: LambdaConfig): string {
   return `${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`
 }
 
-/** Reads a key, a time or a code from the XML of STS. These have no characters that XML escapes. */
+/** Reads a key, a time or a code from an STS XML response. These have no characters that XML escapes. */
 export function elementOf(xml: Buffer, name: string): string | undefined {
   return new RegExp(`<${name}>([^<]+)</`).exec(xml.toString())?.[1]?.trim()
 }

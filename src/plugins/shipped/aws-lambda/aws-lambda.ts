@@ -1,4 +1,4 @@
-// Answers requests with the result of a function of AWS Lambda.
+// Responds to requests with the result of an AWS Lambda function.
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { schema } from './schema.ts'

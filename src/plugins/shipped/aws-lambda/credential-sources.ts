@@ -1,4 +1,4 @@
-// Finds the credentials of a configuration. The library of AWS finds and renews those of the node itself.
+// Finds the credentials of a configuration. The AWS SDK finds and renews the node's own credentials.
 import { defaultProvider } from '@aws-sdk/credential-provider-node'
 import QuickLRU from 'quick-lru'
 import type { NodeHost } from '../../api/shipped.ts'
@@ -11,7 +11,7 @@ type Source = () => Promise<Credentials>
 /** Configurations that agree in these fields share their credentials. */
 const sourceFields = /^(?:aws_.*|proxy_url|timeout)$/
 
-/** A source that was dropped costs one further call of STS. */
+/** Evicting a source costs one more STS call. */
 const sourcesMax = 1000
 
 export class CredentialSources {
@@ -29,13 +29,14 @@ export class CredentialSources {
     const source = this.#sources.get(key) ?? this.#sourceOf(config)
     this.#sources.set(key, source)
     return source().catch((error: unknown) => {
-      // After one failure of the metadata's version 2, a provider of the library never tries it again.
+      // After one failure of IMDSv2 (the instance metadata service), an SDK credential provider never tries
+      // it again.
       this.#sources.delete(key)
       throw error
     })
   }
 
-  /** The library hides a failed renewal and returns its old credentials, so only a new source recovers. */
+  /** The SDK hides a failed renewal and returns its old credentials, so only a new source recovers. */
   remove(config: LambdaConfig): void {
     this.#sources.delete(keyOf(config))
   }
@@ -54,7 +55,7 @@ export class CredentialSources {
     const warn = (reason: string) =>
       this.#host.logger.warn('the credentials for AWS have a problem', { reason })
     return defaultProvider({
-      // The library's other levels can show the requests and responses of STS.
+      // The SDK's other log levels can show the requests and responses of STS.
       logger: { warn, debug() {}, info() {}, error() {} },
       ec2MetadataV1Disabled: config.aws_imds_protocol_version === 'v2',
       parentClientConfig: { region: regionOf(config), requestHandler: this.#aws.handlerFor(config) },

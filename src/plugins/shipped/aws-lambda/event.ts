@@ -1,4 +1,5 @@
-// Makes the event that a function gets, in Kong's three forms (kong/plugins/aws-lambda/request-util.lua).
+// Builds the event that a Lambda function receives, in Kong's three formats
+// (kong/plugins/aws-lambda/request-util.lua).
 import { isUtf8 } from 'node:buffer'
 import { decodeBytes, decodeHeader } from '../../../base/http/header-text.ts'
 import { parseQuery } from '../../../base/http/query.ts'
@@ -34,13 +35,13 @@ const parsers: readonly (readonly [RegExp, Parser])[] = [
   [/^multipart\/form-data/i, parseParts],
 ]
 
-/** @throws {ParseRejected}, and {Refusal} with 413 for a body that could never fit */
-export function eventTextOf(request: TypedRequest, forwarded: Forwarded, config: LambdaConfig): string {
+/** @throws {ParseRejected}, and {Refusal} with 413 for a body that could never fit in memory */
+export function serializeEvent(request: TypedRequest, forwarded: Forwarded, config: LambdaConfig): string {
   try {
     const event = eventOf(request, forwarded, config)
     const type = request.headers.get('content-type') ?? ''
     using _reservation = reserveToParse(parseMemoryOf(request), forwarded.body, (body) =>
-      writingCost(body, type, config),
+      serializationCost(body, type, config),
     )
     return JSON.stringify(event)
   } catch (error) {
@@ -51,7 +52,7 @@ export function eventTextOf(request: TypedRequest, forwarded: Forwarded, config:
 }
 
 /** An event can have the body as a string, as parsed values, or as both. */
-function writingCost(body: Buffer, type: string, config: LambdaConfig): number {
+function serializationCost(body: Buffer, type: string, config: LambdaConfig): number {
   const stringBytes = isUtf8(body) ? quotingCost(body) : 6 * body.length
   const parse = parserOf(type)
   if (config.awsgateway_compatible || !parse) return stringBytes

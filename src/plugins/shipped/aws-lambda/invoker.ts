@@ -1,4 +1,4 @@
-// Calls the operation Invoke of Lambda.
+// Calls Lambda's Invoke operation.
 import { formatAddress, unbracketed } from '../../../base/net/address.ts'
 import { abortSignalOf, type NodeHost } from '../../api/shipped.ts'
 import { whileClientWaits } from '../../kit/client-wait.ts'
@@ -6,7 +6,7 @@ import type { FunctionClient } from '../../kit/functions/function-client.ts'
 import { functionPhases, type Invoke } from '../../kit/functions/function-phases.ts'
 import { AwsClient, regionalHost, StaleCredentials } from './aws-client.ts'
 import { CredentialSources } from './credential-sources.ts'
-import { eventTextOf } from './event.ts'
+import { serializeEvent } from './event.ts'
 import { responseOf } from './response.ts'
 import type { LambdaConfig } from './schema.ts'
 
@@ -28,7 +28,7 @@ function invoker(client: FunctionClient, host: NodeHost): Invoke<LambdaConfig> {
         'x-amz-log-type': config.log_type,
       },
       credentials: await whileClientWaits(sources.read(config), signal),
-      body: eventTextOf(request, forwarded, config),
+      body: serializeEvent(request, forwarded, config),
       signal,
     }
     try {

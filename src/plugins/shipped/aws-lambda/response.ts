@@ -1,4 +1,4 @@
-// Makes the response for the client from that of Lambda.
+// Builds the client's response from Lambda's response.
 import {
   isEmptyList,
   isObject,
@@ -17,42 +17,46 @@ import { isFieldName, isFieldValue } from '../../kit/header-field.ts'
 import type { HttpResult } from '../../kit/http/http-client.ts'
 import type { LambdaConfig } from './schema.ts'
 
-type Line = readonly [name: string, value: string]
+type HeaderLine = readonly [name: string, value: string]
 
 const quote = 0x22
 
 /** @throws {Refusal} with 502 if a proxy integration has a malformed result, {ParseRejected} */
 export function responseOf(result: HttpResult, config: LambdaConfig, memory: ParseMemory): HttpResult {
-  if (config.is_proxy_integration) return describedResponse(result, memory)
+  if (config.is_proxy_integration) return proxyIntegrationResponse(result, memory)
   const { status, headers, body } = result
   const isUnhandled = headers['x-amz-function-error']?.[0] === 'Unhandled'
   const isJson = isJsonType(headers['content-type']?.[0] ?? '')
   return {
     status: isUnhandled ? (config.unhandled_status ?? status) : status,
     headers,
-    body: isJson ? (textIn(body) ?? inArraysMode(body, config, memory)) : body,
+    body: isJson ? (decodeJsonString(body) ?? applyEmptyArraysMode(body, config, memory)) : body,
   }
 }
 
-function inArraysMode(json: Buffer, { empty_arrays_mode }: LambdaConfig, memory: ParseMemory): Buffer {
+function applyEmptyArraysMode(
+  json: Buffer,
+  { empty_arrays_mode }: LambdaConfig,
+  memory: ParseMemory,
+): Buffer {
   if (empty_arrays_mode !== 'legacy') return json
   using _reservation = reserveToParse(memory, json, () => 2 * json.length)
   return withoutEmptyArrays(json)
 }
 
-/** Lambda encodes a function's string as JSON, which Kong's library for AWS decodes. */
-function textIn(json: Buffer): Buffer | undefined {
+/** Lambda encodes a function's string as JSON, which Kong's AWS library decodes. */
+function decodeJsonString(json: Buffer): Buffer | undefined {
   const text = json[0] === quote ? tryParseJson(json.toString()) : undefined
   return typeof text === 'string' ? Buffer.from(text) : undefined
 }
 
-function describedResponse(result: HttpResult, memory: ParseMemory): HttpResult {
-  const text = String(textIn(result.body) ?? result.body)
-  using _reservation = reserveToParse(memory, text, describedCost)
-  const described = tryParseExact(text)
-  if (typeof described !== 'object' || !described) throw malformed('proxy response must be json format')
-  // A function in Go returns null for each member that it has not set.
-  const members = mapObject(described as JsonObject, (value) => value ?? undefined)
+function proxyIntegrationResponse(result: HttpResult, memory: ParseMemory): HttpResult {
+  const text = String(decodeJsonString(result.body) ?? result.body)
+  using _reservation = reserveToParse(memory, text, proxyIntegrationCost)
+  const parsed = tryParseExact(text)
+  if (typeof parsed !== 'object' || !parsed) throw malformed('proxy response must be json format')
+  // A Go function returns null for each member that it has not set.
+  const members = mapObject(parsed as JsonObject, (value) => value ?? undefined)
   const { statusCode, headers = {}, multiValueHeaders = {}, body = '', isBase64Encoded = false } = members
   const status = typeof statusCode === 'object' ? 0 : Number(statusCode)
   if (!Number.isInteger(status) || status < 200 || status > 599)
@@ -66,8 +70,11 @@ function describedResponse(result: HttpResult, memory: ParseMemory): HttpResult 
   }
 }
 
-/** Any value can become a header line, of which `mergeHeaders` makes several copies. */
-function describedCost(text: string): number {
+/**
+ * Estimates the memory for parsing the result. Any value can become a header line, of which `mergeHeaders`
+ * makes several copies.
+ */
+function proxyIntegrationCost(text: string): number {
   return exactJsonCost(text) + text.length + countJson(text).values * 600
 }
 
@@ -75,14 +82,14 @@ function describedCost(text: string): number {
  * Merges as API Gateway does, which drops only the lines of `single` that `multiple` has too.
  * @see https://docs.aws.amazon.com/apigateway/latest/developerguide/set-up-lambda-proxy-integrations.html
  */
-function mergeHeaders(single: readonly Line[], multiple: readonly Line[]): HttpResult['headers'] {
+function mergeHeaders(single: readonly HeaderLine[], multiple: readonly HeaderLine[]): HttpResult['headers'] {
   const repeated = new Set(multiple.map(String))
   const lines = [...single.filter((line) => !repeated.has(String(line))), ...multiple]
   const byName = Map.groupBy(lines, ([name]) => name)
   return Object.fromEntries([...byName].map(([name, named]) => [name, named.map(([, value]) => value)]))
 }
 
-function parseHeaders(headers: Json): Line[] {
+function parseHeaders(headers: Json): HeaderLine[] {
   // PHP and Lua write an empty table as a list.
   if (isEmptyList(headers)) return []
   if (!isObject(headers)) throw malformed('headers must be a table')
@@ -91,7 +98,7 @@ function parseHeaders(headers: Json): Line[] {
     const texts = values.map(headerText)
     if (!isFieldName(name) || texts.some((text) => text === undefined || !isFieldValue(text)))
       throw malformed('headers must have valid names and values')
-    return texts.map((text = ''): Line => [name.toLowerCase(), Buffer.from(text).toString('latin1')])
+    return texts.map((text = ''): HeaderLine => [name.toLowerCase(), Buffer.from(text).toString('latin1')])
   })
 }
 
@@ -100,7 +107,9 @@ function headerText(value: Json): string | undefined {
   return typeof value === 'string' ? value : /^(?:-?\d.*|true|false)$/.exec(JSON.stringify(value))?.[0]
 }
 
-/** Edits the text, so that numbers keep their digits. */
+/**
+ * Replaces each `[]` with `{}`. It edits the JSON text without parsing it, so that numbers keep their digits.
+ */
 function withoutEmptyArrays(json: Buffer): Buffer {
   const text = json.toString('latin1')
   const edited = Buffer.allocUnsafe(json.length)

@@ -6,7 +6,7 @@ import type { ConfigOfSchema } from '../../api/plugin.ts'
 import { forHttp, httpUrl } from '../../kit/schema-fields.ts'
 
 const secret = text({ encrypted: true, referenceable: true })
-const minute = { type: 'number', ...required, default: 60_000 } as const
+const millisecondsField = { type: 'number', ...required, default: 60_000 } as const
 const off = { type: 'boolean', default: false } as const
 const on = { type: 'boolean', default: true } as const
 
@@ -63,8 +63,8 @@ export const schema = {
       port: described(integer(0, 65_535, { default: 443 }), 'The Lambda port.'),
       disable_https: described(off, 'Calls Lambda without TLS.'),
       proxy_url: described(text({ format: httpUrl }), 'The HTTP proxy for calls to Lambda and STS.'),
-      timeout: described(minute, 'The timeout for the entire call, in milliseconds.'),
-      keepalive: described(minute, 'How long an idle connection stays open, in milliseconds.'),
+      timeout: described(millisecondsField, 'The timeout for the entire call, in milliseconds.'),
+      keepalive: described(millisecondsField, 'How long an idle connection stays open, in milliseconds.'),
     }),
   },
   entity_checks: [

@@ -1,4 +1,4 @@
-// Answers requests with the response of an Azure function.
+// Responds to requests with the response of an Azure function.
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { lazyPhases } from '../../kit/lazy-phases.ts'
 import { schema } from './schema.ts'

@@ -1,13 +1,16 @@
-// Passes a request on to an Azure function. The request's path has no part in the function's URL.
+// Forwards a request to an Azure function. The request's path is not used in the function's URL.
 import { decodeHeader } from '../../../base/http/header-text.ts'
 import { abortSignalOf, type NodeHost } from '../../api/shipped.ts'
-import { endToEndFields } from '../../kit/functions/function-answer.ts'
 import type { FunctionClient } from '../../kit/functions/function-client.ts'
 import { functionPhases, type Invoke } from '../../kit/functions/function-phases.ts'
+import { endToEndFields } from '../../kit/functions/function-response.ts'
 import type { AzureConfig } from './schema.ts'
 
-/** Also matches a client's spellings with `_`. */
-const ownNames = /^x[-_]functions[-_](?:key|clientid)$/i
+/**
+ * The headers that the plugin sets itself, which are removed from the client's request. Also matches
+ * spellings with `_`.
+ */
+const reservedHeaders = /^x[-_]functions[-_](?:key|clientid)$/i
 
 export function openPhases(host: NodeHost) {
   return functionPhases(host, invoker)
@@ -16,7 +19,7 @@ export function openPhases(host: NodeHost) {
 function invoker(client: FunctionClient): Invoke<AzureConfig> {
   return (request, { headers, body }, config) => {
     const fields = endToEndFields({
-      ...Object.fromEntries(Object.entries(headers).filter(([name]) => !ownNames.test(name))),
+      ...Object.fromEntries(Object.entries(headers).filter(([name]) => !reservedHeaders.test(name))),
       'x-functions-key': config.apikey ? [config.apikey] : [],
       'x-functions-clientid': config.clientid ? [config.clientid] : [],
     })

@@ -48,7 +48,8 @@ export const basicAuth = defineShippedPlugin({
     const logins = { entity: tableOf(basicauthCredentials), owner: 'consumer' }
     const passwords = new PasswordVerifier(host, {
       ...logins,
-      // Files that have the SHA-1 are compared with it.
+      // Hash the SHA-1 digest instead of the password, so that configuration files with that digest still
+      // match the row.
       rehash: (_, digest) => hashDigest(digest, host.random),
     })
     const readOnly = new PasswordVerifier(host, logins)

@@ -15,7 +15,7 @@ export function findLogin(value: string, catalog: View, passwords: PasswordVerif
   const { entity } = passwords
   return andThen(catalog.one(entity, lookupBy(entity, 'username'), pair.username), (credential) =>
     // An unknown user takes as long as a wrong password.
-    andThen(verify(credential, pair, passwords), (isRight) => {
+    andThen(verifyPassword(credential, pair, passwords), (isRight) => {
       if (!credential) return null
       return isRight ? credential : false
     }),
@@ -23,7 +23,7 @@ export function findLogin(value: string, catalog: View, passwords: PasswordVerif
 }
 
 /** The stored password can end in a line feed too, if it came from a file. */
-function verify(credential: Row | null, { username, password }: Pair, passwords: PasswordVerifier) {
+function verifyPassword(credential: Row | null, { username, password }: Pair, passwords: PasswordVerifier) {
   const line = withoutLineFeed(password)
   return andThen(
     passwords.isRight(credential, username, line),

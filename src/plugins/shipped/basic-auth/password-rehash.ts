@@ -1,19 +1,19 @@
-// Replaces SHA-1 hashes of Kong by argon2id at login, the only time when the password is known.
+// Replaces Kong's SHA-1 hashes with argon2id at login, the only time when the password is known.
 
 import type { ConcurrencyLimiter } from '../../../base/concurrency-limiter.ts'
 import type { Row } from '../../../base/json.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import type { PluginHost } from '../../api/host.ts'
 
-/** Where credentials are. */
+/** The table that stores the credentials. */
 export interface LoginTable {
   /** Its first lookup is by user name. */
   readonly entity: Table
   /** Column with the id of the consumer. */
   readonly owner: string
   /**
-   * Makes the hash that replaces a SHA-1 at login, the only time when the password is known. Default: it
-   * stays.
+   * Computes the hash that replaces a SHA-1 at login, the only time when the password is known. If not set,
+   * the SHA-1 stays.
    */
   readonly rehash?: (password: string, digest: string) => Promise<string>
 }
@@ -21,7 +21,7 @@ export interface LoginTable {
 /** Pause after a failure, so that not every request tries to write to a failed Postgres. */
 const pauseMs = 10_000
 
-/** Runs one rehash at a time; the others wait for the next login of their user. */
+/** Runs one rehash at a time; other credentials wait for their user's next login. */
 export class PasswordRehash {
   readonly #host: PluginHost
   readonly #limiter: ConcurrencyLimiter
@@ -43,7 +43,7 @@ export class PasswordRehash {
     if (clock.monotonic() < this.#pausedUntil) return
     this.#running = this.#replace(credential, () => rehash(password, String(credential.password)))
       .catch((error) => {
-        // A data plane may never write a credential.
+        // A data plane is never allowed to write a credential, so it does not retry.
         const isFinal = error.reason === 'write-refused'
         this.#pausedUntil = isFinal ? Number.POSITIVE_INFINITY : clock.monotonic() + pauseMs
         logger.warn('password hash not upgraded from SHA-1', { credential: credential.id, error })
@@ -57,7 +57,10 @@ export class PasswordRehash {
     await this.#running
   }
 
-  /** Matches the old hash, too: another password or thread may have changed the row. */
+  /**
+   * Updates the row only if it still has the old hash: a password change or another thread may have updated
+   * it.
+   */
   async #replace({ id, password: old }: Row, hash: () => Promise<string>): Promise<void> {
     const password = await this.#limiter.run(hash)
     await this.#host.writer.update(

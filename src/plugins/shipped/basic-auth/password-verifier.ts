@@ -17,10 +17,10 @@ import { type LoginTable, PasswordRehash } from './password-rehash.ts'
  */
 const hashesAtOnce = 1
 
-/** Waiting requests per thread. The last one waits some 8 s; further ones get 503. */
+/** Waiting requests per thread. The last one waits about 8 s; further requests get 503. */
 const waitersMax = 250
 
-/** Cached results per thread, some 200 bytes each. */
+/** Cached results per thread, about 200 bytes each. */
 const cachedMax = 10_000
 
 export class PasswordVerifier {
@@ -51,7 +51,7 @@ export class PasswordVerifier {
    * @throws {Refusal} 503 if too many requests wait
    */
   isRight(credential: Row | null, username: string, password: string): boolean | Promise<boolean> {
-    // Older versions hashed a vault reference as if it were the password, so that text must never log in.
+    // Older versions hashed a vault reference as if it were the password, so such a string must never log in.
     if (isMeantAsReference(password)) return false
     const owner = String(credential?.[this.#table.owner])
     if (credential && isOldPassword(password, credential.password, owner)) {
@@ -59,12 +59,12 @@ export class PasswordVerifier {
       return true
     }
     const stored = (credential && hashOf(credential)) || this.#dummyHash
-    // Neither hashes nor names contain a colon, so the text is unambiguous.
-    const question = this.#digest.of(`${stored}:${username}:${password}`)
+    // Neither hashes nor names contain a colon, so the string is unambiguous.
+    const cacheKey = this.#digest.of(`${stored}:${username}:${password}`)
     return (
-      this.#results.get(question) ??
-      this.#pending.get(question) ??
-      this.#ask(question, () => isPassword(password, stored, owner))
+      this.#results.get(cacheKey) ??
+      this.#pending.get(cacheKey) ??
+      this.#queueCheck(cacheKey, () => isPassword(password, stored, owner))
     )
   }
 
@@ -73,21 +73,21 @@ export class PasswordVerifier {
     await this.#rehash.stop()
   }
 
-  #ask(question: string, check: () => Promise<boolean>): Promise<boolean> {
+  #queueCheck(cacheKey: string, check: () => Promise<boolean>): Promise<boolean> {
     if (this.#limiter.waiting >= waitersMax) {
       throw new Refusal(503, 'Too many passwords are being checked', { 'Retry-After': '1' })
     }
     const pending = this.#limiter
       .run(check)
       .then((isRight) => {
-        this.#results.set(question, isRight)
+        this.#results.set(cacheKey, isRight)
         return isRight
       })
-      .finally(() => this.#pending.delete(question))
-    this.#pending.set(question, pending)
+      .finally(() => this.#pending.delete(cacheKey))
+    this.#pending.set(cacheKey, pending)
     return pending
   }
 }
 
-/** Empty without a valid hash. */
+/** Returns the stored hash, or an empty string if the row has no valid hash. */
 const hashOf = memoize(({ password }: Row): string => (isHashed(password) ? password : ''))

@@ -1,4 +1,5 @@
-// Decides by `User-Agent`, for both models.
+// Allows or rejects a request by its `User-Agent`. Shared by the plugin for routes and the plugin for legacy
+// Kong 0.8 APIs.
 import QuickLRU from 'quick-lru'
 import { memoize } from '../../../base/memoize.ts'
 import { Refusal } from '../../api/plugin.ts'
@@ -9,14 +10,15 @@ import { knownBots } from './known-bots.ts'
 /** Longer values are cut off before matching. */
 const agentCharsMax = 1000
 
-/** Cached verdicts per worker and configuration, some 200 bytes each. The cache can hold twice as many. */
+/** Cached decisions per worker and configuration, about 200 bytes each. The cache can hold twice as many. */
 const cachedMax = 1000
 
 type Lists = readonly (readonly string[] | null | undefined)[]
 
 /**
- * Returns what decides whether a `User-Agent` may pass. It throws for a pattern that cannot run.
- * @param listsOf  returns the patterns that always pass, and those that are refused like bots
+ * Returns a function that builds, for a configuration, a predicate for allowed `User-Agent` values. That
+ * function throws for a pattern that does not compile.
+ * @param listsOf  returns the patterns that are always allowed, and the patterns that are rejected like bots
  */
 export function agentRule<Config extends object>(
   listsOf: (config: Config) => Lists,
@@ -28,11 +30,11 @@ export function agentRule<Config extends object>(
       (list ?? []).map((source) => compile(source)),
     )
     const isIn = (patterns: readonly Pattern[], agent: string) => patterns.some((matches) => matches(agent))
-    const verdicts = new QuickLRU<string, boolean>({ maxSize: cachedMax })
+    const decisions = new QuickLRU<string, boolean>({ maxSize: cachedMax })
     return (agent: string) => {
-      const verdict = verdicts.get(agent) ?? (isIn(allow, agent) || !(isIn(deny, agent) || isBot(agent)))
-      verdicts.set(agent, verdict)
-      return verdict
+      const isAllowed = decisions.get(agent) ?? (isIn(allow, agent) || !(isIn(deny, agent) || isBot(agent)))
+      decisions.set(agent, isAllowed)
+      return isAllowed
     }
   })
 }

@@ -1,4 +1,4 @@
-// Refuses known bots, client libraries and configured clients by their `User-Agent`.
+// Rejects known bots, client libraries and configured clients by their `User-Agent`.
 import type { JsonObject } from '../../../base/json.ts'
 import { described, list, notForConsumers, record, text } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
@@ -44,7 +44,9 @@ const mayPass = agentRule(
   isBot,
 )
 
-/** `Examplebot/1.0`. Letter case counts, since Cubot is a telephone. */
+/**
+ * Matches values such as `Examplebot/1.0`. It is case-sensitive, and excludes Cubot, which is a phone brand.
+ */
 const botWithVersion =
   /(?:[Aa]rchiver|[Ii]ndexer|[Ss]craper|(?<!C[Uu])[Bb]ot|[Ss]pider|[Cc]rawl(?:er|ing)?)[/ ]v?\d/
 

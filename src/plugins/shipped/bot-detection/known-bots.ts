@@ -17,7 +17,7 @@ export const knownBots: readonly string[] = [
   'ia_archiver',
   'archive.org_bot',
   'mojeekbot',
-  // previews of links
+  // link previews
   'facebookexternalhit',
   'twitterbot',
   'linkedinbot',
@@ -25,7 +25,7 @@ export const knownBots: readonly string[] = [
   'telegrambot',
   'discordbot',
   'pinterestbot',
-  // collectors of texts
+  // AI and content crawlers
   'gptbot',
   'ccbot',
   'claudebot',
@@ -34,7 +34,7 @@ export const knownBots: readonly string[] = [
   'perplexitybot',
   'diffbot',
   'meta-externalagent',
-  // collectors of links
+  // SEO and backlink crawlers
   'ahrefsbot',
   'semrushbot',
   'mj12bot',
@@ -54,7 +54,7 @@ export const knownBots: readonly string[] = [
   'heritrix',
 ]
 
-/** Parts of the `User-Agent` of programs that use them without a name of their own. */
+/** The default `User-Agent` of HTTP client libraries, which programs send unless they set their own. */
 export const clientLibraries: readonly string[] = [
   'Go-http-client',
   'okhttp',

@@ -1,4 +1,5 @@
-// The fields of canary, and the warnings about a share that its author may not expect.
+// The fields of canary, and the warnings for configurations that send an unexpected share of traffic to the
+// canary.
 import type { JsonObject } from '../../../base/json.ts'
 import { host } from '../../../model/checks/formats.ts'
 import {
@@ -18,7 +19,7 @@ import type { Shape } from '../../../model/schema.ts'
 import type { ConfigOfSchema } from '../../api/plugin.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
 
-/** The year 5138. A time in milliseconds is larger, and would never come. */
+/** The year 5138. It rejects a timestamp given in milliseconds by mistake, which would never be reached. */
 const secondsMax = 100_000_000_000
 
 const fields = {
@@ -70,7 +71,7 @@ const fields = {
 }
 
 export const canarySchema = {
-  fields: { ...forHttp, ...notForConsumers, config: record(fields, { warn: warnOfShare }) },
+  fields: { ...forHttp, ...notForConsumers, config: record(fields, { warn: shareWarning }) },
   entity_checks: [
     { at_least_one_of: ['config.upstream_host', 'config.upstream_port', 'config.upstream_uri'] },
     when('config.hash', { eq: 'header' }, 'config.hash_header', required),
@@ -80,7 +81,7 @@ export const canarySchema = {
 
 export type CanaryConfig = ConfigOfSchema<typeof canarySchema>
 
-function warnOfShare(
+function shareWarning(
   { hash, groups, percentage, start, duration, steps }: JsonObject,
   nowMs: number,
 ): string | undefined {

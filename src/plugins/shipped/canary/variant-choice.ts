@@ -10,7 +10,7 @@ import type { CanaryConfig } from './canary-schema.ts'
 
 export interface Choice {
   readonly isCanary: boolean
-  /** True if the request would have gone to the canary, had that a healthy target. */
+  /** True if the request would have gone to the canary, but the canary has no healthy target. */
   readonly isDiverted?: boolean
   /** For `troop explain`. */
   readonly reason: string
@@ -26,9 +26,9 @@ export function variantChoice(
   host: NodeHost,
 ): Choice | Promise<Choice> {
   const { canary_by_header_name: header, upstream_host: upstream, hash } = config
-  const wish = header && request.headers.get(spellingIn(request.headers, header))
-  if (wish === 'always' || wish === 'never')
-    return { isCanary: wish === 'always', reason: `${header} is ${wish}` }
+  const requestedVariant = header && request.headers.get(spellingIn(request.headers, header))
+  if (requestedVariant === 'always' || requestedVariant === 'never')
+    return { isCanary: requestedVariant === 'always', reason: `${header} is ${requestedVariant}` }
   const choose = hash === 'allow' || hash === 'deny' ? choiceByGroup : choiceByShare
   return andThen(choose(request, config, tools, host), (choice) =>
     config.upstream_fallback && upstream && host.isUpstreamDown?.(upstream)

@@ -1,4 +1,4 @@
-// Compresses responses. The plugin only states the rule: src/proxy/compression applies it after all other
+// Compresses responses. The plugin only sets the rule: src/proxy/compression applies it after all other
 // plugins.
 import { memoize } from '../../../base/memoize.ts'
 import { Fault } from '../../../model/fault.ts'
@@ -13,7 +13,7 @@ interface Config {
   readonly comp_level: number | null
 }
 
-const usualTypes = [
+const defaultTypes = [
   'text/*',
   'application/json',
   'application/*+json',
@@ -30,7 +30,8 @@ export const compression = defineShippedPlugin({
     group: 'Change requests and responses',
     purpose: 'Compresses responses with gzip, Brotli or Zstandard.',
   },
-  // The priority has no effect on the body. It lists the plugin where its work is done: after post-function.
+  // The priority has no effect on the body. It lists the plugin at the point where compression happens: after
+  // post-function.
   priority: -2000,
   traits: {
     role: 'harmless',
@@ -44,7 +45,7 @@ export const compression = defineShippedPlugin({
       ...forHttp,
       config: record({
         types: described(
-          list(text({ format: typePattern }), { ...required, default: usualTypes, len_min: 1 }),
+          list(text({ format: typePattern }), { ...required, default: defaultTypes, len_min: 1 }),
           'The media types to compress, without parameters. `*` on its own matches all types.',
         ),
         min_length: described(

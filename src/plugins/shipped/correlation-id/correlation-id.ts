@@ -13,12 +13,12 @@ import { spellingIn } from '../../kit/header-spelling.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
 
-const usualName = 'Kong-Request-ID'
+const defaultHeaderName = 'Kong-Request-ID'
 
 export const correlationId = defineShippedPlugin({
   name: 'correlation-id',
   about: { group: 'Change requests and responses', purpose: 'Adds an ID header to each request.' },
-  // Runs before authentication, so that refused requests have an ID, too.
+  // Runs before authentication, so that rejected requests have an ID, too.
   priority: 100_001,
   traits: { role: 'harmless', plainFields: ['header_name'] },
   streams: 'skips',
@@ -30,7 +30,7 @@ export const correlationId = defineShippedPlugin({
       ...forHttp,
       config: record({
         header_name: described(
-          text({ default: usualName, format: fieldName }),
+          text({ default: defaultHeaderName, format: fieldName }),
           'The header that holds the ID.',
         ),
         generator: described(
@@ -46,21 +46,21 @@ export const correlationId = defineShippedPlugin({
     },
   },
   open(host) {
-    const ids = passIds(host)
+    const ids = createIdPhases(host)
     const access: IdPhases['access'] = (request, config, tools) => {
-      adoptId(request, config.header_name ?? usualName)
+      adoptId(request, config.header_name ?? defaultHeaderName)
       return ids.access(request, config, tools)
     }
     return {
       access,
       headers(response, config, request) {
-        // Responses of the gateway itself come without `access`.
+        // `access` has not run for some responses that the gateway generates itself.
         if (config.echo_downstream && !requestIds.get(request)) access(request, config)
         ids.headers(response, config, request)
       },
       log(record, { header_name }) {
         const { headers } = record.request as { readonly headers: LogRecord }
-        const name = (header_name ?? usualName).toLowerCase()
+        const name = (header_name ?? defaultHeaderName).toLowerCase()
         const id = memberAt(headers instanceof LazyPart ? headers.toObject(name) : headers, [name])
         Object.assign(record, { correlation_id: id })
       },
@@ -74,7 +74,7 @@ interface IdConfig {
   readonly echo_downstream: boolean
 }
 
-/** The service gets the ID under the configured name, also if the client has spelled it with hyphens. */
+/** The service gets the ID under the configured name, even if the client has spelled it with hyphens. */
 function adoptId({ headers }: PluginRequest, name: string): void {
   const spelling = spellingIn(headers, name)
   if (spelling !== name) for (const id of headers.all(spelling)) headers.append(name, id)
@@ -91,8 +91,8 @@ interface IdPhases {
   headers(response: PluginResponse, config: IdConfig, request: PluginRequest): void
 }
 
-/** Returns what both models do. */
-export function passIds(host: PluginHost): IdPhases {
+/** Returns the phases that are shared by the plugin for routes and the plugin for legacy Kong 0.8 APIs. */
+export function createIdPhases(host: PluginHost): IdPhases {
   const generators = {
     uuid: host.random.uuid,
     'uuid#counter': counterOf(host.random),
@@ -100,9 +100,9 @@ export function passIds(host: PluginHost): IdPhases {
   }
   return {
     access(request, { header_name, generator }, tools) {
-      // A forecast must not use up a number of the real requests.
+      // A dry run (`troop explain`) must not use up a counter value of the real requests.
       const generate = generators[tools?.explain ? 'uuid' : generator]
-      const name = header_name ?? usualName
+      const name = header_name ?? defaultHeaderName
       if (request.headers.all(name).every((id) => id === '')) {
         const id = generatedIds.get(request.incoming) ?? generate(request)
         generatedIds.set(request.incoming, id)
@@ -112,7 +112,7 @@ export function passIds(host: PluginHost): IdPhases {
       return undefined
     },
     headers({ headers }, { header_name, echo_downstream }, request) {
-      const name = header_name ?? usualName
+      const name = header_name ?? defaultHeaderName
       const [first, ...others] = requestIds.get(request) ?? []
       if (!echo_downstream || first === undefined) return
       headers.set(name, first)
@@ -136,7 +136,8 @@ interface Connection {
 /** Returns `<server address>-<port>-<pid>-<connection>-<request on it>-<seconds since 1970>`. */
 function trackerOf({ random, clock }: { random: Random; clock: Clock }): (request: PluginRequest) => string {
   const connections = new PerRequest<Connection>()
-  // The threads of a process count different connections.
+  // Start at a random number, because the threads of a process share its pid but count connections
+  // separately.
   let opened = Math.floor(random.fraction() * 2 ** 32)
   return ({ incoming }) => {
     const socket: { readonly localAddress?: string } = incoming.connection ?? incoming

@@ -8,7 +8,7 @@ import { defineShippedPlugin } from '../../api/shipped.ts'
 import { isFieldName } from '../../kit/header-field.ts'
 import { decideOrigin } from '../../kit/origin-decision.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
-import { chooseOrigin, validateOrigin, warnOfOrigin } from './origins.ts'
+import { chooseOrigin, originWarning, validateOrigin } from './origins.ts'
 
 const methods = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'] as const
 
@@ -19,7 +19,7 @@ export const cors = defineShippedPlugin({
     purpose: 'Allows web pages from other origins to call the API.',
     usualFields: ['origins', 'methods', 'headers', 'credentials'],
   },
-  // Runs before authentication: preflights carry no credentials, and browsers hide refusals without CORS
+  // Runs before authentication: preflights carry no credentials, and browsers hide rejections that lack CORS
   // headers.
   priority: 2000,
   traits: {
@@ -36,7 +36,7 @@ export const cors = defineShippedPlugin({
       ...notForConsumers,
       config: record({
         origins: described(
-          list(text({ format: validateOrigin, warn: warnOfOrigin })),
+          list(text({ format: validateOrigin, warn: originWarning })),
           'The allowed origins: `*`, origins such as `https://app.example.com` and `https://*.example.com`, or regular expressions. An expression that contains `:` is matched against the whole origin; otherwise it is matched against the host. If not set, all origins are allowed.',
         ),
         headers: described(
@@ -115,9 +115,9 @@ function originHeaders(request: PluginRequest, config: OriginConfig): Record<str
   if (allowed === '*' && !(config.credentials && sent !== undefined))
     return { 'Access-Control-Allow-Origin': '*' }
   // Browsers ignore `*` for requests with credentials.
-  const named = allowed === '*' ? sent : allowed
+  const origin = allowed === '*' ? sent : allowed
   const headers: Record<string, string> = {}
-  if (named !== undefined) headers['Access-Control-Allow-Origin'] = named
+  if (origin !== undefined) headers['Access-Control-Allow-Origin'] = origin
   if (config.credentials) headers['Access-Control-Allow-Credentials'] = 'true'
   headers.Vary = 'Origin'
   return headers
@@ -125,7 +125,7 @@ function originHeaders(request: PluginRequest, config: OriginConfig): Record<str
 
 const originChoice = memoize(({ origins }: OriginConfig) => chooseOrigin(origins ?? []))
 
-/** People write a whole list as one entry. */
+/** Accepts a comma-separated list in one entry, since users often write it that way. */
 function fieldNames(entry: string): ReturnType<Format> {
   const names = entry.split(',').map((name) => name.replace(/^[ \t]+|[ \t]+$/g, ''))
   const isValid = names.every((name) => name === '' || isFieldName(name))
@@ -139,23 +139,28 @@ interface NameConfig {
   readonly credentials: boolean
 }
 
-/** Returns what both models say to a preflight. */
+/**
+ * Returns the preflight response headers that are shared by the plugin for routes and the plugin for legacy
+ * Kong 0.8 APIs.
+ */
 export function preflightHeaders(
   request: PluginRequest,
   { headers, max_age }: NameConfig,
 ): Record<string, string> {
-  const asked = request.headers.get('access-control-request-headers')
-  const names = headers && hasWildcard(headers) ? (asked ?? '*') : listOf(headers) || asked
+  const requested = request.headers.get('access-control-request-headers')
+  const names = headers && hasWildcard(headers) ? (requested ?? '*') : listOf(headers) || requested
   return {
     ...(names && { 'Access-Control-Allow-Headers': names }),
     ...(typeof max_age === 'number' && { 'Access-Control-Max-Age': String(Math.floor(max_age)) }),
   }
 }
 
-/** With credentials, `*` is the name of a header and no wildcard (Fetch, "CORS protocol and credentials"). */
+/**
+ * With credentials, `*` is the name of a header and not a wildcard (Fetch, "CORS protocol and credentials").
+ */
 export function exposeHeaders(headers: PluginHeaders, { exposed_headers, credentials }: NameConfig): void {
-  const isEach = credentials && exposed_headers && hasWildcard(exposed_headers)
-  const names = isEach ? Object.keys(headers.toObject()).join(',') : listOf(exposed_headers)
+  const listsAllHeaders = credentials && exposed_headers && hasWildcard(exposed_headers)
+  const names = listsAllHeaders ? Object.keys(headers.toObject()).join(',') : listOf(exposed_headers)
   if (names) headers.set('Access-Control-Expose-Headers', names)
 }
 

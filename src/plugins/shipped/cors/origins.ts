@@ -1,25 +1,30 @@
-// The origins that a configuration allows: texts, texts with `*`, and regular expressions.
+// The origins that a configuration allows: literal origins, origins with `*`, and regular expressions.
 import { describeError } from '../../../base/errors.ts'
 import { parseOrigin } from '../../../base/http/url.ts'
 import { Fault } from '../../../model/fault.ts'
 import { validateRegex } from '../../../model/regex/regex.ts'
 import { compilePattern } from '../../kit/pattern.ts'
 
-/** Returns the allowed origin for the one that a request names. */
+/**
+ * Returns the `Access-Control-Allow-Origin` value for a request's `Origin`, or undefined if that origin is
+ * not allowed.
+ */
 export type OriginChoice = (sent?: string) => string | undefined
 
 export function chooseOrigin(origins: readonly string[]): OriginChoice {
   const [first = '*', ...others] = origins
   if (first === '*' || others.includes('*')) return () => '*'
-  const texts = new Set(origins.filter(isPlain).map((entry) => parseOrigin(entry) ?? entry))
+  const literals = new Set(origins.filter(isPlain).map((entry) => parseOrigin(entry) ?? entry))
   if (others.length === 0 && isPlain(first)) {
-    const [sole] = texts
+    const [sole] = literals
     return () => sole
   }
   const patterns = origins.filter((entry) => !isPlain(entry)).map(patternOf)
   return (sent) => {
-    const named = sent === undefined ? '' : withoutDefaultPort(sent)
-    return texts.has(named) || patterns.some((matches) => matches(named)) ? named : undefined
+    const normalized = sent === undefined ? '' : withoutDefaultPort(sent)
+    return literals.has(normalized) || patterns.some((matches) => matches(normalized))
+      ? normalized
+      : undefined
   }
 }
 
@@ -34,7 +39,7 @@ export function validateOrigin(entry: string): Fault | undefined {
   }
 }
 
-export function warnOfOrigin(entry: string): string | undefined {
+export function originWarning(entry: string): string | undefined {
   if (/,\s*\w+:\/\//.test(entry))
     return `browsers never send '${entry}': list each origin as a separate entry`
   if (!isPlain(entry) || entry === 'null' || parseOrigin(entry) !== undefined) return undefined
@@ -57,7 +62,7 @@ function withoutDefaultPort(text: string): string {
   return text.replace(/^(http:.*):80$|^(https:.*):443$/, '$1$2')
 }
 
-/** A regular expression without `:` is for the host alone. */
+/** A regular expression without `:` matches only the host. */
 function patternOf(entry: string): (origin: string) => boolean {
   const matches = compilePattern(`^(?:${hasWildcard(entry) ? regexOfWildcard(entry) : entry})$`)
   return entry.includes(':') ? matches : (origin) => matches(origin.replace(/^.*?:\/\/|:\d+$/g, ''))

@@ -1,4 +1,4 @@
-// The phases of file-log, for routes and for APIs.
+// The phases of file-log, for routes and for legacy Kong 0.8 APIs.
 import { LineBuffer, type LogTarget } from '../../../base/logs/line-buffer.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { LogRecord, PluginRequest } from '../../api/request.ts'
@@ -15,8 +15,8 @@ export function writeRecords<Config extends LogTarget>(
   host: NodeHost,
   textOf: (record: LogRecord, config: NoInfer<Config>, request?: PluginRequest) => string,
 ): Phases<Config> {
-  // A host outside of a node has no writer.
-  const ownWriter = new LogWriter(host)
+  // Used if the plugin host has no shared writer, which is the case outside a node.
+  const fallbackWriter = new LogWriter(host)
   const buffers = new Map<string, LineBuffer>()
   const flush = () => {
     for (const buffer of buffers.values()) buffer.flush()
@@ -24,7 +24,7 @@ export function writeRecords<Config extends LogTarget>(
   }
   const open = (key: string, { path, reopen }: LogTarget) => {
     if (buffers.size >= buffersMax) flush()
-    const buffer = new LineBuffer({ path, reopen }, host.writeLines ?? ownWriter.write, host.clock)
+    const buffer = new LineBuffer({ path, reopen }, host.writeLines ?? fallbackWriter.write, host.clock)
     buffers.set(key, buffer)
     return buffer
   }
@@ -37,7 +37,7 @@ export function writeRecords<Config extends LogTarget>(
     },
     async stop() {
       flush()
-      await ownWriter.stop()
+      await fallbackWriter.stop()
     },
   }
 }

@@ -16,7 +16,7 @@ import type { Format } from '../../../model/schema.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import { abortSignalOf, defineShippedPlugin } from '../../api/shipped.ts'
-import { removeOwnCopies } from '../../kit/auth/identity.ts'
+import { removeClientCopies } from '../../kit/auth/identity.ts'
 import { clientUrl, hasHiddenParent } from '../../kit/client-url.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
 import { isGrpcCall } from '../../kit/grpc-call.ts'
@@ -26,13 +26,13 @@ import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forHttp, httpUrl } from '../../kit/schema-fields.ts'
 
 /** These describe one connection or the length of one body, so they cannot be copied to another message. */
-const framing = connectionHeadersAnd('content-length', 'expect', 'host', 'te', 'trailer')
+const framingHeaders = connectionHeadersAnd('content-length', 'expect', 'host', 'te', 'trailer')
 
 const copiedName: Format = (value) =>
-  framing.test(value) ? new Fault('plugin', `the header ${value} cannot be copied`) : fieldName(value)
+  framingHeaders.test(value) ? new Fault('plugin', `the header ${value} cannot be copied`) : fieldName(value)
 
-const names = (usual: readonly string[]) =>
-  list(text({ format: copiedName }), { ...required, default: usual })
+const names = (defaults: readonly string[]) =>
+  list(text({ format: copiedName }), { ...required, default: defaults })
 
 export const forwardAuth = defineShippedPlugin({
   name: 'forward-auth',
@@ -87,7 +87,7 @@ export const forwardAuth = defineShippedPlugin({
       (requests) => ({ requests }),
     )
 
-    async function ask(call: HttpCall): Promise<HttpResult> {
+    async function requestDecision(call: HttpCall): Promise<HttpResult> {
       try {
         const result = await client.send({ ...call, isRepeatable: true })
         if (result.status >= 200 && result.status < 500) return result
@@ -102,7 +102,7 @@ export const forwardAuth = defineShippedPlugin({
 
     return {
       async access(request, config, { once }) {
-        const headers = questionOf(request, config.request_headers)
+        const headers = authorizationHeaders(request, config.request_headers)
         const method = config.preserve_method ? request.method : 'GET'
         const call = {
           url: new URL(config.uri),
@@ -111,13 +111,14 @@ export const forwardAuth = defineShippedPlugin({
           timeoutMs: config.timeout,
           signal: abortSignalOf(request),
         }
-        const decision = await once(JSON.stringify([call.url, method, headers]), () => ask(call))
+        const decision = await once(JSON.stringify([call.url, method, headers]), () => requestDecision(call))
         const isApproved = decision.status < 300
         const forClient = isApproved ? ['Set-Cookie'] : [...alwaysForClient, ...config.client_headers]
         clientFields.set(request, fieldsOf(decision, forClient))
-        if (!isApproved) return refusal(request, decision)
+        if (!isApproved) return denialResponse(request, decision)
         approve(request, decision, config.upstream_headers)
-        // A cache must not give the response to a caller that the service could judge differently.
+        // A cache must not give the response to a caller that the authorization service might treat
+        // differently.
         request.callerToken = JSON.stringify([
           request.callerToken,
           config.request_headers.map((name) => headers[name.toLowerCase()]),
@@ -137,19 +138,26 @@ type Fields = readonly (readonly [name: string, value: string])[]
 
 const alwaysForClient = ['Location', 'Set-Cookie', 'WWW-Authenticate', 'Retry-After', 'Cache-Control']
 
-/** These may be repeated, which the headers of a plugin's answer cannot be. */
+/**
+ * Headers from the authorization service for the client. They are kept here because they may be repeated,
+ * which the headers of a plugin's own response cannot be.
+ */
 const clientFields = new PerRequest<Fields>()
 
 /**
- * The gateway's statements come last, so they win over a client's.
+ * Builds the headers for the authorization service. The gateway's `X-Forwarded-*` headers come last, so they
+ * override a client's.
  * @throws {Refusal}
  */
-function questionOf(request: PluginRequest, copied: readonly string[]): Record<string, string | string[]> {
+function authorizationHeaders(
+  request: PluginRequest,
+  copied: readonly string[],
+): Record<string, string | string[]> {
   const { scheme, host, path, search } = clientUrl(request)
   if (hasHiddenParent(path)) throw new Refusal(400, 'The path is ambiguous: it has a hidden .. segment')
-  const own = copied.map((name) => [name.toLowerCase(), request.headers.all(name)] as const)
+  const fromClient = copied.map((name) => [name.toLowerCase(), request.headers.all(name)] as const)
   return {
-    ...Object.fromEntries(own.filter(([, values]) => values.length > 0)),
+    ...Object.fromEntries(fromClient.filter(([, values]) => values.length > 0)),
     'x-forwarded-method': request.method,
     'x-forwarded-proto': scheme,
     'x-forwarded-host': host,
@@ -159,11 +167,11 @@ function questionOf(request: PluginRequest, copied: readonly string[]): Record<s
 }
 
 function approve({ headers }: PluginRequest, decision: HttpResult, copied: readonly string[]): void {
-  removeOwnCopies(headers, copied)
+  removeClientCopies(headers, copied)
   for (const [name, value] of fieldsOf(decision, copied)) headers.append(name, value)
 }
 
-function refusal(request: PluginRequest, decision: HttpResult): PluginAnswer {
+function denialResponse(request: PluginRequest, decision: HttpResult): PluginAnswer {
   const { status, body } = decision
   if (status < 400 && isGrpcCall(request)) return { status: 401, body: { message: 'Unauthorized' } }
   const headers = Object.fromEntries(fieldsOf(decision, ['Content-Type', 'Content-Encoding']))

@@ -1,4 +1,4 @@
-// Reads which requests of HTTP stand for which methods of a service.
+// Reads from a .proto file which HTTP requests map to which gRPC methods.
 import { type JsonMethod, readMethods } from '../../kit/grpc/json-methods.ts'
 import { PathTemplate } from './path-template.ts'
 import { fieldsAlong } from './request-json.ts'
@@ -12,7 +12,7 @@ export interface Binding {
   readonly method: JsonMethod
 }
 
-/** The option `google.api.http`, as the file has it. */
+/** The option `google.api.http`, as written in the .proto file. */
 type HttpRule = Partial<Record<(typeof httpMethods)[number], string>> & {
   readonly custom?: { readonly kind: string; readonly path: string }
   readonly body?: string
@@ -21,7 +21,7 @@ type HttpRule = Partial<Record<(typeof httpMethods)[number], string>> & {
 
 const httpMethods = ['get', 'put', 'post', 'delete', 'patch'] as const
 
-/** @throws {Error} as `readMethods`, for a rule that cannot work, and for a file without rules */
+/** @throws {Error} as `readMethods` does, for a rule that cannot work, and for a file without rules */
 export async function readBindings(path: string): Promise<readonly Binding[]> {
   const bindings = [...(await readMethods(path))].flatMap(([grpcPath, method]) => {
     try {
@@ -35,8 +35,8 @@ export async function readBindings(path: string): Promise<readonly Binding[]> {
 }
 
 /**
- * `/books/{id}` would also take `/books/7:move`, and a rule for all methods would take the requests of a rule
- * for GET.
+ * The sort order of bindings. Specific rules come first: `/books/{id}` would also match `/books/7:move`, and
+ * a rule for all methods would match the requests of a GET rule.
  */
 function rankOf({ template, httpMethod }: Binding): number {
   return (template.hasVerb ? 0 : 2) + (httpMethod === '*' ? 1 : 0)

@@ -1,4 +1,4 @@
-// Lets clients of REST call gRPC services, by the options `google.api.http` of a .proto file
+// Lets REST clients call gRPC services, using the `google.api.http` options in a .proto file
 // (https://google.aip.dev/127).
 
 import { withErrorText } from '../../../base/http/error-templates.ts'
@@ -40,7 +40,7 @@ export const grpcGateway = defineShippedPlugin({
   phases: {
     async access(request, config): Promise<undefined | PluginAnswer> {
       if (request.incoming.method === 'OPTIONS') return preflight(request)
-      if (config.proto === null) return refusal(protoNeeded)
+      if (config.proto === null) return badRequest(protoNeeded)
       return startCall(request, await bindingsOf(config))
     },
     headers(response, _config, request) {
@@ -65,10 +65,10 @@ async function startCall(
   bindings: readonly Binding[],
 ): Promise<undefined | PluginAnswer> {
   const { incoming, headers, query } = request
-  // The route and its guards were chosen by this form of the path, so the method must be too.
+  // The route and its security plugins were chosen by this form of the path, so the method must be too.
   const path = request.matchedPath ?? ''
   const found = findBinding(bindings, incoming.method, path)
-  if (!found) return refusal(`the .proto file has no method for ${incoming.method} ${path}`)
+  if (!found) return badRequest(`the .proto file has no method for ${incoming.method} ${path}`)
   const { binding, variables } = found
   const { method, bodyField, grpcPath } = binding
   const body = await request.readBody()
@@ -78,7 +78,7 @@ async function startCall(
     request.setBody(frame(method.encodeRequest(json, memory)))
   } catch (error) {
     if (error instanceof ParseRejected) throw error
-    return refusal((error as Error).message)
+    return badRequest((error as Error).message)
   }
   request.method = 'POST'
   request.path = grpcPath
@@ -101,8 +101,8 @@ function translate(response: PluginResponse, { method, outcome }: Call): void {
   response.pipeBody(translated, { holdsHead: true, dropsTrailers: true })
 }
 
-/** The reason may quote a large value. */
-function refusal(reason: string): PluginAnswer {
+/** The reason is truncated, since it may quote a large value. */
+function badRequest(reason: string): PluginAnswer {
   const body = reason.slice(0, 500)
   return withErrorText({ status: 400, body, headers: { 'Content-Type': 'text/plain; charset=utf-8' } }, body)
 }

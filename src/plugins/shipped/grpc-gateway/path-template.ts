@@ -22,7 +22,7 @@ export class PathTemplate {
   /** A verb with its colon, a final slash, or nothing. */
   readonly #suffix: string
 
-  /** @throws {Error} if it is no template */
+  /** @throws {Error} if `text` is not a valid template */
   constructor(text: string) {
     const { parts, suffix = '' } = templateSyntax.exec(text)?.groups ?? {}
     if (parts === undefined || !text.startsWith('/'))
@@ -51,30 +51,30 @@ export class PathTemplate {
    */
   match(path: string, allowsEmptyRest: boolean): Map<string, string> | undefined {
     if (!path.endsWith(this.#suffix)) return undefined
-    const given = path
+    const pathSegments = path
       .slice(0, path.length - this.#suffix.length)
       .split('/')
       .slice(1)
-    if (given.length > this.#segments.length && this.#segments.at(-1) !== '**') return undefined
+    if (pathSegments.length > this.#segments.length && this.#segments.at(-1) !== '**') return undefined
     const fits = (segment: string, i: number) =>
-      (allowsEmptyRest && segment === '**') || matches(segment, given[i])
+      (allowsEmptyRest && segment === '**') || matches(segment, pathSegments[i])
     if (!this.#segments.every(fits)) return undefined
-    return new Map(this.#variables.map((variable) => [variable.name, textOf(variable, given)]))
+    return new Map(this.#variables.map((variable) => [variable.name, variableValue(variable, pathSegments)]))
   }
 }
 
-/** Gives the escapes of a literal the form that they have in the path of a request. */
+/** Normalizes the percent-escapes of a literal in the same way as a request path. */
 function normalized(literal: string): string {
   if (!literal.includes('%')) return literal
   return normalizePath(Buffer.from(`/${literal}`).toString('latin1'))?.slice(1) ?? literal
 }
 
-function matches(segment: string, given: string | undefined): boolean {
-  return segment.startsWith('*') ? Boolean(given) : segment === given
+function matches(segment: string, pathSegments: string | undefined): boolean {
+  return segment.startsWith('*') ? Boolean(pathSegments) : segment === pathSegments
 }
 
 /** A value of several segments keeps `%2F`, which would otherwise look like one of its separators. */
-function textOf({ from, to }: Variable, given: readonly string[]): string {
+function variableValue({ from, to }: Variable, pathSegments: readonly string[]): string {
   const escapes = to === from + 1 ? /%[0-7][\dA-F]/g : /%(?!2F)[0-7][\dA-F]/g
-  return given.slice(from, to).join('/').replace(escapes, decodeURIComponent)
+  return pathSegments.slice(from, to).join('/').replace(escapes, decodeURIComponent)
 }

@@ -1,11 +1,11 @@
-// Gathers the message of a call from the body, the query and the path of a request, as JSON.
+// Builds the gRPC request message from the body, the query and the path of a request, as JSON.
 import type { Field, Type } from 'protobufjs'
 import { parseQuery } from '../../../base/http/query.ts'
 import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { parseWithRawNumbers, rawNumbersCost } from '../../kit/grpc/json-numbers.ts'
 
 export interface RequestParts {
-  /** By the names of fields. */
+  /** The values of the path template's variables, by field name. */
   readonly variables: ReadonlyMap<string, string>
   /** Each character is one byte. */
   readonly query: string | undefined
@@ -14,12 +14,14 @@ export interface RequestParts {
 
 type Message = Record<string, unknown>
 
-/** Bounds the work for a name in the query, as messages can contain themselves. */
+/** Limits the depth of a dotted name in the query, as messages can contain themselves. */
 const depthMax = 32
 
 /**
- * The path wins over the body and the query: a route may admit a caller to `/users/ada` alone.
- * @param bodyField  takes the body: `*` stands for the whole message, and undefined ignores the body
+ * The path takes precedence over the body and the query: a route may allow a caller to access only
+ * `/users/ada`.
+ * @param bodyField  the field that receives the body: `*` means the entire message, and undefined ignores the
+ *   body
  * @throws {Error} with the reason for the client, {ParseRejected}
  */
 export function requestJson(
@@ -30,17 +32,17 @@ export function requestJson(
 ): string {
   const text = bodyField === undefined || body.length === 0 ? undefined : new TextDecoder().decode(body)
   using _reservation = reserveToParse(memory, text ?? '', rawNumbersCost)
-  const given = text === undefined ? undefined : parseBody(text)
-  const message = bodyField === '*' ? asMessage(given ?? {}) : {}
+  const parsedBody = text === undefined ? undefined : parseBody(text)
+  const message = bodyField === '*' ? asMessage(parsedBody ?? {}) : {}
   if (bodyField !== '*') addQuery(message, type, query)
-  if (bodyField !== '*' && given !== undefined)
-    set(message, fieldsAlong(type, bodyField as string) as Field[], given)
-  for (const [name, text] of variables) setTexts(message, fieldsAlong(type, name) as Field[], [text])
+  if (bodyField !== '*' && parsedBody !== undefined)
+    set(message, fieldsAlong(type, bodyField as string) as Field[], parsedBody)
+  for (const [name, text] of variables) setFromStrings(message, fieldsAlong(type, name) as Field[], [text])
   return JSON.stringify(message)
 }
 
 /**
- * Returns the fields that a name such as `book.author.id` passes, or undefined if the message has no such
+ * Returns the fields along a path such as `book.author.id`, or undefined if the message has no such
  * field.
  */
 export function fieldsAlong(type: Type, name: string): Field[] | undefined {
@@ -73,22 +75,26 @@ function addQuery(message: Message, type: Type, query: string | undefined): void
     if (!fields) continue
     const bare = isBoolean(fields.at(-1) as Field) ? 'true' : ''
     const texts = [values].flat().map((value) => (value === true ? bare : String(value)))
-    setTexts(message, fields, texts)
+    setFromStrings(message, fields, texts)
   }
 }
 
-function setTexts(message: Message, fields: readonly Field[], texts: readonly string[]): void {
+function setFromStrings(message: Message, fields: readonly Field[], texts: readonly string[]): void {
   const field = fields.at(-1) as Field
   if (!field.repeated && texts.length > 1) throw new Error(`${field.name} takes one value`)
   const values = texts.map((text) => typed(field, text))
   set(message, fields, field.repeated ? values : values[0])
 }
 
-/** JSON of Protocol Buffers takes text for every type but booleans and the numbers of an enum. */
+/**
+ * Converts a string for a field. The Protocol Buffers JSON format accepts strings for every type except
+ * booleans and enum numbers.
+ */
 function typed(field: Field, text: string): unknown {
   const { resolvedType } = field
   if (isBoolean(field)) return booleans.get(text.toLowerCase()) ?? text
-  // JSON has the names of a mask in lowerCamelCase alone, but clients also write them as the file does.
+  // In JSON, the names in a field mask must be lowerCamelCase, but clients also send them in the .proto
+  // file's snake_case.
   if (resolvedType?.fullName === '.google.protobuf.FieldMask')
     return text.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase())
   return resolvedType && 'valuesById' in resolvedType && /^-?\d+$/.test(text) ? Number(text) : text
@@ -108,8 +114,8 @@ const booleans: ReadonlyMap<string, boolean> = new Map([
 /** Replaces the value at the end of `fields`, in either spelling of their names. */
 function set(message: Message, [field, ...rest]: readonly Field[], value: unknown): void {
   const { name, jsonName } = field as Field
-  const before = [name, jsonName].find((key) => Object.hasOwn(message, key))
-  const inner = rest.length === 0 ? undefined : asMessage((before && message[before]) ?? {})
+  const existingKey = [name, jsonName].find((key) => Object.hasOwn(message, key))
+  const inner = rest.length === 0 ? undefined : asMessage((existingKey && message[existingKey]) ?? {})
   if (inner) set(inner, rest, value)
   delete message[jsonName]
   message[name] = inner ?? value

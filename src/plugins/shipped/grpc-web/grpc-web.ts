@@ -13,7 +13,7 @@ import { isOriginDecided } from '../../kit/origin-decision.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
-import { removeType, withoutType } from '../../kit/untyped-answers.ts'
+import { removeType, withoutType } from '../../kit/untyped-responses.ts'
 import { WebCall, type WebFormat } from './web-call.ts'
 
 export const grpcWeb = defineShippedPlugin({
@@ -51,11 +51,11 @@ export const grpcWeb = defineShippedPlugin({
       // The route may serve other clients as well.
       if (type === 'application/grpc' || type === 'application/grpc+proto') return undefined
       const format = formats.get(type)
-      if (!format) return refuse(request, unknownType)
-      if (format.isJson && config.proto === null) return refuse(request, protoNeeded)
+      if (!format) return badRequest(request, unknownType)
+      if (format.isJson && config.proto === null) return badRequest(request, protoNeeded)
       headers.set('Content-Type', 'application/grpc')
       headers.set('TE', 'trailers')
-      // Without that, services get the path that their clients know, whatever the route strips.
+      // Without `pass_stripped_path`, the service gets the client's full path, whatever the route strips.
       if (!config.pass_stripped_path) request.path = pathAndQuery(incoming.target).replace(/\?.*/s, '')
       if (format.isJson) return callWithJson(request, type, format, methodsOf(config))
       const call = begin(request, new WebCall(type, format, request))
@@ -97,7 +97,7 @@ async function callWithJson(
   methods: Promise<JsonMethods>,
 ): Promise<undefined | PluginAnswer> {
   const method = (await methods).get(request.path)
-  if (!method) return refuse(request, `the .proto file has no method ${request.path}`)
+  if (!method) return badRequest(request, `the .proto file has no method ${request.path}`)
   request.headers.set('grpc-accept-encoding', readableCodings)
   return decodeBody(request, begin(request, new WebCall(type, format, request, method)))
 }
@@ -115,25 +115,25 @@ async function decodeBody(request: PluginRequest, call: WebCall): Promise<undefi
     return undefined
   } catch (error) {
     if (error instanceof ParseRejected) throw error
-    // It may quote a large value.
-    return refuse(request, (error as Error).message.slice(0, 500))
+    // The message is truncated, since it may quote a large value.
+    return badRequest(request, (error as Error).message.slice(0, 500))
   }
 }
 
-function refuse(request: PluginRequest, body: string): PluginAnswer {
+function badRequest(request: PluginRequest, body: string): PluginAnswer {
   return withoutType(request, { status: 400, body })
 }
 
 /** Calls have their metadata in headers, such as `authorization` and `grpc-timeout`. */
 function preflight({ incoming }: PluginRequest): PluginAnswer {
-  const asked = incoming.headers.get('access-control-request-headers')
+  const requested = incoming.headers.get('access-control-request-headers')
   return {
     status: 200,
     body: 'OK',
     headers: {
       'Content-Type': 'application/grpc-web-text+proto',
       'Access-Control-Allow-Methods': 'POST',
-      'Access-Control-Allow-Headers': asked || 'content-type,x-grpc-web,x-user-agent',
+      'Access-Control-Allow-Headers': requested || 'content-type,x-grpc-web,x-user-agent',
       'grpc-status': '0',
       'grpc-message': 'OK',
     },

@@ -1,5 +1,5 @@
-// One call of a browser. Its response ends with a frame that has the trailers, which browsers don't show to
-// scripts.
+// One gRPC-Web call. Its response ends with a frame that contains the trailers, because browsers don't expose
+// HTTP trailers to scripts.
 
 import { type ParseMemory, reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { countOf } from '../../../base/parsing/text-cost.ts'
@@ -11,9 +11,9 @@ import { CallOutcome, translateHead } from '../../kit/grpc/call-outcome.ts'
 import { frame, readMessages } from '../../kit/grpc/frames.ts'
 import type { JsonMethod } from '../../kit/grpc/json-methods.ts'
 
-/** How a type of requests has its messages. */
+/** How a content type encodes its messages. */
 export interface WebFormat {
-  /** In base64, for browsers that read text alone. */
+  /** True if the body is base64, for browsers that can read only text. */
   readonly isText: boolean
   readonly isJson: boolean
   /** False for a body that is the message itself. */
@@ -22,10 +22,10 @@ export interface WebFormat {
 
 export class WebCall {
   readonly outcome: CallOutcome
-  /** Of the request, and of its response. */
+  /** The content type of the request, which is also used for its response. */
   readonly #type: string
   readonly #format: WebFormat
-  /** Set for messages in JSON. */
+  /** Set only if the messages are JSON. */
   readonly #method: JsonMethod | undefined
   readonly #memory: ParseMemory
 
@@ -86,8 +86,8 @@ async function* framed(texts: AsyncIterable<string>): AsyncGenerator<Buffer> {
 }
 
 /**
- * Clients may pad each part, so there can be several ends.
- * @throws {Error} for other text
+ * Decodes base64. Clients may pad each chunk separately, so `=` can occur in the middle.
+ * @throws {Error} if the body is not base64
  */
 function decodeText(body: Buffer, memory: ParseMemory): Buffer {
   using _reservation = reserveToParse(memory, body, () => 4 * body.length + countOf(body, '=') * 200)

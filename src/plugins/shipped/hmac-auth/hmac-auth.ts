@@ -12,7 +12,7 @@ import { hmacauthCredentials } from './hmacauth-credentials.ts'
 import { algorithmNames, isSignature } from './signature.ts'
 import { mismatch, type SignatureRules, SignatureVerifier } from './signature-verifier.ts'
 
-const usualSkewSeconds = 300
+const defaultSkewSeconds = 300
 
 export const hmacAuth = defineShippedPlugin({
   name: 'hmac-auth',
@@ -42,7 +42,7 @@ export const hmacAuth = defineShippedPlugin({
       config: record({
         ...authenticationFields,
         clock_skew: described(
-          { type: 'number', default: usualSkewSeconds, gt: 0 },
+          { type: 'number', default: defaultSkewSeconds, gt: 0 },
           "The maximum difference between `X-Date` or `Date` and the node's clock, in seconds.",
         ),
         enforce_headers: described(
@@ -93,7 +93,7 @@ const rulesOf = memoize((config: SignatureConfig): SignatureRules => {
   const { clock_skew, enforce_headers: enforced, hide_credentials: isHidden } = config
   const algorithms: readonly string[] = config.algorithms ?? algorithmNames
   return {
-    skewSeconds: clock_skew ?? usualSkewSeconds,
+    skewSeconds: clock_skew ?? defaultSkewSeconds,
     // A header of another scheme may be for the service, which anonymous callers reach.
     isHidden: isHidden && isSignature,
     accepts: ({ algorithm = '', headers }) =>
@@ -101,7 +101,7 @@ const rulesOf = memoize((config: SignatureConfig): SignatureRules => {
   }
 })
 
-/** Without `Digest`, only an empty body is. */
+/** True if the body matches the `Digest` header. Without that header, only an empty body is accepted. */
 async function isBodyIntact(request: PluginRequest): Promise<boolean> {
   const body = await request.readBody()
   const digest = request.headers.get('Digest')

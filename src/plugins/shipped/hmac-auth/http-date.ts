@@ -3,7 +3,7 @@
 
 const month = '(?<month>[A-Z][A-Za-zä]{2})'
 const time = '(?<time>\\d\\d:\\d\\d:\\d\\d)'
-/** In any language. */
+/** Matches a weekday name in any language. */
 const weekday = '[^ ,]*'
 /** A date without a zone is in UTC. The names of other zones are ambiguous. */
 const zone =
@@ -15,7 +15,10 @@ const forms = [
   new RegExp(`^${weekday} ${month}  ?(?<day>\\d\\d?) ${time} (?<year>\\d{4})${zone}$`),
 ]
 
-/** Java writes the machine's language. nginx reads only the first letters, which are right in these names. */
+/**
+ * Java writes month names in the machine's language. nginx reads only the first letters, so it happens to
+ * accept these names.
+ */
 const englishMonths: Readonly<Record<string, string>> = {
   Mär: 'Mar',
   Mai: 'May',
@@ -36,9 +39,9 @@ export function parseHttpDate(text: string, now: number): number | undefined {
   const parts = forms.map((form) => form.exec(text)?.groups).find((groups) => groups !== undefined)
   if (!parts) return undefined
   const { day = '', month = '', year = '', time, sign, hours = 0, minutes = 0 } = parts
-  const wholeYear = year.length === 2 ? yearOf(Number(year), now) : year
+  const fullYear = year.length === 2 ? yearOf(Number(year), now) : year
   const name = month.slice(0, 1) + month.slice(1).toLowerCase()
-  const standard = `${day.padStart(2, '0')} ${englishMonths[name] ?? name} ${wholeYear} ${time} GMT`
+  const standard = `${day.padStart(2, '0')} ${englishMonths[name] ?? name} ${fullYear} ${time} GMT`
   const date = new Date(standard)
   const offsetMs = (sign === '-' ? -60_000 : 60_000) * (60 * Number(hours) + Number(minutes))
   // `Date` turns 31 February into 3 March.

@@ -9,13 +9,14 @@ import type { PluginRequest } from '../../api/request.ts'
 import { findCredential, type Hiding } from '../../kit/auth/authorization.ts'
 import { withSharedSecret } from '../../kit/auth/shared-secret.ts'
 import { parseHttpDate } from './http-date.ts'
-import { isSignedWith, parseSignature, type Signed } from './signature.ts'
+import { isSignedWith, type ParsedSignature, parseSignature } from './signature.ts'
 
 export interface SignatureRules {
   /** Largest difference between the date of a request and the clock of the node. */
   readonly skewSeconds: number
+  /** Whether the signature header is removed before the request is forwarded. */
   readonly isHidden: Hiding
-  readonly accepts?: (signed: Signed) => boolean
+  readonly accepts?: (signed: ParsedSignature) => boolean
 }
 
 /** The credential, the reason why there is none, or undefined without a signature. */
@@ -29,7 +30,7 @@ export class SignatureVerifier {
 
   /**
    * @param entity           needs a lookup by `username`
-   * @param readsAlgorithms  false for Kong 0.8's signatures: HMAC-SHA1, whatever they say
+   * @param readsAlgorithms  false for Kong 0.8's signatures: HMAC-SHA1, regardless of their `algorithm`
    */
   constructor(clock: Clock, entity: Table, readsAlgorithms: boolean) {
     this.#clock = clock
@@ -38,7 +39,7 @@ export class SignatureVerifier {
     this.#readsAlgorithms = readsAlgorithms
   }
 
-  /** @throws {Refusal} as `withSharedSecret` */
+  /** @throws {Refusal} as `withSharedSecret` does */
   find(
     request: PluginRequest,
     rules: SignatureRules,
@@ -76,10 +77,11 @@ export class SignatureVerifier {
 const dateNames = ['x-date', 'date']
 
 /**
- * Where a signature covers dates, only these count: anyone can add a recent one to an old request.
+ * If a signature covers date headers, only those headers count: anyone can add a recent unsigned date to an
+ * old request.
  * @param recent  names of the headers that have a recent date
  */
-function isTimely({ headers }: Signed, recent: readonly string[]): boolean {
+function isTimely({ headers }: ParsedSignature, recent: readonly string[]): boolean {
   const signed = headers.map((name) => name.toLowerCase()).filter((name) => dateNames.includes(name))
   return signed.length > 0 ? signed.some((name) => recent.includes(name)) : recent.length > 0
 }

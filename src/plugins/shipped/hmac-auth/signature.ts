@@ -5,13 +5,13 @@ import type { PluginRequest } from '../../api/request.ts'
 import { verifyHmac } from '../../kit/auth/mac.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 
-export interface Signed {
+export interface ParsedSignature {
   readonly username: string
   /** Names of the signed headers, in order. */
   readonly headers: readonly string[]
   /** Base64. */
   readonly signature: string
-  /** Undefined for Kong 0.8's signatures, which are always HMAC-SHA1 and do not know `@request-target`. */
+  /** Undefined for Kong 0.8's signatures, which are always HMAC-SHA1 and do not support `@request-target`. */
   readonly algorithm?: string
 }
 
@@ -26,7 +26,7 @@ export const algorithmNames = Object.keys(digests) as (keyof typeof digests)[]
 
 /** True also for a malformed value with the scheme `hmac`. */
 export function isSignature(value: string): boolean {
-  return /^hmac\s/i.test(value) || form.test(value)
+  return /^hmac\s/i.test(value) || signaturePattern.test(value)
 }
 
 /**
@@ -35,8 +35,8 @@ export function isSignature(value: string): boolean {
  *
  * @param value  as received, one character per byte
  */
-export function parseSignature(value: string, readsAlgorithm: boolean): Signed | undefined {
-  const parts = form.exec(value)?.groups
+export function parseSignature(value: string, readsAlgorithm: boolean): ParsedSignature | undefined {
+  const parts = signaturePattern.exec(value)?.groups
   if (!parts) return undefined
   const { username, algorithm, headers, signature } = parts as Record<string, string>
   return {
@@ -48,20 +48,20 @@ export function parseSignature(value: string, readsAlgorithm: boolean): Signed |
 }
 
 // Values exclude quotes, so matching takes linear time.
-const form =
+const signaturePattern =
   /[Hh]mac\s*username="(?<username>[^"]+)",\s*algorithm="(?<algorithm>[^"]+)",\s*headers="(?<headers>[^"]+)",\s*signature="(?<signature>[^"]+)"/
 
 /**
- * HTTP versions that a signed request line may name, the usual one first. The client signs before it
- * negotiates a version, and each proxy may use another one.
+ * The HTTP versions that a signed request line may contain, the most common first. The client signs before it
+ * negotiates a version, and each proxy may use a different version.
  */
 const versions = ['1.1', '2.0', '2', '1.0'] as const
 
 /** Returns true if the request, as it was received, was signed with `secret`. */
-export function isSignedWith(secret: string, signed: Signed, incoming: Incoming): boolean {
+export function isSignedWith(secret: string, signed: ParsedSignature, incoming: Incoming): boolean {
   if (verifies(secret, signed, incoming)) return true
   const { method, target, headers } = incoming
-  // A client that sends the whole URL, as to a proxy, has signed its path and query.
+  // A client that sends an absolute URL, as to a proxy, has signed its path and query.
   const path = pathAndQuery(target)
   // The gateway percent-encodes bytes beyond ASCII on arrival, and the client has signed them as it sent
   // them.
@@ -72,21 +72,24 @@ export function isSignedWith(secret: string, signed: Signed, incoming: Incoming)
 
 type Incoming = Pick<PluginRequest['incoming'], 'method' | 'target' | 'headers'>
 
-function verifies(secret: string, signed: Signed, incoming: Incoming): boolean {
-  const given = Buffer.from(signed.signature, 'base64')
+function verifies(secret: string, signed: ParsedSignature, incoming: Incoming): boolean {
+  const signature = Buffer.from(signed.signature, 'base64')
   const digest = digests[(signed.algorithm ?? 'hmac-sha1') as keyof typeof digests]
   const values = signedValues(incoming, signed)
   const hasLine = values.length > signed.headers.length
   return (hasLine ? versions : [versions[0]]).some((version) =>
-    verifyHmac(digest, secret, signedText(signed, values, version), given),
+    verifyHmac(digest, secret, signingString(signed, values, version), signature),
   )
 }
 
 /**
  * Returns the value of each named header as received, repeated fields joined, undefined for missing ones. If
- * `request-line` names no header, the request line without its version comes last.
+ * `request-line` is listed and is not a real header, the request line without its version comes last.
  */
-function signedValues(incoming: Incoming, { headers: names, algorithm }: Signed): (string | undefined)[] {
+function signedValues(
+  incoming: Incoming,
+  { headers: names, algorithm }: ParsedSignature,
+): (string | undefined)[] {
   const { method, target, headers } = incoming
   const all = names.length > namesMax ? headers.toObject() : undefined
   const values = names.map((name) => {
@@ -100,8 +103,8 @@ function signedValues(incoming: Incoming, { headers: names, algorithm }: Signed)
   return values
 }
 
-function signedText(
-  { headers: names }: Signed,
+function signingString(
+  { headers: names }: ParsedSignature,
   values: readonly (string | undefined)[],
   version: string,
 ): string {

@@ -1,4 +1,4 @@
-// Allows or refuses requests and connections by client address.
+// Allows or rejects requests and connections by client address.
 import { isIP } from 'node:net'
 import type { Json } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
@@ -63,7 +63,7 @@ interface Lists {
 }
 
 /**
- * Returns what decides whether an address may pass.
+ * Returns a function that builds, for a configuration, a predicate for allowed addresses.
  * @param listsOf  may throw for malformed lists
  */
 export function addressRule<Config extends object>(
@@ -72,7 +72,7 @@ export function addressRule<Config extends object>(
   return memoize((config) => {
     const { allow, deny } = listsOf(config)
     const [allowed, denied] = [new AddressList(allow ?? []), new AddressList(deny ?? [])]
-    // A connection that its client has reset has no address any more, and could be from a denied one.
+    // A connection that its client has reset has no address any more, and could be from a denied address.
     return (address) =>
       isIP(address) !== 0 && !denied.has(address) && (!allow?.length || allowed.has(address))
   })

@@ -19,8 +19,11 @@ const algorithms = [
   'EdDSA',
 ] as const
 
-/** Kong accepts credentials for ES256 and the like without a key, and then no token of theirs. */
-const needKey = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'EdDSA']
+/**
+ * The algorithms that require a public key. Kong accepts ES256 and similar credentials without a key, and
+ * then rejects all their tokens.
+ */
+const algorithmsRequiringKey = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'EdDSA']
 
 export const jwtSecrets: Entity = {
   name: 'jwt_secrets',
@@ -52,7 +55,7 @@ export const jwtSecrets: Entity = {
   entity_checks: [
     when(
       'algorithm',
-      { match_any: { patterns: needKey.map((name) => new LuaPattern(`^${name}$`)) } },
+      { match_any: { patterns: algorithmsRequiringKey.map((name) => new LuaPattern(`^${name}$`)) } },
       'rsa_public_key',
       { required: true, format: publicKey },
     ),

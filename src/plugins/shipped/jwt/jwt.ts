@@ -31,7 +31,7 @@ import {
   type ClaimHeaderConfig,
   claimHeaderFields,
   claimHeadersOf,
-  removeForgeries,
+  removeSpoofedHeaders,
   validateClaimHeaders,
 } from '../../kit/auth/claim-headers.ts'
 import { BadToken, type Token } from '../../kit/auth/token.ts'
@@ -111,8 +111,8 @@ export const jwt = defineShippedPlugin({
         },
         {
           check(config: Json) {
-            const fault = validateClaimHeaders(config as ClaimHeaderConfig)
-            return fault === undefined ? undefined : new Fault('plugin', fault)
+            const error = validateClaimHeaders(config as ClaimHeaderConfig)
+            return error === undefined ? undefined : new Fault('plugin', error)
           },
         },
       ),
@@ -146,8 +146,8 @@ export const jwt = defineShippedPlugin({
         const verify = verifierOf(credential, config.secret_is_base64, vaults)
         if (verify === unusable) return invalid('Invalid key/secret')
         if (!tokens.isSigned(token, verify)) return invalid('Invalid signature')
-        const faults = validateClaims(token, config, host.clock.now())
-        if (faults) return new Denial(faults, invalidToken, describeFaults(faults))
+        const errors = validateClaims(token, config, host.clock.now())
+        if (errors) return new Denial(errors, invalidToken, describeClaimErrors(errors))
         request.callerToken = token.text
         request.verifiedJwt = token.text
         if (config.upstream_headers_names)
@@ -157,7 +157,8 @@ export const jwt = defineShippedPlugin({
     }
     return {
       access(request, config, tools) {
-        if (config.upstream_headers_names) removeForgeries(request.headers, config.upstream_headers_names)
+        if (config.upstream_headers_names)
+          removeSpoofedHeaders(request.headers, config.upstream_headers_names)
         if (!config.run_on_preflight && staysPreflight(request)) return undefined
         return authenticator.authenticate(request, config, tools, () =>
           findCredential(request, config, tools),
@@ -190,7 +191,10 @@ function invalid(message: string): Denial {
   return new Denial({ message }, invalidToken)
 }
 
-/** Several places may have the same token, but not different ones: the upstream might read another one. */
+/**
+ * The same token may appear in several locations, but different tokens are rejected: the upstream might read
+ * a token that was not verified.
+ */
 function readToken(
   request: NotedRequest,
   { uri_param_names, cookie_names, header_names }: TokenConfig,
@@ -214,7 +218,7 @@ function readToken(
   }
 }
 
-/** Kong's texts for the reasons of `BadToken`. */
+/** Kong's messages for the reasons of `BadToken`. */
 const kongReasons: Readonly<Record<string, string>> = {
   'invalid alg': 'invalid alg',
   'signature is not base64url': 'invalid signature',
@@ -225,16 +229,16 @@ function memberOf(object: JsonObject, name: string): Json | undefined {
 }
 
 function validateClaims({ claims }: Token, config: TokenConfig, nowMs: number): JsonObject | undefined {
-  const faults = validateTimeClaims(claims, config.claims_to_verify ?? [], nowMs)
-  const most = config.maximum_expiration ?? 0
-  if (faults || most === 0) return faults
-  const isSoon = isTime(claims.exp) && claims.exp - nowMs / 1000 <= most
-  return isSoon ? undefined : { exp: 'exceeds maximum allowed expiration' }
+  const errors = validateTimeClaims(claims, config.claims_to_verify ?? [], nowMs)
+  const maxSeconds = config.maximum_expiration ?? 0
+  if (errors || maxSeconds === 0) return errors
+  const expiresInTime = isTime(claims.exp) && claims.exp - nowMs / 1000 <= maxSeconds
+  return expiresInTime ? undefined : { exp: 'exceeds maximum allowed expiration' }
 }
 
-/** Returns a text such as `exp: token expired`. */
-function describeFaults(faults: JsonObject): string {
-  return Object.entries(faults)
-    .map(([claim, fault]) => `${claim}: ${fault}`)
+/** Returns a message such as `exp: token expired`. */
+function describeClaimErrors(errors: JsonObject): string {
+  return Object.entries(errors)
+    .map(([claim, error]) => `${claim}: ${error}`)
     .join(', ')
 }

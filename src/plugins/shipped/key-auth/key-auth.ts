@@ -20,7 +20,7 @@ import {
 import { bodyReader, type NamedValues } from '../../kit/editing/named-values.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
-import { inHeaders, inQuery, type Key, type KeyPlace, takeKey } from './key-places.ts'
+import { inHeaders, inQuery, type Key, type KeyLocation, takeKey } from './key-locations.ts'
 import { keyauthCredentials } from './keyauth-credentials.ts'
 
 export const keyAuth = defineShippedPlugin({
@@ -105,7 +105,10 @@ const readsAuthorization = memoize(
     key_in_header && key_names.some((name) => name.toLowerCase() === 'authorization'),
 )
 
-/** The whole value comes first, since users of Kong store keys that begin with `Bearer`. */
+/**
+ * Looks up the entire header value first, since Kong users store keys that begin with `Bearer`, and then the
+ * bare token.
+ */
 function findCredential(catalog: View, key: string, token?: string): Row | string | Promise<Row | string> {
   if (isMeantAsReference(key)) return unauthorized
   return andThen(
@@ -114,24 +117,25 @@ function findCredential(catalog: View, key: string, token?: string): Row | strin
   )
 }
 
-const placesOf = memoize(({ key_in_header, key_in_query }: KeyConfig) => [
+const locationsOf = memoize(({ key_in_header, key_in_query }: KeyConfig) => [
   ...(key_in_header ? [inHeaders] : []),
   ...(key_in_query ? [inQuery] : []),
 ])
 
 function findKey(request: PluginRequest, config: KeyConfig): Key | undefined | Promise<Key | undefined> {
   const { key_names: names, key_in_body, hide_credentials: isHidden } = config
-  const places = placesOf(config)
+  const locations = locationsOf(config)
   const read = key_in_body ? bodyReader(request) : undefined
-  if (!read) return takeInAnySpelling(request, config, places)
-  // The body comes last for each name, so it cannot win against the first name in another place.
-  const first = isHidden ? undefined : takeKey(request, names.slice(0, 1), places, false)
+  if (!read) return takeInAnySpelling(request, config, locations)
+  // The body comes last for each name, so it cannot take precedence over the first name in a header or the
+  // query.
+  const first = isHidden ? undefined : takeKey(request, names.slice(0, 1), locations, false)
   if (first !== undefined) return first
   return request.readBody().then(
     (bytes) => read(bytes, (body) => takeWithBody(request, config, body)),
     (error) => {
-      // A body that is too large to search can pass with a key in another place.
-      const key = error instanceof Refusal ? takeInAnySpelling(request, config, places) : undefined
+      // A body that is too large to search is allowed if the key is in a header or the query.
+      const key = error instanceof Refusal ? takeInAnySpelling(request, config, locations) : undefined
       if (key === undefined) throw error
       return key
     },
@@ -143,22 +147,25 @@ function takeWithBody(
   config: KeyConfig,
   body: NamedValues | undefined,
 ): Key | undefined {
-  const inBody: KeyPlace[] = body
+  const inBody: KeyLocation[] = body
     ? [{ values: (_, name) => body.values(name), remove: (_, name) => body.remove(name) }]
     : []
-  const key = takeInAnySpelling(request, config, [...placesOf(config), ...inBody])
+  const key = takeInAnySpelling(request, config, [...locationsOf(config), ...inBody])
   const changed = body?.bytes()
   if (changed) request.setBody(changed)
   return key
 }
 
-/** A header in another spelling comes last: beside a key under the exact name, it may be for the service. */
+/**
+ * A header with another spelling (`_` for `-`) is tried last: if a key has the exact name, that header may be
+ * meant for the service.
+ */
 function takeInAnySpelling(
   request: PluginRequest,
   config: KeyConfig,
-  places: readonly KeyPlace[],
+  locations: readonly KeyLocation[],
 ): Key | undefined {
-  const key = takeKey(request, config.key_names, places, config.hide_credentials)
+  const key = takeKey(request, config.key_names, locations, config.hide_credentials)
   if (key !== undefined || !config.key_in_header) return key
   const spellings = config.key_names.map((name) => spellingIn(request.headers, name))
   return takeKey(request, spellings, [inHeaders], config.hide_credentials)

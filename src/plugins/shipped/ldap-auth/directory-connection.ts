@@ -5,7 +5,7 @@ import { connect as connectTls, type SecureContext } from 'node:tls'
 import { type Clock, withTimeout } from '../../../base/clock.ts'
 import { extentOf } from '../../../base/net/der.ts'
 import type { Dial } from '../../../base/net/unresponsive-addresses.ts'
-import { type Answer, bindRequest, parseAnswer, startTlsRequest, unbindRequest } from './message.ts'
+import { bindRequest, type LdapResponse, parseResponse, startTlsRequest, unbindRequest } from './message.ts'
 
 /** Address and encryption of an LDAP server. */
 export interface LdapEndpoint {
@@ -37,10 +37,10 @@ export class DirectoryConnection {
   #socket: Socket
   #received: Buffer = Buffer.alloc(0)
   #lastId = 0
-  #pending: PromiseWithResolvers<Answer> | undefined
+  #pending: PromiseWithResolvers<LdapResponse> | undefined
   /** Set once the connection is unusable. */
-  #ended: Error | undefined
-  #wasClosed = false
+  #closeError: Error | undefined
+  #wasClosedByPeer = false
 
   constructor(options: ConnectionOptions, dial: Dial) {
     const { host, port } = options
@@ -52,49 +52,50 @@ export class DirectoryConnection {
 
   /** Connects and encrypts. Rejects on failure and after `timeoutMs`. */
   async open(): Promise<void> {
-    await this.#inTime('connection', this.#open(this.#options.encryption))
+    await this.#withinTimeout('connection', this.#open(this.#options.encryption))
   }
 
   get isOpen(): boolean {
-    return this.#ended === undefined
+    return this.#closeError === undefined
   }
 
   /**
-   * True if the server or the network closed the connection, not this side after a wrong or late response.
+   * True if the server or the network closed the connection. False if this client closed it after an invalid
+   * or late response.
    */
-  get hasBeenClosed(): boolean {
-    return this.#wasClosed
+  get wasClosedByPeer(): boolean {
+    return this.#wasClosedByPeer
   }
 
   /**
    * Sends a simple bind, which replaces the previous identity of the connection. Returns the response with
    * any result code. Rejects without a response in time, and closes the connection.
    */
-  async bind(dn: string, password: string): Promise<Answer> {
-    return this.#inTime(
+  async bind(dn: string, password: string): Promise<LdapResponse> {
+    return this.#withinTimeout(
       'answer',
-      this.#ask('bind', (id) => bindRequest(id, dn, password)),
+      this.#request('bind', (id) => bindRequest(id, dn, password)),
     )
   }
 
   /** Sends an unbind if no request is pending. */
   close(): void {
-    if (this.#ended) return
+    if (this.#closeError) return
     if (!this.#pending) this.#socket.write(unbindRequest(++this.#lastId))
-    this.#end(new Error('the connection was closed'))
+    this.#destroy(new Error('the connection was closed'))
   }
 
   /** Closes the connection if the step fails or takes too long. */
-  async #inTime<T>(result: string, step: Promise<T>): Promise<T> {
+  async #withinTimeout<T>(result: string, step: Promise<T>): Promise<T> {
     const { clock, timeoutMs } = this.#options
-    const late = () => {
+    const timeoutError = () => {
       this.#dial.onSilent()
       return new Error(`no ${result} within ${timeoutMs} ms`)
     }
     try {
-      return await withTimeout(clock, timeoutMs, step, late)
+      return await withTimeout(clock, timeoutMs, step, timeoutError)
     } catch (error) {
-      this.#end(error as Error)
+      this.#destroy(error as Error)
       throw error
     }
   }
@@ -103,7 +104,7 @@ export class DirectoryConnection {
     await once(this.#socket, 'connect')
     if (encryption === 'none') return
     if (encryption === 'starttls') {
-      const { code, diagnostic } = await this.#ask('extended', startTlsRequest)
+      const { code, diagnostic } = await this.#request('extended', startTlsRequest)
       if (code !== 0) throw new Error(`StartTLS was refused with code ${code}: ${diagnostic}`)
     }
     await this.#encrypt()
@@ -114,7 +115,7 @@ export class DirectoryConnection {
    * to the bind.
    */
   async #encrypt(): Promise<void> {
-    if (this.#ended) throw this.#ended
+    if (this.#closeError) throw this.#closeError
     if (this.#received.length > 0) throw new Error('the directory sent unexpected data before TLS')
     const { host, verify, context } = this.#options
     const plain = this.#socket
@@ -133,20 +134,20 @@ export class DirectoryConnection {
 
   #listen(socket: Socket): void {
     socket.on('data', (bytes) => this.#receive(bytes))
-    socket.on('error', (error) => this.#close(error))
+    socket.on('error', (error) => this.#onPeerClose(error))
     for (const event of ['end', 'close']) {
-      socket.on(event, () => this.#close(new Error('the directory closed the connection')))
+      socket.on(event, () => this.#onPeerClose(new Error('the directory closed the connection')))
     }
   }
 
-  #ask(kind: Answer['kind'], request: (id: number) => Buffer): Promise<Answer> {
-    if (this.#ended) return Promise.reject(this.#ended)
+  #request(kind: LdapResponse['kind'], request: (id: number) => Buffer): Promise<LdapResponse> {
+    if (this.#closeError) return Promise.reject(this.#closeError)
     const id = ++this.#lastId
-    const pending = Promise.withResolvers<Answer>()
+    const pending = Promise.withResolvers<LdapResponse>()
     this.#pending = pending
     this.#socket.write(request(id))
-    return pending.promise.then((answer) => {
-      if (answer.messageId === id && answer.kind === kind) return answer
+    return pending.promise.then((response) => {
+      if (response.messageId === id && response.kind === kind) return response
       throw new Error("the directory's response does not match the request")
     })
   }
@@ -155,10 +156,10 @@ export class DirectoryConnection {
     this.#received = Buffer.concat([this.#received, bytes])
     try {
       for (let message = this.#takeMessage(); message; message = this.#takeMessage()) {
-        this.#handleResponse(parseAnswer(message))
+        this.#handleResponse(parseResponse(message))
       }
     } catch (cause) {
-      this.#end(new Error('the directory sent an invalid LDAP message', { cause }))
+      this.#destroy(new Error('the directory sent an invalid LDAP message', { cause }))
     }
   }
 
@@ -173,21 +174,21 @@ export class DirectoryConnection {
   }
 
   /** The only unsolicited message is the notice of disconnection (RFC 4511, 4.4.1). */
-  #handleResponse(answer: Answer): void {
+  #handleResponse(response: LdapResponse): void {
     const pending = this.#pending
     this.#pending = undefined
-    if (pending) pending.resolve(answer)
-    else this.#end(new Error(`unsolicited message from the directory: ${answer.diagnostic}`))
+    if (pending) pending.resolve(response)
+    else this.#destroy(new Error(`unsolicited message from the directory: ${response.diagnostic}`))
   }
 
-  #close(error: Error): void {
-    if (!this.#ended) this.#wasClosed = true
-    this.#end(error)
+  #onPeerClose(error: Error): void {
+    if (!this.#closeError) this.#wasClosedByPeer = true
+    this.#destroy(error)
   }
 
-  #end(error: Error): void {
-    if (this.#ended) return
-    this.#ended = error
+  #destroy(error: Error): void {
+    if (this.#closeError) return
+    this.#closeError = error
     this.#socket.destroy()
     this.#pending?.reject(error)
     this.#pending = undefined

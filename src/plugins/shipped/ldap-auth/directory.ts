@@ -7,7 +7,7 @@ import { TroopError } from '../../../base/errors.ts'
 import { formatAddress } from '../../../base/net/address.ts'
 import { UnresponsiveAddresses } from '../../../base/net/unresponsive-addresses.ts'
 import { type ConnectionOptions, DirectoryConnection } from './directory-connection.ts'
-import type { Answer } from './message.ts'
+import type { LdapResponse } from './message.ts'
 
 /**
  * Connections per thread and server. A bind takes 1 ms, or 100 ms if the server hashes; every worker of every
@@ -15,7 +15,7 @@ import type { Answer } from './message.ts'
  */
 const connectionsMax = 16
 
-/** Waiting requests per thread; further ones get 503. */
+/** Waiting requests per thread; further requests get 503. */
 const waitersMax = 1000
 
 export interface DirectoryOptions extends ConnectionOptions {
@@ -29,9 +29,9 @@ interface Idle {
   readonly timer: Timer
 }
 
-/** Result codes that refuse a login; all others are errors (RFC 4511, appendix A). */
-const refusals: ReadonlySet<number> = new Set([
-  19, // constraintViolation: a rule about passwords, e.g. too many wrong ones
+/** Result codes that reject a login; all others are errors (RFC 4511, appendix A). */
+const rejectionCodes: ReadonlySet<number> = new Set([
+  19, // constraintViolation: a password policy, e.g. too many failed attempts
   32, // noSuchObject
   34, // invalidDNSyntax: an entry can't have that name, e.g. an umlaut in `mail`
   48, // inappropriateAuthentication: the entry has no password
@@ -48,8 +48,8 @@ export class Directory {
   /** The connection used last is taken first, so that the others expire. */
   #idle: Idle[] = []
   readonly #busy = new Set<DirectoryConnection>()
-  /** Binds that the server has answered. */
-  #answers = 0
+  /** The number of binds that the server has responded to. */
+  #responseCount = 0
   #stopped = false
 
   constructor(options: DirectoryOptions) {
@@ -64,7 +64,7 @@ export class Directory {
   }
 
   /** True if the queue is full. */
-  get isCrowded(): boolean {
+  get isQueueFull(): boolean {
     return this.#limiter.waiting >= waitersMax
   }
 
@@ -73,9 +73,9 @@ export class Directory {
    * anonymous login (RFC 4513, 5.1.2).
    *
    * @param onInvalidName  called if the directory cannot read `dn`
-   * @param signal         ends the wait for a connection. A bind that has begun goes on, which saves its
-   *   connection.
-   * @throws {TroopError} `directory-away` if the server gives no clear answer
+   * @param signal         aborts the wait for a connection. A bind that has begun continues, which preserves
+   *   its connection.
+   * @throws {TroopError} `directory-away` if the server neither accepts nor rejects the password
    */
   async isRight(
     dn: string,
@@ -84,14 +84,14 @@ export class Directory {
     signal?: AbortSignal,
   ): Promise<boolean> {
     try {
-      const { code, diagnostic } = await this.#inTurn(() => this.#bind(dn, password), signal)
+      const { code, diagnostic } = await this.#runQueued(() => this.#bind(dn, password), signal)
       if (code === 0) return true
       if (code === 34) onInvalidName?.()
-      if (refusals.has(code)) return false
+      if (rejectionCodes.has(code)) return false
       throw new Error(`result code ${code}: ${diagnostic}`)
     } catch (cause) {
-      const sentence = `the directory at ${this.#name} did not confirm or reject the credentials`
-      throw new TroopError('directory-away', sentence, { cause })
+      const message = `the directory at ${this.#name} did not confirm or reject the credentials`
+      throw new TroopError('directory-away', message, { cause })
     }
   }
 
@@ -105,38 +105,41 @@ export class Directory {
   }
 
   /**
-   * A call waits for its turn as long as the server answers other calls, and fails after `timeoutMs` without
-   * any answer.
+   * A call stays queued as long as the server responds to other calls, and fails after `timeoutMs` without
+   * any response.
    */
-  async #inTurn(bind: () => Promise<Answer>, signal: AbortSignal | undefined): Promise<Answer> {
+  async #runQueued(
+    bind: () => Promise<LdapResponse>,
+    signal: AbortSignal | undefined,
+  ): Promise<LdapResponse> {
     const { clock, timeoutMs } = this.#options
-    const late = new AbortController()
-    const watch = (answers: number): Timer =>
+    const timeout = new AbortController()
+    const watch = (responseCount: number): Timer =>
       clock.after(timeoutMs, () => {
-        if (this.#answers > answers) timer = watch(this.#answers)
-        else late.abort(new Error(`no free connection within ${timeoutMs} ms`))
+        if (this.#responseCount > responseCount) timer = watch(this.#responseCount)
+        else timeout.abort(new Error(`no free connection within ${timeoutMs} ms`))
       })
-    let timer = watch(this.#answers)
+    let timer = watch(this.#responseCount)
     try {
-      const answer = await this.#limiter.run(
+      const response = await this.#limiter.run(
         bind,
-        signal ? AbortSignal.any([signal, late.signal]) : late.signal,
+        signal ? AbortSignal.any([signal, timeout.signal]) : timeout.signal,
       )
-      this.#answers++
-      return answer
+      this.#responseCount++
+      return response
     } finally {
       timer.cancel()
     }
   }
 
-  async #bind(dn: string, password: string): Promise<Answer> {
-    const kept = this.#takeIdle()
-    if (kept) {
+  async #bind(dn: string, password: string): Promise<LdapResponse> {
+    const reused = this.#takeIdle()
+    if (reused) {
       try {
-        return await this.#use(kept, () => kept.bind(dn, password))
+        return await this.#use(reused, () => reused.bind(dn, password))
       } catch (error) {
         // The server can close an idle connection just as it is reused. A timeout is not retried.
-        if (!kept.hasBeenClosed) throw error
+        if (!reused.wasClosedByPeer) throw error
       }
     }
     if (this.#stopped) throw new Error('the plugin is stopping')
@@ -153,7 +156,7 @@ export class Directory {
       return await work()
     } finally {
       this.#busy.delete(connection)
-      this.#keep(connection)
+      this.#release(connection)
     }
   }
 
@@ -165,7 +168,7 @@ export class Directory {
     return undefined
   }
 
-  #keep(connection: DirectoryConnection): void {
+  #release(connection: DirectoryConnection): void {
     const { keepaliveMs, clock } = this.#options
     if (this.#stopped || keepaliveMs === 0) connection.close()
     if (!connection.isOpen) return

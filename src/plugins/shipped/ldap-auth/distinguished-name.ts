@@ -13,7 +13,7 @@ const value = String.raw`(?:[^",;+\\]|\\.|"(?:[^"\\]|\\.)*")*`
 const name = new RegExp(`^${type}=${value}(?:[,;+]${type}=${value})*$`, 'is')
 
 /** Accepts `type=value` pairs separated by commas, also in the older forms that servers support. */
-export function isName(text: string): boolean {
+export function isDistinguishedName(text: string): boolean {
   return name.test(text)
 }
 

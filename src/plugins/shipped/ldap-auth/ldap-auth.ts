@@ -1,4 +1,5 @@
-// Authenticates requests by user name and password against an LDAP directory. They have no consumer.
+// Authenticates requests by user name and password against an LDAP directory. The authenticated callers have
+// no consumer.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { Fault } from '../../../model/fault.ts'
@@ -20,10 +21,10 @@ import { findCredential, withholdScheme } from '../../kit/auth/authorization.ts'
 import { isFieldName } from '../../kit/header-field.ts'
 import { connectionTimeFields, host } from '../../kit/logging/receiver-fields.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
-import { isAttributeType, isName } from './distinguished-name.ts'
+import { isAttributeType, isDistinguishedName } from './distinguished-name.ts'
 import { LdapAuthenticator } from './ldap-authenticator.ts'
 
-const usualType = 'ldap'
+const defaultScheme = 'ldap'
 
 export const ldapAuth = defineShippedPlugin({
   name: 'ldap-auth',
@@ -57,11 +58,14 @@ export const ldapAuth = defineShippedPlugin({
           ),
           verify_ldap_host: described(flag(false), "Verifies the LDAP server's certificate."),
           base_dn: described(
-            text({ ...required, format: like(isName, 'a name like ou=people,dc=example,dc=com') }),
+            text({
+              ...required,
+              format: formatMatching(isDistinguishedName, 'a name like ou=people,dc=example,dc=com'),
+            }),
             'The entry that contains the users, such as `ou=people,dc=example,dc=com`.',
           ),
           attribute: described(
-            text({ ...required, format: like(isAttributeType, 'one word like uid') }),
+            text({ ...required, format: formatMatching(isAttributeType, 'one word like uid') }),
             'The attribute that holds the username, such as `uid`.',
           ),
           cache_ttl: described(
@@ -70,7 +74,7 @@ export const ldapAuth = defineShippedPlugin({
           ),
           ...connectionTimeFields,
           header_type: described(
-            text({ default: usualType, format: like(isFieldName, 'one word like basic') }),
+            text({ default: defaultScheme, format: formatMatching(isFieldName, 'one word like basic') }),
             'The authentication scheme in the `Authorization` header. Browsers and curl send `basic`.',
           ),
         },
@@ -88,18 +92,18 @@ export const ldapAuth = defineShippedPlugin({
   open(host) {
     const directories = new LdapAuthenticator(host)
     const authenticatorOf = memoize(({ header_type }: JsonObject) => {
-      const type = String(header_type ?? usualType)
+      const type = String(header_type ?? defaultScheme)
       return new Authenticator({
         ...host,
         identifier: 'username',
-        scheme: type === usualType ? type.toUpperCase() : type,
+        scheme: type === defaultScheme ? type.toUpperCase() : type,
       })
     })
     return {
       access(request, config, { catalog }) {
         // The password is hidden even if another plugin has identified the caller, and the directory is not
-        // asked.
-        if (config.hide_credentials) withholdScheme(request, config.header_type ?? usualType)
+        // queried.
+        if (config.hide_credentials) withholdScheme(request, config.header_type ?? defaultScheme)
         return authenticatorOf(config).authenticate(request, config, { catalog }, () => {
           const found = findCredential(request, false, (value) => directories.find(config, value, request))
           return andThen(found, (credential) => credential ?? unauthorized)
@@ -110,6 +114,6 @@ export const ldapAuth = defineShippedPlugin({
   },
 })
 
-function like(isGood: (value: string) => boolean, form: string): Format {
+function formatMatching(isGood: (value: string) => boolean, form: string): Format {
   return (value) => (isGood(value) ? undefined : new Fault('plugin', `must be ${form}`))
 }

@@ -18,7 +18,7 @@ import { Directory } from './directory.ts'
 import type { LdapEndpoint } from './directory-connection.ts'
 import { buildDn } from './distinguished-name.ts'
 
-/** Cached credentials per thread, some 600 bytes each. The cache can hold twice as many. */
+/** Cached credentials per thread, about 600 bytes each. The cache can hold twice as many. */
 const cachedMax = 10_000
 
 interface Verified {
@@ -31,15 +31,13 @@ export class LdapAuthenticator {
   readonly #directories = new Map<string, Directory>()
   /** By keyed digests of settings and header value, so that memory holds no password. */
   readonly #verified = new QuickLRU<string, Verified>({ maxSize: cachedMax })
-  /**
-   * Returns a prefix of fixed length for digests, which depends on all settings that decide about a login.
-   */
+  /** Returns a prefix of fixed length for digests, which depends on all settings that affect a login. */
   readonly #scopeOf = memoize((config: JsonObject) => {
     const { base_dn, attribute, header_type } = config
     return this.#digest.of(JSON.stringify([endpointOf(config), base_dn, attribute, header_type ?? null]))
   })
   readonly #pending = new Map<string, SharedCall<Row | null>>()
-  /** Configurations with a logged naming problem. */
+  /** The configurations for which an invalid DN has already been logged. */
   readonly #reported = new WeakSet<JsonObject>()
   readonly #digest: KeyedDigest
   readonly #failures: FailureLog
@@ -47,24 +45,25 @@ export class LdapAuthenticator {
   constructor(host: NodeHost) {
     this.#host = host
     this.#digest = new KeyedDigest(host.random)
-    const sentence = 'requests refused: directory cannot check credentials'
-    this.#failures = new FailureLog(host, sentence, (requests) => ({ requests }))
+    const logMessage = 'requests refused: directory cannot check credentials'
+    this.#failures = new FailureLog(host, logMessage, (requests) => ({ requests }))
   }
 
   /**
    * Returns the credential that the header proves, or null. Only accepted ones are cached, for `cache_ttl`.
-   * @throws {Refusal} 503 if the directory gives no clear answer, or if too many requests wait
+   * @throws {Refusal} 503 if the directory neither accepts nor rejects the credentials, or if too many
+   *   requests wait
    */
   find(config: JsonObject, header: string, request: PluginRequest): Row | null | Promise<Row | null> {
-    const question = this.#digest.of(`${this.#scopeOf(config)}${header}`)
-    const known = this.#verified.get(question)
+    const cacheKey = this.#digest.of(`${this.#scopeOf(config)}${header}`)
+    const known = this.#verified.get(cacheKey)
     if (known && ageMs(this.#host.clock, known.since) < Number(config.cache_ttl) * 1000) {
       return known.credential
     }
     const pair = parsePair(header, config)
     if (!pair) return null
-    const open = this.#pending.get(question)
-    const call = open && !open.isAbandoned ? open : this.#start(question, config, pair)
+    const running = this.#pending.get(cacheKey)
+    const call = running && !running.isAbandoned ? running : this.#start(cacheKey, config, pair)
     return call.join(abortSignalOf(request))
   }
 
@@ -73,18 +72,18 @@ export class LdapAuthenticator {
     this.#failures.log()
   }
 
-  #start(question: string, config: JsonObject, pair: Pair): SharedCall<Row | null> {
+  #start(cacheKey: string, config: JsonObject, pair: Pair): SharedCall<Row | null> {
     const call: SharedCall<Row | null> = new SharedCall((signal) =>
-      this.#ask(question, config, pair, signal).finally(() => {
-        if (this.#pending.get(question) === call) this.#pending.delete(question)
+      this.#checkWithDirectory(cacheKey, config, pair, signal).finally(() => {
+        if (this.#pending.get(cacheKey) === call) this.#pending.delete(cacheKey)
       }),
     )
-    this.#pending.set(question, call)
+    this.#pending.set(cacheKey, call)
     return call
   }
 
-  async #ask(
-    question: string,
+  async #checkWithDirectory(
+    cacheKey: string,
     config: JsonObject,
     { username, password }: Pair,
     signal: AbortSignal,
@@ -93,7 +92,7 @@ export class LdapAuthenticator {
     const endpoint = endpointOf(config)
     const dn = buildDn(String(config.base_dn), String(config.attribute), username)
     const directory = this.#directoryAt(endpoint, config)
-    if (directory.isCrowded) throw unavailable('Too many passwords are being checked')
+    if (directory.isQueueFull) throw unavailable('Too many passwords are being checked')
     // Read before the request, so that the entry never outlives `cache_ttl`.
     const since = readClocks(clock)
     const check = () =>
@@ -106,7 +105,7 @@ export class LdapAuthenticator {
         })
     if (!(await (calls?.run(formatAddress(endpoint), check) ?? check()))) return null
     const credential = { id: idOf(endpoint, dn), username }
-    if (Number(config.cache_ttl) > 0) this.#verified.set(question, { since, credential })
+    if (Number(config.cache_ttl) > 0) this.#verified.set(cacheKey, { since, credential })
     return credential
   }
 
@@ -165,13 +164,13 @@ export function endpointOf(config: JsonObject): LdapEndpoint {
  * be evaded by spelling.
  */
 function idOf({ host, port }: LdapEndpoint, dn: string): string {
-  const spelled = dn
+  const normalized = dn
     .normalize('NFKC')
     .toLowerCase()
     .replaceAll(/(?:\s|\\20)+/g, ' ')
     .replaceAll(/ ?([=,]) ?/g, '$1')
   return createHash('sha256')
-    .update(JSON.stringify([host, port, spelled]))
+    .update(JSON.stringify([host, port, normalized]))
     .digest('hex')
     .slice(0, 32)
 }

@@ -12,12 +12,12 @@ const operations = {
   extendedResponse: 0x78,
 } as const
 
-export interface Answer {
+export interface LdapResponse {
   readonly messageId: number
   readonly kind: 'bind' | 'extended'
   /** Result code; 0 is success (RFC 4511, appendix A). */
   readonly code: number
-  /** Message for people. */
+  /** A human-readable message from the server. */
   readonly diagnostic: string
 }
 
@@ -42,13 +42,13 @@ export function unbindRequest(messageId: number): Buffer {
  * @param bytes  exactly one message.
  * @throws {RangeError} if it is not a valid response
  */
-export function parseAnswer(bytes: Buffer): Answer {
+export function parseResponse(bytes: Buffer): LdapResponse {
   const [message] = elementsOf(bytes)
   if (message?.tag !== tags.sequence) throw new RangeError('not an LDAP message')
   const [id, operation] = elementsOf(message.content)
-  const [code, matched, diagnostic] = operation && isAnswer(operation) ? elementsOf(operation.content) : []
-  const isWhole = matched?.tag === tags.octets && diagnostic?.tag === tags.octets
-  if (id?.tag !== tags.integer || code?.tag !== tags.enumerated || !isWhole) {
+  const [code, matched, diagnostic] = operation && isResponse(operation) ? elementsOf(operation.content) : []
+  const isComplete = matched?.tag === tags.octets && diagnostic?.tag === tags.octets
+  if (id?.tag !== tags.integer || code?.tag !== tags.enumerated || !isComplete) {
     throw new RangeError('not an LDAP response')
   }
   return {
@@ -59,6 +59,6 @@ export function parseAnswer(bytes: Buffer): Answer {
   }
 }
 
-function isAnswer({ tag }: Element): boolean {
+function isResponse({ tag }: Element): boolean {
   return tag === operations.bindResponse || tag === operations.extendedResponse
 }

@@ -4,19 +4,19 @@ import type { PluginRow } from '../../../model/entity-rows.ts'
 import { described, integer, record, required, text, when } from '../../../model/fields.ts'
 import { callersOf } from '../../../model/plugin-precedence.ts'
 import { Refusal } from '../../api/plugin.ts'
-import { attemptOf, defineShippedPlugin, type PermitAsk, type TypedRequest } from '../../api/shipped.ts'
+import { attemptOf, defineShippedPlugin, type PermitOptions, type TypedRequest } from '../../api/shipped.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
-import { addressOr, type Subject } from '../../kit/limits/limit-key.ts'
+import { type Subject, subjectIdOrAddress } from '../../kit/limits/limit-key.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
-import { RequestClaims } from './request-claims.ts'
+import { RequestPermits } from './request-permits.ts'
 
-const usualMessage = 'Too many concurrent requests'
+const defaultMessage = 'Too many concurrent requests'
 /** More than the connections of a large cluster. */
 const requestsMax = 10_000_000
 
 /**
- * Time for the release of a permit to reach the deciding node. A longer one delays the refusals of a plugin
- * without `burst`.
+ * The time for a released permit (a concurrency slot) to reach the node that grants permits. A longer time
+ * delays rejections for a plugin without `burst`.
  */
 const releaseMs = 50
 
@@ -72,7 +72,7 @@ export const limitConn = defineShippedPlugin({
           'The status code returned for rejected requests.',
         ),
         rejected_msg: described(
-          text({ default: usualMessage }),
+          text({ default: defaultMessage }),
           'The message returned for rejected requests.',
         ),
       }),
@@ -90,18 +90,22 @@ export const limitConn = defineShippedPlugin({
       if (!permits) throw new TypeError('limit-conn runs only in a node')
       const key = keyOf(tools.plugin, subjectOf(request, config.limit_by, config.header_name))
       const queue = queueOf(conn, config.burst, config.queue_timeout)
-      const claims = tools.once('claims', () => new RequestClaims(permits, request, attemptOf(tools)))
-      return claims.claim({ key, conn, policy, ...queue }, attemptOf(tools)).then((outcome) => {
+      const requestPermits = tools.once(
+        'claims',
+        () => new RequestPermits(permits, request, attemptOf(tools)),
+      )
+      return requestPermits.acquire({ key, conn, policy, ...queue }, attemptOf(tools)).then((outcome) => {
         if (outcome === 'granted') return undefined
-        throw new Refusal(config.rejected_code, config.rejected_msg ?? usualMessage, { 'Retry-After': '1' })
+        throw new Refusal(config.rejected_code, config.rejected_msg ?? defaultMessage, { 'Retry-After': '1' })
       })
     },
   }),
 })
 
 /**
- * A plan that limits each caller leaves the service's limit in force. A plan with a higher `conn` could never
- * be reached under that limit, so it is meant to replace it.
+ * Returns the service's plugin row if it must run in addition to the chosen row. A plan (a row that limits
+ * each consumer or group) leaves the service's limit in force. But a plan with a higher `conn` could never be
+ * reached under that limit, so it is meant to replace it.
  */
 function serviceLimitBeside(chosen: PluginRow, outranked: readonly PluginRow[]): PluginRow | undefined {
   const isPlan = (row: PluginRow) => callersOf(row) !== null && row.config.limit_by !== 'service'
@@ -114,14 +118,17 @@ function serviceLimitBeside(chosen: PluginRow, outranked: readonly PluginRow[]):
  * A client's next request can overtake the release of its last permit. So there is a short queue even without
  * `burst`.
  */
-function queueOf(conn: number, burst: number, waitMs: number): Pick<PermitAsk, 'burst' | 'waitMs'> {
+function queueOf(conn: number, burst: number, waitMs: number): Pick<PermitOptions, 'burst' | 'waitMs'> {
   return burst > 0 ? { burst, waitMs } : { burst: conn, waitMs: Math.min(waitMs, releaseMs) }
 }
 
-/** The prefix of a header keeps its sender from taking the permits of an address. */
+/**
+ * Header values get a prefix, so that a client cannot take the permits of an IP address by sending it as the
+ * value.
+ */
 function subjectOf(request: TypedRequest, by: Subject | 'service' | 'header', header: string | null): string {
   if (by === 'service') return destinationOf(request)
-  if (by !== 'header') return addressOr(request, by)
+  if (by !== 'header') return subjectIdOrAddress(request, by)
   const value = request.headers.get(spellingIn(request.headers, header ?? ''))
   return value === undefined ? request.clientAddress : `header ${value}`
 }

@@ -8,11 +8,11 @@ import type { PluginHost } from '../../api/host.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { Authenticator, unauthorized } from '../../kit/auth/authenticator.ts'
-import { removeOwnCopies, setIdentityHeader } from '../../kit/auth/identity.ts'
+import { removeClientCopies, setIdentityHeader } from '../../kit/auth/identity.ts'
 import { presentedOn } from '../../kit/client-certificates.ts'
 import { type Client, ClientVerifier, distinguishedNameOf } from './client.ts'
 import type { MtlsConfig } from './mtls-fields.ts'
-import { credentialOf, findMapping, findNamesake, mappings } from './owner.ts'
+import { credentialOf, findConsumerByName, findMapping, mappings } from './owner.ts'
 import { Revocations } from './revocations.ts'
 
 const headers = { subject: 'X-Client-Cert-Dn', names: 'X-Client-Cert-San' } as const
@@ -28,7 +28,10 @@ interface AuthenticationAttempt {
 
 export class CertificateAuthenticator {
   readonly #host: PluginHost
-  /** Sessions check that a stored credential still exists, so the two kinds are kept apart. */
+  /**
+   * Sessions check that a stored credential still exists, so mapped (stored) and unmapped credentials have
+   * separate authenticators.
+   */
   readonly #mapped: Authenticator
   readonly #unmapped: Authenticator
   readonly #verifiers = new WeakMap<MtlsConfig, ClientVerifier>()
@@ -45,24 +48,24 @@ export class CertificateAuthenticator {
 
   authenticate(request: PluginRequest, config: MtlsConfig, tools: AccessTools): Done {
     const { catalog, explain } = tools
-    removeOwnCopies(request.headers, headerNames)
+    removeClientCopies(request.headers, headerNames)
     if (config.anonymous !== null && request.credential) return undefined
     const attempt = { request, config, tools }
     const presented = presentedOn(request.incoming.connection ?? request.incoming)
-    const [own] = presented
-    if (!own) {
+    const [leaf] = presented
+    if (!leaf) {
       if (explain && hasClosed(request)) return void explain('the connection has closed', 'unknown')
       explain?.('this request has no client certificate; --consumer stands in for one')
       if (config.anonymous === null && isCoalesced(request))
         throw new Refusal(421, 'The host differs from the server name of the TLS connection')
-      return this.#conclude(attempt, 'No required TLS certificate was sent')
+      return this.#finishAuthentication(attempt, 'No required TLS certificate was sent')
     }
-    // The authorities come from the present tables, which must fit the configuration that the request was
-    // matched with.
+    // The authorities come from the current tables, which must be consistent with the configuration that the
+    // request was matched with.
     catalog.noteLookup?.()
     return andThen(this.#verify(presented, attempt), (client) =>
       typeof client === 'string'
-        ? this.#refuse(attempt, own, client, 'TLS certificate failed verification')
+        ? this.#reject(attempt, leaf, client, 'TLS certificate failed verification')
         : client && this.#identify(attempt, client),
     )
   }
@@ -71,7 +74,10 @@ export class CertificateAuthenticator {
     this.#revocations?.close()
   }
 
-  /** Returns the client, or the reason for a refusal. A forecast that cannot tell gets undefined. */
+  /**
+   * Returns the client, or the reason for a rejection. Returns undefined if a dry run (`troop explain`)
+   * cannot decide.
+   */
   #verify(
     presented: readonly X509Certificate[],
     { request, config, tools: { explain } }: AuthenticationAttempt,
@@ -80,7 +86,8 @@ export class CertificateAuthenticator {
     const mode = config.revocation_check_mode
     if (typeof client === 'string' || mode === 'SKIP') return client
     this.#revocations ??= new Revocations(this.#host)
-    // Real requests share the answers, so a call with a planned timeout could decide about them.
+    // A dry run uses only cached results. Real requests share the results, so a call with a planned
+    // configuration's timeout could affect them.
     const found = explain
       ? this.#revocations.lastStatusOf(client)
       : this.#revocations.statusOf(client, config, request)
@@ -114,10 +121,10 @@ export class CertificateAuthenticator {
     }
     return andThen(findMapping(client, catalog), (mapping) => {
       if (mapping) return this.#accept(attempt, client, mapping, this.#mapped)
-      return andThen(findNamesake(client, config, catalog), (credential) => {
+      return andThen(findConsumerByName(client, config, catalog), (credential) => {
         if (credential) return this.#accept(attempt, client, credential)
         const reason = `no consumer matches any of its names: ${client.subjectNames.join(', ')}`
-        return this.#refuse(attempt, client.chain[0], reason, unauthorized)
+        return this.#reject(attempt, client.chain[0], reason, unauthorized)
       })
     })
   }
@@ -133,27 +140,28 @@ export class CertificateAuthenticator {
     // A comma within a name would let the service read two names.
     const names = client.alternativeNames.map((name) => name.replaceAll(',', '%2C'))
     setIdentityHeader(request.headers, headers.names, names.join(',') || undefined)
-    // The service may answer by these headers, which differ between the certificates of one consumer.
+    // The service may vary its response by these headers, which differ between the certificates of one
+    // consumer.
     request.callerToken = `${request.callerToken ?? ''} ${client.fingerprint}`
-    return this.#conclude(attempt, credential, authenticator)
+    return this.#finishAuthentication(attempt, credential, authenticator)
   }
 
-  /** Only the log gets the reason, since it tells about the configuration. */
-  #refuse(
+  /** Only the log gets the reason, since it reveals details of the configuration. */
+  #reject(
     attempt: AuthenticationAttempt,
     certificate: X509Certificate,
     reason: string,
     message: string,
   ): Done {
-    if (attempt.tools.explain) return this.#conclude(attempt, message)
+    if (attempt.tools.explain) return this.#finishAuthentication(attempt, message)
     this.#logThrottle.log(message, (keptBack) => {
       const fields = { subject: distinguishedNameOf(certificate), reason, keptBack }
       this.#host.logger.warn('a client certificate was not accepted', fields)
     })
-    return this.#conclude(attempt, message)
+    return this.#finishAuthentication(attempt, message)
   }
 
-  #conclude(
+  #finishAuthentication(
     { request, config, tools }: AuthenticationAttempt,
     found: Row | string,
     authenticator = this.#unmapped,
@@ -167,14 +175,17 @@ export class CertificateAuthenticator {
   }
 }
 
-/** A shadow run can come after the end of a connection, whose certificates are then gone. */
+/**
+ * A shadow run (a replay of a request against a planned configuration) can happen after the connection has
+ * closed, when its certificates are no longer available.
+ */
 function hasClosed({ incoming }: PluginRequest): boolean {
   return incoming.encrypted && (incoming.connection as Partial<TLSSocket>).destroyed === true
 }
 
 /**
- * True for a request on a connection of HTTP/2 that was opened for another name, for which the client may not
- * have been asked. Browsers repeat it on a new connection after a 421 (RFC 9113, 9.1.2).
+ * True for a request on an HTTP/2 connection that was opened for another server name, where no client
+ * certificate may have been requested. Browsers retry on a new connection after a 421 (RFC 9113, 9.1.2).
  */
 function isCoalesced({ incoming }: PluginRequest): boolean {
   const { servername, alpnProtocol } = (incoming.connection ?? {}) as Partial<TLSSocket>

@@ -9,7 +9,7 @@ import { extensionIds, extensionOf, fieldsOf, hasStrongSignature, isSelfIssued, 
 
 export interface Trust {
   readonly authorities: readonly X509Certificate[]
-  /** True if a chain may end at one of `authorities` that is no root. */
+  /** True if a chain may end at one of `authorities` that is not a root. */
   readonly allowsPartial: boolean
 }
 
@@ -18,27 +18,30 @@ export type Chain = readonly [X509Certificate, X509Certificate, ...X509Certifica
 
 /**
  * Returns a valid chain from the client's certificate to one of the authorities.
- * @param others  the further certificates that the client has sent
+ * @param others  the intermediate certificates that the client has sent
  * @throws {Error} with the reason why the certificate is not accepted
  */
 export function verifyChain(
-  own: X509Certificate,
+  leaf: X509Certificate,
   others: readonly X509Certificate[],
   trust: Trust,
   nowMs: number,
 ): Chain {
-  if (!isValidAt(own, nowMs)) throw new Error(`it is valid from ${own.validFrom} to ${own.validTo}`)
+  if (!isValidAt(leaf, nowMs)) throw new Error(`it is valid from ${leaf.validFrom} to ${leaf.validTo}`)
   const candidates = [...trust.authorities, ...others].filter((one) => one.ca && isValidAt(one, nowMs))
-  let firstFault: string | undefined
-  for (const chain of chainsOf(own, candidates, trust)) {
-    const fault = validateChain(chain)
-    if (!fault) return chain
-    firstFault ??= fault
+  let firstError: string | undefined
+  for (const chain of chainsOf(leaf, candidates, trust)) {
+    const error = validateChain(chain)
+    if (!error) return chain
+    firstError ??= error
   }
-  throw new Error(firstFault ?? 'its chain does not lead to a valid root in ca_certificates')
+  throw new Error(firstError ?? 'its chain does not lead to a valid root in ca_certificates')
 }
 
-/** A few certificates that sign each other make very many paths. Go's verifier has the same limit. */
+/**
+ * A few certificates that sign each other can produce a huge number of paths. Go's verifier has the same
+ * limit.
+ */
 const signatureChecksMax = 100
 
 /**
@@ -46,13 +49,13 @@ const signatureChecksMax = 100
  * older root has signed it too, and any of them can be a dead end (RFC 4158, 2.4).
  */
 function chainsOf(
-  own: X509Certificate,
+  leaf: X509Certificate,
   candidates: readonly X509Certificate[],
   trust: Trust,
 ): Iterable<Chain> {
   let checks = 0
-  function* continuing(path: readonly X509Certificate[]): Generator<Chain> {
-    const last = path.at(-1) ?? own
+  function* extend(path: readonly X509Certificate[]): Generator<Chain> {
+    const last = path.at(-1) ?? leaf
     for (const issuer of candidates) {
       if (path.includes(issuer) || !last.checkIssued(issuer)) continue
       if (++checks > signatureChecksMax) throw new Error('it has too many possible chains')
@@ -60,20 +63,20 @@ function chainsOf(
       const [first = issuer, ...above] = [...path, issuer]
       const isTrusted =
         trust.authorities.includes(issuer) && (trust.allowsPartial || isIssuedBy(issuer, issuer))
-      if (isTrusted) yield [own, first, ...above]
-      else yield* continuing([...path, issuer])
+      if (isTrusted) yield [leaf, first, ...above]
+      else yield* extend([...path, issuer])
     }
   }
-  return continuing([])
+  return extend([])
 }
 
 function validateChain(chain: Chain): string | undefined {
   for (const [depth, certificate] of chain.entries()) {
-    const fault = validateCertificate(certificate, depth, chain)
-    if (fault) return `${depth === 0 ? 'it' : 'one of its issuers'} ${fault}`
+    const error = validateCertificate(certificate, depth, chain)
+    if (error) return `${depth === 0 ? 'it' : 'one of its issuers'} ${error}`
   }
-  const [own, ...issuers] = chain
-  return meetsPolicies(own, issuers)
+  const [leaf, ...issuers] = chain
+  return meetsPolicies(leaf, issuers)
     ? undefined
     : 'a certificate requires a policy that the chain does not have'
 }
@@ -81,7 +84,10 @@ function validateChain(chain: Chain): string | undefined {
 const clientAuthentication = '1.3.6.1.5.5.7.3.2'
 const rsaBitsMin = 2048
 const digitalSignature = 0x80
-/** Older tools mark the certificates of servers only by the lack of this bit. */
+/**
+ * The client bit of the Netscape certificate type. Older tools mark server certificates only by the lack of
+ * this bit.
+ */
 const netscapeClient = 0x80
 const knownExtensions: readonly string[] = Object.values(extensionIds)
 
@@ -99,8 +105,7 @@ function validateCertificate(certificate: X509Certificate, depth: number, chain:
   const usage = extensionOf(certificate, 'keyUsage')?.content[1] ?? digitalSignature
   if (depth === 0 && (usage & digitalSignature) === 0) return 'is not valid for signatures'
   const below = chain.slice(1, depth).filter((authority) => !isSelfIssued(authority))
-  if (below.length > authoritiesBelowMax(certificate))
-    return 'has a path length constraint that the chain exceeds'
+  if (below.length > maxPathLength(certificate)) return 'has a path length constraint that the chain exceeds'
   const constraints = depth > 0 && extensionOf(certificate, 'nameConstraints')
   if (
     constraints &&
@@ -114,7 +119,7 @@ function validateCertificate(certificate: X509Certificate, depth: number, chain:
   return isUnknown ? 'has an unknown critical extension' : undefined
 }
 
-function authoritiesBelowMax(certificate: X509Certificate): number {
+function maxPathLength(certificate: X509Certificate): number {
   return limitOf(
     partsOf(extensionOf(certificate, 'basicConstraints')).find(({ tag }) => tag === tags.integer),
   )

@@ -22,16 +22,16 @@ export interface Client {
 
 const certificateOf = memoize((row: Row) => new X509Certificate(String(row.cert)))
 
-interface Verdict {
+interface CachedResult {
   readonly found: Client | string
-  /** When one of the certificates next begins or ceases to be valid. */
+  /** The result expires when one of the certificates next becomes valid or invalid. */
   readonly endMs: number
 }
 
 export class ClientVerifier {
   readonly #rows: readonly Row[]
   readonly #trust: Trust
-  readonly #verdicts = new WeakMap<readonly X509Certificate[], Verdict>()
+  readonly #results = new WeakMap<readonly X509Certificate[], CachedResult>()
 
   /** @param rows  of `ca_certificates` */
   constructor(rows: readonly Row[], allowsPartial: boolean) {
@@ -48,19 +48,19 @@ export class ClientVerifier {
    * @param presented  not empty
    */
   verify(presented: readonly X509Certificate[], nowMs: number): Client | string {
-    const known = this.#verdicts.get(presented)
+    const known = this.#results.get(presented)
     if (known && nowMs < known.endMs) return known.found
-    const found = this.#judge(presented, nowMs)
+    const found = this.#verifyUncached(presented, nowMs)
     const changes = [...presented, ...this.#trust.authorities]
       .flatMap(({ validFromDate, validToDate }) => [validFromDate.getTime(), validToDate.getTime() + 1])
       .filter((atMs) => atMs > nowMs)
-    this.#verdicts.set(presented, { found, endMs: Math.min(...changes) })
+    this.#results.set(presented, { found, endMs: Math.min(...changes) })
     return found
   }
 
-  #judge([own, ...others]: readonly X509Certificate[], nowMs: number): Client | string {
+  #verifyUncached([leaf, ...others]: readonly X509Certificate[], nowMs: number): Client | string {
     try {
-      const chain = verifyChain(own as X509Certificate, others, this.#trust, nowMs)
+      const chain = verifyChain(leaf as X509Certificate, others, this.#trust, nowMs)
       const rows = this.#rows.filter((row) => chain.includes(certificateOf(row)))
       return {
         chain,
@@ -86,7 +86,7 @@ function namesOf(certificate: X509Certificate) {
     distinguishedName: distinguishedNameOf(certificate),
     commonName,
     alternativeNames,
-    // Postgres refuses to look up a text with NUL.
+    // Postgres rejects a lookup of a string that contains NUL.
     subjectNames: names.filter((name) => name !== '' && !name.includes('\0')),
   }
 }

@@ -15,10 +15,10 @@ import type { Alias } from '../../../model/schema.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import { authenticationFields } from '../../kit/auth/authenticator.ts'
 
-const noProxy = 'Must not be set: Troop contacts issuers without a proxy.'
+const noProxyDescription = 'Must not be set: Troop contacts issuers without a proxy.'
 const fault = new Fault('plugin', 'Troop cannot contact issuers through a proxy')
-const proxyHost = described(text({ eq: null, fault }), noProxy)
-const proxyPort = described(integer(0, 65_535, { eq: null, fault }), noProxy)
+const proxyHost = described(text({ eq: null, fault }), noProxyDescription)
+const proxyPort = described(integer(0, 65_535, { eq: null, fault }), noProxyDescription)
 
 export const mtlsFields = {
   ca_certificates: described(
@@ -73,7 +73,7 @@ export const mtlsFields = {
   https_proxy_port: proxyPort,
 }
 
-/** Dumps of Kong have this field, so it is dropped while it is unset. */
+/** Kong configuration dumps contain this unsupported field, so it is dropped if it is unset. */
 export const kongFields: Readonly<Record<string, Alias>> = {
   san_dirname_matcher: {
     type: 'array',

@@ -12,13 +12,16 @@ const [permittedTag, excludedTag] = [0xa0, 0xa1]
 const [addressTag, directoryTag] = [0x87, 0xa4]
 const [commonName, emailAddress] = ['550403', '2a864886f70d010901']
 
-/** An authority chooses the numbers of both names and constraints. Go's verifier has the same limit. */
+/**
+ * Limits the work, since an authority controls the number of both names and constraints. Go's verifier has
+ * the same limit.
+ */
 const comparisonsMax = 250_000
 
 class CannotCheck extends Error {}
 
 /**
- * Returns false also if a constraint concerns a name that Troop cannot compare with it.
+ * Also returns false if a constraint concerns a name that Troop cannot compare with it.
  * @param isClient  true for the client's own certificate
  */
 export function meetsConstraints(
@@ -31,10 +34,10 @@ export function meetsConstraints(
     const names = namesOf(certificate, isClient)
     if (names.length * (permitted.length + excluded.length) > comparisonsMax) return false
     return names.every((name) => {
-      const ofForm = ({ tag }: Name) => tag === name.tag
+      const isSameForm = ({ tag }: Name) => tag === name.tag
       const permits = (base: Name) => isWithin(name, base) && !differsInMailbox(name, base)
-      const isPermitted = !permitted.some(ofForm) || permitted.filter(ofForm).some(permits)
-      return isPermitted && !excluded.filter(ofForm).some((base) => isWithin(name, base))
+      const isPermitted = !permitted.some(isSameForm) || permitted.filter(isSameForm).some(permits)
+      return isPermitted && !excluded.filter(isSameForm).some((base) => isWithin(name, base))
     })
   } catch (error) {
     if (error instanceof CannotCheck) return false
@@ -66,17 +69,21 @@ function namesOf(certificate: X509Certificate, isClient: boolean): Name[] {
 }
 
 /**
- * Troop finds a consumer by the text of a name, regardless of its form. So each text also counts in the form
- * that it looks like, or an authority that is limited to some hosts could name any other host in a URI.
+ * Troop finds a consumer by a name's string value, regardless of its form (DNS, email or URI). So each value
+ * is also checked in the form that it looks like. Otherwise an authority that is limited to some hosts could
+ * put any other host in a URI name.
  */
 function impliedNames(alternatives: readonly Name[], commonNames: readonly string[]): Name[] {
   const texts = alternatives.filter(({ tag }) => textTags.includes(tag)).map(({ content }) => String(content))
   const forms = new Set(alternatives.map(({ tag }) => tag))
-  // As in OpenSSL, an alternative name of the same form takes the place of the common name.
-  return [...texts.flatMap(byLook), ...commonNames.flatMap(byLook).filter(({ tag }) => !forms.has(tag))]
+  // As in OpenSSL, an alternative name of the same form overrides the common name.
+  return [
+    ...texts.flatMap(classifyByAppearance),
+    ...commonNames.flatMap(classifyByAppearance).filter(({ tag }) => !forms.has(tag)),
+  ]
 }
 
-function byLook(text: string): Name[] {
+function classifyByAppearance(text: string): Name[] {
   const content = Buffer.from(text)
   if (/^[a-z][\w+.-]*:\S/i.test(text)) return [{ tag: nameTags.uri, content }]
   if (text.includes('@')) return [{ tag: nameTags.email, content }]
@@ -89,17 +96,20 @@ function isWithin(name: Name, base: Name): boolean {
     const parts = directoryPartsOf(name)
     return directoryPartsOf(base).every((part, i) => part === parts[i])
   }
-  const [text, limit] = [
+  const [text, constraint] = [
     name.content.toString('latin1').toLowerCase(),
     base.content.toString('latin1').toLowerCase(),
   ]
-  if (name.tag === nameTags.dns) return isAtHost(text, limit) || text.endsWith(`.${limit}`)
-  if (name.tag === nameTags.uri) return isAtHost(hostOf(text), limit)
+  if (name.tag === nameTags.dns) return isAtHost(text, constraint) || text.endsWith(`.${constraint}`)
+  if (name.tag === nameTags.uri) return isAtHost(hostOf(text), constraint)
   if (name.tag !== nameTags.email) throw new CannotCheck()
-  return isAtHost(/^[^@"]+@(.*)$/s.exec(text)?.[1], limit) || text === limit
+  return isAtHost(/^[^@"]+@(.*)$/s.exec(text)?.[1], constraint) || text === constraint
 }
 
-/** Case counts before the `@` (RFC 5280, 7.5). An excluded address ignores it, since most mail servers do. */
+/**
+ * Case is significant before the `@` (RFC 5280, 7.5). An excluded address ignores case, since most mail
+ * servers do.
+ */
 function differsInMailbox(name: Name, base: Name): boolean {
   const mailbox = base.content.subarray(0, base.content.indexOf('@') + 1)
   return name.tag === nameTags.email && !name.content.subarray(0, mailbox.length).equals(mailbox)
@@ -114,11 +124,11 @@ function hostOf(uri: string): string | undefined {
   return host && !isIP(host) && !uri.includes('\\') ? host : undefined
 }
 
-/** A limit with a leading dot stands for the hosts below it, and an empty one for all hosts. */
-function isAtHost(host: string | undefined, limit: string): boolean {
+/** A constraint with a leading dot matches its subdomains, and an empty constraint matches all hosts. */
+function isAtHost(host: string | undefined, constraint: string): boolean {
   // A wildcard, a final dot or an escape could hide an excluded host.
   if (host === undefined || !/^[\w-]+(?:\.[\w-]+)*$/.test(host)) throw new CannotCheck()
-  return limit === '' || (limit.startsWith('.') ? host.endsWith(limit) : host === limit)
+  return constraint === '' || (constraint.startsWith('.') ? host.endsWith(constraint) : host === constraint)
 }
 
 /** @param network  an address, followed by its mask */
@@ -129,7 +139,7 @@ function isInNetwork(address: Buffer, network: Buffer): boolean {
   )
 }
 
-/** Neither case, spaces nor the type of a string tell two names apart (RFC 5280, 7.1). */
+/** Case, spaces and the string type are ignored when names are compared (RFC 5280, 7.1). */
 function directoryPartsOf({ content }: Name): string[] {
   const attributeOf = (attribute: Element) => {
     const text = textOf(partAt(attribute, 1)).normalize('NFKC').toLowerCase()
@@ -138,7 +148,7 @@ function directoryPartsOf({ content }: Name): string[] {
   return partsOf(readElement(content)).map((part) => JSON.stringify(partsOf(part).map(attributeOf).sort()))
 }
 
-/** By the tags of UTF8String, PrintableString, TeletexString and IA5String. */
+/** The encodings for the tags of UTF8String, PrintableString, TeletexString and IA5String. */
 const encodings: Readonly<Record<number, BufferEncoding>> = {
   12: 'utf8',
   19: 'latin1',

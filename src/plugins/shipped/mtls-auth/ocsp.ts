@@ -1,4 +1,4 @@
-// Writes the requests of the Online Certificate Status Protocol, and reads its responses (RFC 6960).
+// Encodes Online Certificate Status Protocol (OCSP) requests, and parses the responses (RFC 6960).
 import { createHash, X509Certificate } from 'node:crypto'
 import { isIssuedBy } from '../../../base/net/certificate.ts'
 import {
@@ -20,10 +20,8 @@ const ocspSigning = '1.3.6.1.5.5.7.3.9'
 const sha1Algorithm = Buffer.from('300906052b0e03021a0500', 'hex')
 const statusTags = { good: 0x80, revoked: 0xa1 } as const
 
-/**
- * A response that names no time for the next one is believed this long, which allows for differing clocks.
- */
-const undatedMs = 5 * 60_000
+/** A response without `nextUpdate` is trusted for this long, which allows for clock skew. */
+const defaultValidityMs = 5 * 60_000
 
 export function responderUrlsOf(certificate: X509Certificate): string[] {
   return partsOf(extensionOf(certificate, 'authorityAccess'))
@@ -36,14 +34,14 @@ export function ocspRequest(chain: Chain): Buffer {
   return sequence(sequence(sequence(request)))
 }
 
-/** All responders know SHA-1 (RFC 5019, 2.1.1), which only names the issuer here. */
-function identifiersOf([own, issuer]: Chain): Buffer[] {
+/** All responders support SHA-1 (RFC 5019, 2.1.1), which only identifies the issuer here. */
+function identifiersOf([leaf, issuer]: Chain): Buffer[] {
   const hashed = (bytes: Buffer) => element(tags.octets, createHash('sha1').update(bytes).digest())
-  return [hashed(fieldsOf(own).issuer.bytes), hashed(fieldsOf(issuer).key), fieldsOf(own).serial.bytes]
+  return [hashed(fieldsOf(leaf).issuer.bytes), hashed(fieldsOf(issuer).key), fieldsOf(leaf).serial.bytes]
 }
 
-/** @throws {Error} unless the response is the issuer's present statement about this certificate */
-export function saysRevoked(bytes: Buffer, chain: Chain, nowMs: number): boolean {
+/** @throws {Error} unless the response is the issuer's current status for this certificate */
+export function isRevokedByResponse(bytes: Buffer, chain: Chain, nowMs: number): boolean {
   const response = readElement(bytes)
   if (hexOf(partAt(response, 0)) !== '00') throw new Error('the responder rejected the request')
   const signed = readElement(partAt(response, 1, 0, 1).content)
@@ -55,7 +53,7 @@ export function saysRevoked(bytes: Buffer, chain: Chain, nowMs: number): boolean
   const { tag } = partAt(statement, 1)
   if (tag === statusTags.revoked) return true
   if (tag !== statusTags.good) throw new Error('the responder does not know the certificate')
-  if (nowMs <= endOf(statement)) return false
+  if (nowMs <= expiryOf(statement)) return false
   throw new Error('the response is outdated')
 }
 
@@ -72,7 +70,7 @@ function isAbout(statement: Element, chain: Chain): boolean {
   return identifiersOf(chain).every((bytes, i) => bytes.equals(partAt(statement, 0, i + 1).bytes))
 }
 
-function endOf(statement: Element): number {
+function expiryOf(statement: Element): number {
   const next = partsOf(statement)[3]
-  return next?.tag === 0xa0 ? timeOf(partAt(next, 0)) : timeOf(partAt(statement, 2)) + undatedMs
+  return next?.tag === 0xa0 ? timeOf(partAt(next, 0)) : timeOf(partAt(statement, 2)) + defaultValidityMs
 }

@@ -20,7 +20,10 @@ export const mappings = tableOf(mtlsAuthCredentials)
 const bySubjectName = lookupBy(mappings, 'subject_name')
 const { consumers } = gatewayTables
 
-/** Returns a row of `mappings`. One for an authority of the chain wins over one for all authorities. */
+/**
+ * Returns a row of `mappings`. A mapping for one of the chain's authorities takes precedence over a mapping
+ * for all authorities.
+ */
 export function findMapping({ subjectNames, authorities }: Client, catalog: View): Found {
   const find = (fits: (row: Row) => boolean) =>
     firstOf(subjectNames, (name) =>
@@ -33,10 +36,10 @@ export function findMapping({ subjectNames, authorities }: Client, catalog: View
 }
 
 /**
- * Returns a credential that is stored nowhere, for the consumer that has one of the names, or else for the
- * default one.
+ * Returns a credential that is not stored, for the consumer that matches one of the certificate's names, or
+ * else for `default_consumer`.
  */
-export function findNamesake(client: Client, config: OwnerConfig, catalog: View): Found {
+export function findConsumerByName(client: Client, config: OwnerConfig, catalog: View): Found {
   const { consumer_by, default_consumer } = config
   const named = firstOf(client.subjectNames, (name) =>
     firstOf(consumer_by ?? [], (field) =>

@@ -1,12 +1,12 @@
-// Follows the policies of a chain (RFC 5280, 6.1). Troop accepts every policy, so they count only if a
-// certificate demands one.
+// Validates the certificate policies of a chain (RFC 5280, 6.1). Troop accepts every policy, so policies
+// matter only if a certificate requires an explicit policy.
 import type { X509Certificate } from 'node:crypto'
 import { hexOf, limitOf, partAt, partsOf } from '../../../base/net/der.ts'
 import { extensionIds, extensionOf, fieldsOf, isSelfIssued } from './x509.ts'
 
 /** How many further authorities may follow before a limit takes effect. */
 interface Limits {
-  readonly untilDemand: number
+  readonly explicitPolicy: number
   readonly mappings: number
   readonly anyPolicy: number
 }
@@ -14,10 +14,10 @@ interface Limits {
 const anyPolicy = '551d2000'
 const [requireExplicitPolicy, inhibitPolicyMapping] = [0x80, 0x81]
 
-/** @param issuers  of `own`, the nearest first and the trusted one last */
-export function meetsPolicies(own: X509Certificate, issuers: readonly X509Certificate[]): boolean {
+/** @param issuers  the issuers of the client's certificate, from the nearest to the trusted authority */
+export function meetsPolicies(leaf: X509Certificate, issuers: readonly X509Certificate[]): boolean {
   const [trusted, ...between] = issuers.toReversed() as [X509Certificate, ...X509Certificate[]]
-  // RFC 5280 leaves the trusted certificate out, but a critical demand must not be ignored.
+  // RFC 5280 leaves the trusted certificate out, but a critical `requireExplicitPolicy` must not be ignored.
   const isBinding = fieldsOf(trusted).extensions.get(extensionIds.policyConstraints)?.isCritical
   let limits = { ...limitsOf(trusted), ...(!isBinding && { untilDemand: Infinity }) }
   let expected: ReadonlySet<string> = new Set([anyPolicy])
@@ -26,14 +26,14 @@ export function meetsPolicies(own: X509Certificate, issuers: readonly X509Certif
     expected = mapped(valid, authority, limits.mappings > 0)
     limits = limitsBelow(authority, limits)
   }
-  const isDemanded = limits.untilDemand <= 1 || limitsOf(own).untilDemand === 0
-  return !isDemanded || validPolicies(own, expected, limits.anyPolicy > 0).size > 0
+  const isPolicyRequired = limits.explicitPolicy <= 1 || limitsOf(leaf).explicitPolicy === 0
+  return !isPolicyRequired || validPolicies(leaf, expected, limits.anyPolicy > 0).size > 0
 }
 
 function limitsOf(certificate: X509Certificate): Limits {
   const constraints = partsOf(extensionOf(certificate, 'policyConstraints'))
   return {
-    untilDemand: limitOf(constraints.find(({ tag }) => tag === requireExplicitPolicy)),
+    explicitPolicy: limitOf(constraints.find(({ tag }) => tag === requireExplicitPolicy)),
     mappings: limitOf(constraints.find(({ tag }) => tag === inhibitPolicyMapping)),
     anyPolicy: limitOf(extensionOf(certificate, 'inhibitAnyPolicy')),
   }
@@ -42,7 +42,7 @@ function limitsOf(certificate: X509Certificate): Limits {
 function limitsBelow(authority: X509Certificate, above: Limits): Limits {
   const own = limitsOf(authority)
   const lower = (name: keyof Limits) => Math.min(own[name], above[name] - (isSelfIssued(authority) ? 0 : 1))
-  return { untilDemand: lower('untilDemand'), mappings: lower('mappings'), anyPolicy: lower('anyPolicy') }
+  return { explicitPolicy: lower('untilDemand'), mappings: lower('mappings'), anyPolicy: lower('anyPolicy') }
 }
 
 /**
@@ -60,7 +60,7 @@ function validPolicies(
 }
 
 /**
- * Returns the names that the policies have below the authority. A forbidden mapping ends its policy (RFC
+ * Returns the names that the policies have below the authority. A forbidden mapping removes its policy (RFC
  * 5280, 6.1.4).
  */
 function mapped(

@@ -13,7 +13,7 @@ export function listUrlsOf(certificate: X509Certificate): string[] {
   return partsOf(extensionOf(certificate, 'revocationLists')).flatMap(urlsOfPoint)
 }
 
-/** @param point  a DistributionPoint, or an IssuingDistributionPoint, which begins alike */
+/** @param point  a DistributionPoint, or an IssuingDistributionPoint, which starts with the same field */
 function urlsOfPoint(point: Element | undefined): string[] {
   const [fullName] = partsOf(partsOf(point).find(({ tag }) => tag === 0xa0))
   return partsOf(fullName)
@@ -26,7 +26,7 @@ const issuingPoint = '551d1c'
  * The tags of `distributionPoint` and `onlyContainsUserCerts`. With other fields, a list may lack revoked
  * clients.
  */
-const harmlessLimits = [0xa0, 0x81]
+const harmlessScopeTags = [0xa0, 0x81]
 
 /**
  * @param bytes  in DER or PEM
@@ -54,10 +54,10 @@ function isComplete(body: Element, url: string): boolean {
   const point = limits && readElement(limits.value)
   const urls = urlsOfPoint(point)
   const isForUrl = urls.length === 0 || urls.includes(url)
-  return isForUrl && partsOf(point).every(({ tag }) => harmlessLimits.includes(tag))
+  return isForUrl && partsOf(point).every(({ tag }) => harmlessScopeTags.includes(tag))
 }
 
-/** @throws {Error} if the list is outdated, and so cannot vouch for the certificate */
+/** @throws {Error} if the list has expired, and so cannot prove that the certificate is valid */
 export function isListed(list: RevocationList, certificate: X509Certificate, nowMs: number): boolean {
   if (list.serials.has(hexOf(fieldsOf(certificate).serial))) return true
   if (list.endMs < nowMs) throw new Error('the list is outdated')

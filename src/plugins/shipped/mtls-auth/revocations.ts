@@ -1,4 +1,5 @@
-// Asks the issuer of a verified certificate whether it has revoked it: by OCSP, or else by its list.
+// Checks whether a verified certificate has been revoked: by OCSP, or else in the issuer's revocation list
+// (CRL).
 import { hash } from 'node:crypto'
 import QuickLRU from 'quick-lru'
 import { describeError } from '../../../base/errors.ts'
@@ -13,7 +14,7 @@ import { FailureLog } from '../../kit/failure-log.ts'
 import { type HttpCall, HttpClient } from '../../kit/http/http-client.ts'
 import type { Chain } from './chain.ts'
 import type { Client } from './client.ts'
-import { ocspRequest, responderUrlsOf, saysRevoked } from './ocsp.ts'
+import { isRevokedByResponse, ocspRequest, responderUrlsOf } from './ocsp.ts'
 import { isListed, listUrlsOf, type RevocationList, readRevocationList } from './revocation-list.ts'
 
 export type Status = 'good' | 'revoked' | 'unknown'
@@ -30,10 +31,13 @@ interface Cached<T> {
   readonly atMs: number
 }
 
-/** `atMs` is when the issuer was asked, which for a list can be long before it is searched. */
-type Answer = Cached<boolean>
+/**
+ * `value` is true if the certificate is revoked. `atMs` is when the issuer was queried, which for a list can
+ * be long before it is searched.
+ */
+type RevocationResult = Cached<boolean>
 
-/** An entry has some hundred bytes. */
+/** An entry takes a few hundred bytes. */
 const statusesMax = 10_000
 /** A list has up to 1 MiB. */
 const listsMax = 20
@@ -49,13 +53,13 @@ export class Revocations {
   constructor(host: PluginHost) {
     this.#host = host
     this.#http = new HttpClient(host)
-    const sentence = 'mtls-auth cannot find out whether a certificate is revoked'
-    this.#failures = new FailureLog(host, sentence, (calls) => ({ calls }))
+    const logMessage = 'mtls-auth cannot find out whether a certificate is revoked'
+    this.#failures = new FailureLog(host, logMessage, (calls) => ({ calls }))
   }
 
   /**
-   * @throws {Refusal} if the client has left, or if the call cannot be sent. No status is kept then, since
-   *   `unknown` can pass.
+   * @throws {Refusal} if the client has disconnected, or if the call cannot be sent. No status is cached
+   *   then, since `unknown` can allow a request.
    */
   statusOf({ chain }: Client, config: RevocationConfig, request: PluginRequest): Status | Promise<Status> {
     const key = keyOf(chain)
@@ -66,7 +70,7 @@ export class Revocations {
     return whileClientWaits(call, abortSignalOf(request))
   }
 
-  /** Returns the issuer's last answer, whatever its age, and asks nobody. */
+  /** Returns the cached status, whatever its age, without contacting the issuer. */
   lastStatusOf({ chain }: Client): Status | undefined {
     return this.#statuses.peek(keyOf(chain))?.value
   }
@@ -76,13 +80,15 @@ export class Revocations {
   }
 
   /**
-   * Outlasts its clients. If they give up before `http_timeout`, a silent responder would otherwise never
-   * count as away.
+   * Continues after its clients disconnect. If they give up before `http_timeout`, a responder that hangs
+   * would otherwise never be detected as unreachable.
    */
   async #refresh(key: string, chain: Chain, config: RevocationConfig): Promise<Status> {
     const wasRevoked = this.#statuses.get(key)?.value === 'revoked'
-    const { value: status, atMs } = await this.#ask(chain, config).finally(() => this.#calls.delete(key))
-    // An outage of the issuer must not bring a revoked certificate back.
+    const { value: status, atMs } = await this.#queryIssuer(chain, config).finally(() =>
+      this.#calls.delete(key),
+    )
+    // An outage of the issuer must not make a revoked certificate valid again.
     const value = status === 'unknown' && wasRevoked ? 'revoked' : status
     this.#statuses.set(key, { value, atMs })
     return value
@@ -92,14 +98,14 @@ export class Revocations {
     return this.#host.clock.monotonic() - atMs < config.cert_cache_ttl
   }
 
-  async #ask(chain: Chain, config: RevocationConfig): Promise<Cached<Status>> {
+  async #queryIssuer(chain: Chain, config: RevocationConfig): Promise<Cached<Status>> {
     try {
       const responders = responderUrlsOf(chain[0]).filter(isHttp)
       const lists = listUrlsOf(chain[0]).filter(isHttp)
-      const answer =
-        (await this.#firstAnswer(responders, (url) => this.#askResponder(url, chain, config))) ??
-        (await this.#firstAnswer(lists, (url) => this.#searchList(url, chain, config)))
-      if (answer) return { value: answer.value ? 'revoked' : 'good', atMs: answer.atMs }
+      const result =
+        (await this.#firstResult(responders, (url) => this.#queryResponder(url, chain, config))) ??
+        (await this.#firstResult(lists, (url) => this.#searchList(url, chain, config)))
+      if (result) return { value: result.value ? 'revoked' : 'good', atMs: result.atMs }
     } catch (error) {
       if (error instanceof Refusal) throw error
       this.#failures.add(1, error)
@@ -107,13 +113,13 @@ export class Revocations {
     return { value: 'unknown', atMs: this.#host.clock.monotonic() }
   }
 
-  async #firstAnswer(
+  async #firstResult(
     urls: readonly string[],
-    ask: (url: string) => Promise<Answer>,
-  ): Promise<Answer | undefined> {
+    query: (url: string) => Promise<RevocationResult>,
+  ): Promise<RevocationResult | undefined> {
     for (const url of urls) {
       try {
-        return await ask(url)
+        return await query(url)
       } catch (error) {
         if (error instanceof Refusal) throw error
         this.#failures.add(1, `${url}: ${describeError(error)}`)
@@ -122,14 +128,14 @@ export class Revocations {
     return undefined
   }
 
-  async #askResponder(url: string, chain: Chain, config: RevocationConfig): Promise<Answer> {
+  async #queryResponder(url: string, chain: Chain, config: RevocationConfig): Promise<RevocationResult> {
     const atMs = this.#host.clock.monotonic()
     const headers = { 'content-type': 'application/ocsp-request' }
     const response = await this.#fetch(url, config, { method: 'POST', headers, body: ocspRequest(chain) })
-    return { value: saysRevoked(response, chain, this.#host.clock.now()), atMs }
+    return { value: isRevokedByResponse(response, chain, this.#host.clock.now()), atMs }
   }
 
-  async #searchList(url: string, [own, issuer]: Chain, config: RevocationConfig): Promise<Answer> {
+  async #searchList(url: string, [leaf, issuer]: Chain, config: RevocationConfig): Promise<RevocationResult> {
     const { clock } = this.#host
     const key = `${issuer.fingerprint256} ${url}`
     let list = this.#lists.get(key)
@@ -139,7 +145,7 @@ export class Revocations {
       this.#lists.set(key, list)
       value.catch((error) => error instanceof Refusal && this.#lists.delete(key))
     }
-    return { value: isListed(await list.value, own, clock.now()), atMs: list.atMs }
+    return { value: isListed(await list.value, leaf, clock.now()), atMs: list.atMs }
   }
 
   async #fetch(url: string, config: RevocationConfig, call: Partial<HttpCall> = {}): Promise<Buffer> {
@@ -156,7 +162,8 @@ export class Revocations {
 }
 
 /**
- * A fingerprint would not do: a client can change it, since each signature of ECDSA has a second valid form.
+ * The cache key is a hash of the certificate's signed part. A client could change a fingerprint, since each
+ * ECDSA signature has a second valid form.
  */
 const keyOf = memoize((chain: Chain) => hash('sha256', partAt(readElement(chain[0].raw), 0).bytes))
 

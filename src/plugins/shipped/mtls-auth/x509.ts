@@ -5,7 +5,7 @@ import { type Element, hexOf, partAt, partsOf, readElement, tags } from '../../.
 
 export interface Extension {
   readonly isCritical: boolean
-  /** Private extensions do not always have DER here. */
+  /** The raw value, which is not always DER for private extensions. */
   readonly value: Buffer
 }
 
@@ -31,7 +31,7 @@ export const textTags: readonly number[] = Object.values(nameTags)
 
 export const fieldsOf = memoize((certificate: X509Certificate) => {
   const body = partAt(readElement(certificate.raw), 0)
-  // Certificates of version 1 do not begin with their version.
+  // Version 1 certificates have no version field.
   const start = partAt(body, 0).tag === tags.integer ? 0 : 1
   return {
     serial: partAt(body, start),
@@ -43,7 +43,7 @@ export const fieldsOf = memoize((certificate: X509Certificate) => {
   }
 })
 
-/** @param tag  of the part of `body` that has the extensions */
+/** @param tag  the tag of the part of `body` that contains the extensions */
 export function extensionsIn(body: Element, tag: number): ReadonlyMap<string, Extension> {
   const [list] = partsOf(partsOf(body).find((part) => part.tag === tag))
   const entries = partsOf(list).map((extension) => {
@@ -87,7 +87,7 @@ export function hasStrongSignature(certificate: X509Certificate): boolean {
   return partsOf(partAt(readElement(certificate.raw), 1, 1))[0]?.tag === 0xa0
 }
 
-/** @param signed  a body, an algorithm and a signature, as in revocation lists and responses of OCSP */
+/** @param signed  a body, an algorithm and a signature, as in revocation lists and OCSP responses */
 export function isSignedBy(signed: Element, signer: X509Certificate): boolean {
   const hash = hashes.get(hexOf(partAt(signed, 1, 0)))
   const signature = partAt(signed, 2).content.subarray(1)

@@ -46,7 +46,7 @@ export function readApi(
   return { operations, paths }
 }
 
-/** @param owners  the first one that has `servers` decides */
+/** @param owners  in order of precedence: the first that has `servers` is used */
 function basePathsOf(config: OasConfig, owners: readonly DocumentNode[]): ReadonlySet<string> {
   if (!config.include_base_path) return new Set([''])
   const servers = () => owners.map((owner) => owner.items('servers')).find((list) => list.length > 0)
@@ -54,7 +54,7 @@ function basePathsOf(config: OasConfig, owners: readonly DocumentNode[]): Readon
   return new Set(paths.map((path) => `/${path.trim()}`.replace(/\/+$/, '')))
 }
 
-/** A variable stands for each value of its `enum`, or else for its default. */
+/** A variable expands to each value of its `enum`, or else to its default. */
 function serverPathsOf(server: DocumentNode): string[] {
   const withoutOrigin = (url: string) => url.replace(/^(?:[^/]*:)?\/\/[^/]*|^\.(?=\/|$)/, '')
   let paths = [withoutOrigin(String(server.value.url ?? ''))]

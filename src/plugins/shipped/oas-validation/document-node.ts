@@ -12,13 +12,13 @@ export class DocumentNode {
   readonly pointer: string
 
   /**
-   * Follows `$ref`. The members beside it count where the target lacks them, as for a path item.
+   * Follows `$ref`. Its sibling members apply where the target lacks them, as for a path item.
    * @throws {UnsupportedSchema}
    */
-  constructor(document: JsonObject, given: Json = document, pointer = '#') {
+  constructor(document: JsonObject, raw: Json = document, pointer = '#') {
     this.document = document
     this.pointer = pointer
-    let value = this.#asObject(given)
+    let value = this.#asObject(raw)
     for (let count = 0; value.$ref !== undefined; count++) {
       const { $ref, ...siblings } = value
       if (typeof $ref !== 'string') throw this.error('$ref must be a string')

@@ -11,7 +11,7 @@ const yamlBytesMax = 512 * 1024
 /** The peak memory of a thread that converts YAML. */
 const yamlCost = { threadBytes: 12 * 2 ** 20, bytesPerCharacter: 70 }
 
-/** The end of the last conversion. Only one runs at a time, which bounds their memory. */
+/** Resolves when the last conversion ends. Only one runs at a time, which bounds their memory. */
 const conversions = { last: Promise.resolve<unknown>(undefined) }
 
 /** @throws {UnsupportedSchema}, {ParseRejected} */
@@ -54,7 +54,7 @@ function convertYaml(text: string, memory: ParseMemory): Promise<string> {
   return conversion
 }
 
-/** Resolves once the thread has returned its memory. */
+/** Resolves once the thread has exited and freed its memory. */
 function runThread(text: string): Promise<YamlResult> {
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
   const thread = new Worker(new URL(`./yaml-thread.${extension}`, import.meta.url), {

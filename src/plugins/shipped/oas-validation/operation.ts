@@ -26,7 +26,7 @@ export interface OperationChecks {
   readonly parameters: readonly Parameter[]
   /** Includes the parameters that are not checked. */
   readonly definitions: readonly ParameterDefinition[]
-  /** Tests for the locations in which undeclared parameters are rejected. */
+  /** For each location in which undeclared parameters are rejected, a test of whether a name is declared. */
   readonly declared: readonly (readonly ['query' | 'header', (name: string) => boolean])[]
   /** Undefined if bodies are not checked. */
   readonly body: BodyRules | undefined
@@ -39,8 +39,9 @@ interface DeclaredParameter extends ParameterDefinition {
 }
 
 /**
- * OpenAPI ignores parameters with the first three names: https://spec.openapis.org/oas/v3.1.1#fixed-fields-9
- * The others end at the gateway, so plugins never see them.
+ * OpenAPI ignores header parameters with the first three names:
+ * https://spec.openapis.org/oas/v3.1.1#fixed-fields-9 The others are hop-by-hop headers, so plugins never see
+ * them.
  */
 const reservedHeaders = ['accept', 'content-type', 'authorization', ...connectionHeaders]
 
@@ -70,7 +71,7 @@ export class Operation {
   /** @throws {UnsupportedSchema}, {ParseRejected} */
   checks(): Promise<OperationChecks> {
     this.#checks ??= this.#compile().catch((error) => {
-      // A lack of memory can pass.
+      // Other errors, such as low memory, are temporary, so they are not cached.
       if (!(error instanceof UnsupportedSchema)) this.#checks = undefined
       throw error
     })

@@ -1,5 +1,5 @@
-// Finds the path templates of a document that match a request. Literal segments beat templates, and a path is
-// split before it is decoded.
+// Finds the path templates of a document that match a request. Literal segments take precedence over
+// templates, and a path is split before it is decoded.
 // See https://spec.openapis.org/oas/v3.1.1#path-templating-matching
 import { encodePath, normalizePath } from '../../../base/http/request-path.ts'
 import { decodeValue } from '../../kit/validation/parameter-values.ts'
@@ -18,15 +18,15 @@ export interface PathEntry<T> {
 
 class PathNode<T> {
   /** The text around the parameters of this segment, such as `['', '.json']`. */
-  readonly texts: readonly string[]
+  readonly literalParts: readonly string[]
   readonly literals = new Map<string, PathNode<T>>()
   readonly lowerCaseLiterals = new Map<string, PathNode<T>>()
-  /** Those with the most literal text come first. */
+  /** The children with parameters. Those with the most literal text come first. */
   readonly templates: PathNode<T>[] = []
   readonly byMethod = new Map<string, PathEntry<T>[]>()
 
   constructor(texts: readonly string[] = []) {
-    this.texts = texts
+    this.literalParts = texts
   }
 }
 
@@ -44,7 +44,7 @@ export class PathTree<T> {
   readonly #root = new PathNode<T>()
 
   add(method: string, template: string, value: T): void {
-    // Some documents tell operations apart by a query or a fragment, which are not part of the path.
+    // Some documents distinguish operations by a query or a fragment, which are not part of the path.
     const path = template.replace(/(\{[^}]*\})|[?#].*/gs, '$1').replace(/\/{2,}/g, '/')
     const names = [...path.matchAll(parameterPattern)].map(([, name]) => name as string)
     const segments = path.replace(parameterPattern, '{}').split('/').slice(1)
@@ -58,18 +58,19 @@ export class PathTree<T> {
   }
 
   /**
-   * Returns the matches that a service could choose, with that of `find` last. For example, `/7%2Fpay`
-   * matches `/{id}`, but Flask routes it to `/{id}/pay`. Returns none if `find` does, or if a service could
-   * see `..`.
+   * Returns the matches that a service could choose, with the result of `find` last. For example, `/7%2Fpay`
+   * matches `/{id}`, but Flask routes it to `/{id}/pay`. Returns no matches if `find` has none, or if a
+   * service could see `..`.
    */
   findAll(method: string, path: string): PathMatch<T>[] {
     const exact = this.find(method, path)
     if (!exact || exact.values.length === 0) return exact ? [exact] : []
-    const readings = new Set([path])
+    const interpretations = new Set([path])
     if (/[;%\\]/.test(path))
-      for (const step of lenientSteps) for (const reading of [...readings]) readings.add(step(reading))
+      for (const step of lenientSteps)
+        for (const reading of [...interpretations]) interpretations.add(step(reading))
     const matches = [exact]
-    for (const reading of readings) {
+    for (const reading of interpretations) {
       if (/\/\.\.(?:[/;]|$)/.test(reading)) return []
       const merged = reading.replace(/\/(?:\.?\/)+/g, '/')
       for (const match of [this.#find(method, merged, true), reading !== path && this.find(method, merged)])
@@ -84,7 +85,7 @@ export class PathTree<T> {
 }
 
 function childFor<T>(parent: PathNode<T>, segment: string): PathNode<T> {
-  const texts = segment.split('{}').map(asRequested)
+  const texts = segment.split('{}').map(encodeLikeRequest)
   if (texts.length === 1) {
     const key = literalKeyOf(texts[0] as string)
     const node = parent.literals.get(key) ?? new PathNode<T>()
@@ -92,16 +93,16 @@ function childFor<T>(parent: PathNode<T>, segment: string): PathNode<T> {
     parent.lowerCaseLiterals.set(key.toLowerCase(), node)
     return node
   }
-  const known = parent.templates.find((node) => node.texts.join('/') === texts.join('/'))
+  const known = parent.templates.find((node) => node.literalParts.join('/') === texts.join('/'))
   if (known) return known
   const node = new PathNode<T>(texts)
   parent.templates.push(node)
-  parent.templates.sort((a, b) => b.texts.join('').length - a.texts.join('').length)
+  parent.templates.sort((a, b) => b.literalParts.join('').length - a.literalParts.join('').length)
   return node
 }
 
 /** Returns literal text with the encoding that `find` gives to a request. */
-function asRequested(text: string): string {
+function encodeLikeRequest(text: string): string {
   const bytes = Buffer.from(text).toString('latin1')
   return encodePath(normalizePath(`/_${bytes}`)?.slice(2) ?? text.toWellFormed().replaceAll('%', '%25'))
 }
@@ -129,16 +130,20 @@ function search<T>(
   let match = literal && search(literal, wanted, index + 1, values)
   for (const template of node.templates) {
     if (match) break
-    const captured = capture(template.texts, segment, ignoresCase)
+    const captured = capture(template.literalParts, segment, ignoresCase)
     match = captured && search(template, wanted, index + 1, [...values, ...captured])
   }
   return match
 }
 
 /** Returns the values between `texts`. None is empty, and all but the last are as short as possible. */
-function capture(given: readonly string[], segment: string, ignoresCase: boolean): string[] | undefined {
+function capture(
+  literalParts: readonly string[],
+  segment: string,
+  ignoresCase: boolean,
+): string[] | undefined {
   // Both are percent-encoded ASCII, so their length stays the same.
-  const texts = ignoresCase ? given.map((text) => text.toLowerCase()) : given
+  const texts = ignoresCase ? literalParts.map((text) => text.toLowerCase()) : literalParts
   const compared = ignoresCase ? segment.toLowerCase() : segment
   const [first = '', last = ''] = [texts[0], texts.at(-1)]
   if (!compared.startsWith(first) || !compared.endsWith(last)) return undefined

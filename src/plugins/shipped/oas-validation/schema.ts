@@ -6,7 +6,7 @@ import { forHttp } from '../../kit/schema-fields.ts'
 
 export type OasConfig = ConfigOfSchema<typeof schema>
 
-const onlyFirst = 'only the first error is reported'
+const onlyFirstErrorReason = 'only the first error is reported'
 
 export const schema = {
   fields: {
@@ -55,8 +55,8 @@ export const schema = {
         'Must be `false`, because Troop does not validate responses.',
       ),
       notify_only_response_body_validation_failure: withoutEffect(flag(false), 'responses are not validated'),
-      collect_all_errors: withoutEffect(flag(false), onlyFirst),
-      max_structured_errors: withoutEffect(integer(0, 2 ** 31 - 1), onlyFirst),
+      collect_all_errors: withoutEffect(flag(false), onlyFirstErrorReason),
+      max_structured_errors: withoutEffect(integer(0, 2 ** 31 - 1), onlyFirstErrorReason),
     }),
   },
 }

@@ -6,7 +6,7 @@ import type { ParseMemory } from '../../../base/parsing/parse-memory.ts'
 import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
-import { checkRoomToCompile, compileField } from '../../kit/validation/compilation.ts'
+import { checkMemoryToCompile, compileField } from '../../kit/validation/compilation.ts'
 import { ParameterValues } from '../../kit/validation/parameter-values.ts'
 import { checkBody } from '../../kit/validation/request-body.ts'
 import { SharedResults } from '../../kit/validation/shared-results.ts'
@@ -64,7 +64,10 @@ function apiOf(config: OasConfig, memory: ParseMemory): Promise<Api> {
   )
 }
 
-/** Postgres and the Admin API order the fields differently. */
+/**
+ * Returns the cache key of a configuration. It is sorted, because Postgres and the Admin API order the fields
+ * differently.
+ */
 function inputsOf(config: OasConfig): Json {
   return Object.entries(config).sort(([a], [b]) => a.localeCompare(b))
 }
@@ -74,7 +77,7 @@ async function loadApi(config: OasConfig, memory: ParseMemory, isDryRun: boolean
   await yieldToEventLoop()
   const document = await readDocument(config.api_spec, config.api_spec_encoded, memory)
   await yieldToEventLoop()
-  return readApi(document, config, { isDryRun, onPause: () => checkRoomToCompile(memory) })
+  return readApi(document, config, { isDryRun, onPause: () => checkMemoryToCompile(memory) })
 }
 
 async function checkRequest(config: OasConfig, validation: Validation): Promise<Violation | undefined> {
@@ -95,7 +98,7 @@ async function checkMatch(
   validation: Validation,
 ): Promise<Violation | undefined> {
   let violation: Violation | undefined
-  // The first operation comes last, so that its violation is the one that is reported.
+  // The first operation is checked last, so that its violation is reported.
   for (const entry of match.entries.toReversed()) {
     violation = await checkOperation(entry, match.values, validation)
     if (!violation) break

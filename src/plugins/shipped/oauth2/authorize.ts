@@ -8,56 +8,56 @@ import { scopesOf, validateRequest, validateUser } from './endpoints.ts'
 import { tokenReply } from './issue.ts'
 import { challengeOf, validateChallenge } from './pkce.ts'
 import { isRegistered, type Parameters, withFragment, withParameters } from './redirect.ts'
-import { answer, faults, isFault, type OAuthError } from './responses.ts'
+import { endpointResponse, isOAuthError, type OAuthError, oauthErrors } from './responses.ts'
 
-export async function authorize(ask: EndpointRequest): Promise<PluginAnswer> {
-  const { state, client_id } = ask.parameters.values
-  const refused = validateRequest(ask) ?? validateUser(ask)
-  if (refused) return answer(400, { ...refused, state })
-  const client = await clientById(client_id, ask)
-  if (!client) return answer(400, { ...faults.client, state })
-  const registered = ask.model.urisOf(client)
-  const asked = ask.parameters.values.redirect_uri
-  const isAllowed = asked === undefined || isRegistered(asked, registered)
-  const uri = isAllowed ? (asked ?? registered[0]) : registered[0]
+export async function authorize(context: EndpointRequest): Promise<PluginAnswer> {
+  const { state, client_id } = context.parameters.values
+  const requestError = validateRequest(context) ?? validateUser(context)
+  if (requestError) return endpointResponse(400, { ...requestError, state })
+  const client = await clientById(client_id, context)
+  if (!client) return endpointResponse(400, { ...oauthErrors.client, state })
+  const registered = context.model.urisOf(client)
+  const requestedUri = context.parameters.values.redirect_uri
+  const isAllowed = requestedUri === undefined || isRegistered(requestedUri, registered)
+  const uri = isAllowed ? (requestedUri ?? registered[0]) : registered[0]
   // Clients that only use other grants have no URI.
-  if (uri === undefined) return answer(400, { ...faults.redirectUri, state })
-  const scopes = scopesOf(ask)
+  if (uri === undefined) return endpointResponse(400, { ...oauthErrors.redirectUri, state })
+  const scopes = scopesOf(context)
   // Reports the last error of several, as Kong 0.8 does (kong/plugins/oauth2/access.lua).
-  const fault =
-    (isAllowed ? undefined : faults.redirectUri) ??
-    (isFault(scopes) ? scopes : undefined) ??
-    validateResponseType(ask) ??
-    validateChallenge(ask, client)
-  const isImplicit = ask.parameters.values.response_type === 'token'
-  const address = isImplicit && ask.model.usesFragment ? withFragment : withParameters
+  const error =
+    (isAllowed ? undefined : oauthErrors.redirectUri) ??
+    (isOAuthError(scopes) ? scopes : undefined) ??
+    validateResponseType(context) ??
+    validateChallenge(context, client)
+  const isImplicit = context.parameters.values.response_type === 'token'
+  const address = isImplicit && context.model.usesFragment ? withFragment : withParameters
   const send = (status: number, parameters: Parameters) =>
-    answer(status, { redirect_uri: address(uri, { ...parameters, state }) })
-  if (fault || isFault(scopes)) return send(400, { ...(fault ?? faults.noScope) })
-  return send(200, await grantedTo(ask, client, scopes.scope, uri))
+    endpointResponse(status, { redirect_uri: address(uri, { ...parameters, state }) })
+  if (error || isOAuthError(scopes)) return send(400, { ...(error ?? oauthErrors.noScope) })
+  return send(200, await issueGrant(context, client, scopes.scope, uri))
 }
 
 function validateResponseType({ config, parameters }: EndpointRequest): OAuthError | undefined {
   const { response_type } = parameters.values
   const isCode = response_type === 'code' && config.enable_authorization_code === true
   const isToken = response_type === 'token' && config.enable_implicit_grant === true
-  return isCode || isToken ? undefined : faults.responseType
+  return isCode || isToken ? undefined : oauthErrors.responseType
 }
 
-async function grantedTo(
-  ask: EndpointRequest,
+async function issueGrant(
+  context: EndpointRequest,
   client: Row,
   scope: string | null,
   uri: string,
 ): Promise<Parameters> {
-  const grant = { client, userId: ask.parameters.values.authenticated_userid ?? null, scope }
-  if (ask.parameters.values.response_type === 'code') {
-    const isBound = ask.model.bindsDefaultUri || ask.parameters.values.redirect_uri !== undefined
-    const { code } = await ask.grants.makeCode(ask, grant, {
+  const grant = { client, userId: context.parameters.values.authenticated_userid ?? null, scope }
+  if (context.parameters.values.response_type === 'code') {
+    const isBound = context.model.bindsDefaultUri || context.parameters.values.redirect_uri !== undefined
+    const { code } = await context.grants.createCode(context, grant, {
       redirect_uri: isBound ? uri : null,
-      ...challengeOf(ask.parameters),
+      ...challengeOf(context.parameters),
     })
     return { code: String(code) }
   }
-  return tokenReply(await ask.grants.makeToken(ask, grant, false))
+  return tokenReply(await context.grants.createToken(context, grant, false))
 }

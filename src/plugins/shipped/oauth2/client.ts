@@ -10,14 +10,14 @@ import { basicCredentials, splitPair } from '../../kit/auth/credentials.ts'
 import { spellingsOf } from '../../kit/header-spelling.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
 import type { OAuthConfig } from './oauth2-fields.ts'
-import { faults, type OAuthError } from './responses.ts'
+import { type OAuthError, oauthErrors } from './responses.ts'
 
 type Pair = readonly [id: string, secret: string]
 
 export interface PresentedClient {
   /** Possible readings of the credentials. The secret of a public client is empty. */
   readonly pairs: readonly Pair[]
-  /** True if the credentials came in a header. A refusal then has `WWW-Authenticate`. */
+  /** True if the credentials came in a header. A rejection then has `WWW-Authenticate`. */
   readonly byHeader: boolean
 }
 
@@ -31,13 +31,14 @@ export function presentedClient({ request, parameters, config, model }: Endpoint
   const [standard = [], ...configured] = basic.map((values) =>
     values.length === 1 ? values.flatMap(pairsOf) : [],
   )
-  // A public client names itself by a parameter. Only a secret in `Authorization` overrules that.
-  const isNamed = model.hasPkce && id !== undefined && standard.every(([, secret]) => secret === '')
-  const named: Pair[] = isNamed ? [[id, '']] : []
-  return { pairs: [...named, ...standard, ...configured.flat()], byHeader: basic.flat().length > 0 }
+  // A public client identifies itself with the `client_id` parameter. Only a secret in `Authorization`
+  // overrides that.
+  const isPublic = model.hasPkce && id !== undefined && standard.every(([, secret]) => secret === '')
+  const publicPair: Pair[] = isPublic ? [[id, '']] : []
+  return { pairs: [...publicPair, ...standard, ...configured.flat()], byHeader: basic.flat().length > 0 }
 }
 
-/** Clients that follow RFC 6749 use `Authorization`, and clients of Kong the configured header. */
+/** Clients that follow RFC 6749 use `Authorization`, and Kong clients use the configured header. */
 export function clientHeaders({ auth_header_name }: OAuthConfig): string[] {
   const configured = String(auth_header_name ?? 'authorization').toLowerCase()
   return [...new Set(['authorization', ...spellingsOf(configured)])]
@@ -52,36 +53,36 @@ export async function clientById(
 }
 
 /**
- * False for a client whose secret is the text of a vault reference. Anyone could have guessed that text, so
- * the client's existing tokens are refused, too.
+ * False for a client whose secret is an unresolved vault reference. Anyone could have guessed that string, so
+ * the client's existing tokens are rejected, too.
  */
 export function isUsableClient(client: Row | null): client is Row {
   return client !== null && !(isMeantAsReference(client.client_secret) && needsSecret(client))
 }
 
-/** Returns the client whose secret matches, or null. Public clients have none, and must not claim one. */
+/** Returns the client whose secret matches, or null. Public clients have no secret, and must not send one. */
 export async function authenticateClient(
   { pairs }: PresentedClient,
-  ask: EndpointRequest,
+  context: EndpointRequest,
 ): Promise<Row | OAuthError | null> {
   for (const [id, secret] of pairs) {
-    const client = await clientById(id, ask)
-    if (client?.client_type === 'public') return secret.trim() ? faults.publicSecret : client
+    const client = await clientById(id, context)
+    if (client?.client_type === 'public') return secret.trim() ? oauthErrors.publicSecret : client
     if (client && (await isSecretOf(client, secret))) return client
   }
   return null
 }
 
 async function isSecretOf({ client_secret: stored, hash_secret }: Row, secret: string): Promise<boolean> {
-  // Older versions hashed a vault reference as if it were the secret, so that text must never log in.
+  // Older versions hashed a vault reference as if it were the secret, so such a string must never log in.
   if (secret === '' || isMeantAsReference(secret)) return false
-  return hash_secret === true ? isSecret(secret, String(stored)) : isSame(secret, stored)
+  return hash_secret === true ? isSecret(secret, String(stored)) : isSameSecret(secret, stored)
 }
 
 /** Compares in constant time. */
-export function isSame(given: string | undefined, secret: unknown): boolean {
-  if (given === undefined || typeof secret !== 'string' || secret === '') return false
-  return timingSafeEqual(digest(given), digest(secret))
+export function isSameSecret(presented: string | undefined, secret: unknown): boolean {
+  if (presented === undefined || typeof secret !== 'string' || secret === '') return false
+  return timingSafeEqual(digest(presented), digest(secret))
 }
 
 function digest(text: string): Buffer {

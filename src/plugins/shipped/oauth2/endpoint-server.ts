@@ -1,4 +1,4 @@
-// Answers requests to the two endpoints.
+// Handles requests to the OAuth authorization and token endpoints.
 import type { PluginHost } from '../../api/host.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import { authorize } from './authorize.ts'
@@ -10,7 +10,7 @@ import { issueToken } from './issue.ts'
 import type { OAuthModel } from './model.ts'
 import { readParameters, redactSecrets } from './parameters.ts'
 
-const endpoints: Readonly<Record<Endpoint, (ask: EndpointRequest) => Promise<PluginAnswer>>> = {
+const endpoints: Readonly<Record<Endpoint, (context: EndpointRequest) => Promise<PluginAnswer>>> = {
   authorize,
   token: issueToken,
 }
@@ -24,19 +24,19 @@ export class EndpointServer {
     this.#grants = new GrantStore(host, model)
   }
 
-  async answer(
+  async handle(
     endpoint: Endpoint,
-    ask: Pick<EndpointRequest, 'request' | 'plugin' | 'config' | 'catalog' | 'once'>,
+    context: Pick<EndpointRequest, 'request' | 'plugin' | 'config' | 'catalog' | 'once'>,
   ): Promise<PluginAnswer> {
     const common = { model: this.#model, grants: this.#grants }
     try {
       return await endpoints[endpoint]({
-        ...ask,
+        ...context,
         ...common,
-        parameters: await readParameters(ask.request, this.#model),
+        parameters: await readParameters(context.request, this.#model),
       })
     } finally {
-      redactSecrets(ask.request, clientHeaders(ask.config))
+      redactSecrets(context.request, clientHeaders(context.config))
     }
   }
 }

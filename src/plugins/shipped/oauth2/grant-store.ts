@@ -6,7 +6,7 @@ import { isMeantAsReference } from '../../../model/tables/reference-text.ts'
 import type { PluginHost, Where } from '../../api/host.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import { hasExpired } from '../../kit/auth/authenticator.ts'
-import type { Receiver } from './grant-binding.ts'
+import type { GrantReceiver } from './grant-binding.ts'
 import type { OAuthModel } from './model.ts'
 import type { OAuthConfig } from './oauth2-fields.ts'
 import type { OAuthError } from './responses.ts'
@@ -19,7 +19,7 @@ export interface Grant {
 }
 
 /** A request to an endpoint, with the configuration that applies. */
-export interface GrantRequest extends Receiver {
+export interface GrantRequest extends GrantReceiver {
   readonly config: OAuthConfig
   readonly once: AccessTools['once']
 }
@@ -42,30 +42,31 @@ export class GrantStore {
     this.#model = model
   }
 
-  /** @param more  what the exchange of the code is bound to */
-  makeCode(ask: GrantRequest, grant: Grant, more: Row): Promise<Row> {
+  /** @param bindings  the redirect URI and the PKCE challenge, which the exchange of the code must match */
+  createCode(context: GrantRequest, grant: Grant, bindings: Row): Promise<Row> {
     const { random, writer } = this.#host
-    const issuer = 'plugin' in this.#model.codes.fields && { plugin: String(ask.plugin.id) }
-    const values = { ...this.#rowOf(ask, grant), ...issuer, ...more, code: random.hex(16) }
-    return this.#once(ask, () => writer.insert(this.#model.codes, values))
+    const issuer = 'plugin' in this.#model.codes.fields && { plugin: String(context.plugin.id) }
+    const values = { ...this.#rowOf(context, grant), ...issuer, ...bindings, code: random.hex(16) }
+    return this.#once(context, () => writer.insert(this.#model.codes, values))
   }
 
   /** @param renewable  adds a refresh token, unless the token never expires */
-  makeToken(ask: GrantRequest, grant: Grant, renewable: boolean): Promise<Row> {
+  createToken(context: GrantRequest, grant: Grant, renewable: boolean): Promise<Row> {
     const { writer } = this.#host
-    const values = { ...this.#rowOf(ask, grant), ...this.#pair(ask.config, renewable) }
-    return this.#once(ask, () => writer.insert(this.#model.tokens, values))
+    const values = { ...this.#rowOf(context, grant), ...this.#newTokenFields(context.config, renewable) }
+    return this.#once(context, () => writer.insert(this.#model.tokens, values))
   }
 
   /**
-   * Returns null for a code that is unknown, expired, or issued for another client, place or redirect URI.
+   * Returns null for a code that is unknown, expired, or issued for another client, service, API or redirect
+   * URI.
    */
-  tokenForCode(ask: GrantRequest, client: Row, code: Where, validate: Validate): Exchanged {
+  tokenForCode(context: GrantRequest, client: Row, code: Where, validate: Validate): Exchanged {
     const { codes, columns, bindsDefaultUri } = this.#model
     const where = { ...code, [columns.client]: String(client.id) }
-    const values = this.#pair(ask.config, true)
-    const exchange = (where: Where) => this.#exchange(ask, codes, where, values, validate)
-    return this.#once(ask, async () => {
+    const values = this.#newTokenFields(context.config, true)
+    const exchange = (where: Where) => this.#exchange(context, codes, where, values, validate)
+    return this.#once(context, async () => {
       const token = await exchange(where)
       if (token || bindsDefaultUri || code.redirect_uri === undefined) return token
       return exchange({ ...where, redirect_uri: null })
@@ -73,25 +74,32 @@ export class GrantStore {
   }
 
   /**
-   * Returns the new pair, or null for a refresh token that is unknown or belongs to another client or place.
+   * Returns the new access and refresh token, or null for a refresh token that is unknown or belongs to
+   * another client, service or API.
    */
-  async renewed(ask: GrantRequest, client: Row, refreshToken: string, validate: Validate): Exchanged {
+  async refresh(context: GrantRequest, client: Row, refreshToken: string, validate: Validate): Exchanged {
     if (isMeantAsReference(refreshToken)) return null
     const { tokens, columns } = this.#model
     const where = { refresh_token: refreshToken, [columns.client]: String(client.id) }
-    const pair = this.#pair(ask.config, true)
-    const isReused = ask.config.reuse_refresh_token === true && pair.refresh_token !== null
+    const pair = this.#newTokenFields(context.config, true)
+    const isReused = context.config.reuse_refresh_token === true && pair.refresh_token !== null
     const values = isReused ? { ...pair, refresh_token: refreshToken } : pair
-    return this.#once(ask, () => this.#exchange(ask, tokens, where, values, validate))
+    return this.#once(context, () => this.#exchange(context, tokens, where, values, validate))
   }
 
-  /** Replaces a code or a token by a new token. A grant that is refused stays valid. */
-  async #exchange(ask: GrantRequest, from: Table, where: Where, values: Row, validate: Validate): Exchanged {
+  /** Replaces a code or a token by a new token. A grant that is rejected stays valid. */
+  async #exchange(
+    context: GrantRequest,
+    from: Table,
+    where: Where,
+    values: Row,
+    validate: Validate,
+  ): Exchanged {
     const { writer } = this.#host
     const grant = await writer.read(from, where)
-    if (!grant || !this.#model.mayTake(ask, grant)) return null
-    const fault = validate(grant)
-    if (fault) return fault
+    if (!grant || !this.#model.mayExchange(context, grant)) return null
+    const error = validate(grant)
+    if (error) return error
     const isReused = values.refresh_token === where.refresh_token
     return isReused
       ? this.#renewInPlace(grant, where, values)
@@ -109,17 +117,17 @@ export class GrantStore {
   }
 
   /**
-   * A grant is bound to its service or API, so a second run of `access` for another one must not get the
-   * first grant.
+   * A grant is bound to its service or API, so a second run of `access` for another service or API must not
+   * get the first grant.
    */
-  #once<T>(ask: GrantRequest, write: () => T): T {
-    return ask.once(`grant ${this.#model.placeOf(ask.request)}`, write)
+  #once<T>(context: GrantRequest, write: () => T): T {
+    return context.once(`grant ${this.#model.placeOf(context.request)}`, write)
   }
 
-  #pair(config: OAuthConfig, renewable: boolean): Row {
+  #newTokenFields(config: OAuthConfig, renewable: boolean): Row {
     const { random, clock } = this.#host
     const seconds = Number(config.token_expiration ?? 0)
-    const ends = seconds > 0
+    const expires = seconds > 0
     const refreshSeconds = this.#model.refreshSeconds(config) || Number.POSITIVE_INFINITY
     // Every node keeps the row on its disk, and only a refresh token needs it after the access token.
     const keptSeconds = renewable ? Math.max(seconds, refreshSeconds) : seconds
@@ -127,23 +135,24 @@ export class GrantStore {
       token_type: 'bearer',
       expires_in: seconds,
       access_token: random.hex(16),
-      refresh_token: ends && renewable ? random.hex(16) : null,
-      expires_at: ends && Number.isFinite(keptSeconds) ? clock.now() + Math.ceil(keptSeconds * 1000) : null,
+      refresh_token: expires && renewable ? random.hex(16) : null,
+      expires_at:
+        expires && Number.isFinite(keptSeconds) ? clock.now() + Math.ceil(keptSeconds * 1000) : null,
     }
   }
 
-  #rowOf(ask: GrantRequest, { client, userId, scope }: Grant): Row {
+  #rowOf(context: GrantRequest, { client, userId, scope }: Grant): Row {
     const { columns } = this.#model
     return {
       [columns.client]: client.id as string,
-      [columns.place]: this.#placeOf(ask),
+      [columns.place]: this.#audienceOf(context),
       authenticated_userid: userId,
       scope,
     }
   }
 
-  /** API or service that accepts the token; null: all that have this plugin. */
-  #placeOf({ request, config }: GrantRequest): string | null {
+  /** The id of the service or API that accepts the token, or null for all that have this plugin. */
+  #audienceOf({ request, config }: GrantRequest): string | null {
     return config.global_credentials === true ? null : this.#model.placeOf(request)
   }
 }

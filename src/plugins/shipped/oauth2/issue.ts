@@ -3,10 +3,10 @@ import type { Row } from '../../../base/json.ts'
 import type { PluginAnswer } from '../../api/request.ts'
 import { authenticateClient, presentedClient } from './client.ts'
 import type { EndpointRequest } from './endpoint-request.ts'
-import { areOffered, hasProvisionKey, scopesOf, validateRequest, validateUser } from './endpoints.ts'
+import { areScopesAvailable, hasProvisionKey, scopesOf, validateRequest, validateUser } from './endpoints.ts'
 import { validateProof, validateVerifier } from './pkce.ts'
 import { isRegistered, type Parameters } from './redirect.ts'
-import { answer, clientChallenge, faults, isFault, type OAuthError } from './responses.ts'
+import { clientChallenge, endpointResponse, isOAuthError, type OAuthError, oauthErrors } from './responses.ts'
 
 /** Tokens that never expire have no `expires_in`. */
 export function tokenReply({ access_token, token_type, expires_in, refresh_token }: Row): Parameters {
@@ -18,21 +18,25 @@ export function tokenReply({ access_token, token_type, expires_in, refresh_token
   }
 }
 
-export async function issueToken(ask: EndpointRequest): Promise<PluginAnswer> {
-  const { state } = ask.parameters.values
-  const refused = validateRequest(ask)
-  if (refused) return answer(400, { ...refused, state })
-  const presented = presentedClient(ask)
-  const client = await authenticateClient(presented, ask)
-  if (client && isFault(client)) return answer(400, { ...client, state })
+export async function issueToken(context: EndpointRequest): Promise<PluginAnswer> {
+  const { state } = context.parameters.values
+  const requestError = validateRequest(context)
+  if (requestError) return endpointResponse(400, { ...requestError, state })
+  const presented = presentedClient(context)
+  const client = await authenticateClient(presented, context)
+  if (client && isOAuthError(client)) return endpointResponse(400, { ...client, state })
   if (!client) {
     const [status, headers] = presented.byHeader ? [401, clientChallenge] : [400, {}]
-    return answer(status, { ...faults.client, state }, headers)
+    return endpointResponse(status, { ...oauthErrors.client, state }, headers)
   }
-  const grant = grantTypes.get(ask.parameters.values.grant_type)
+  const grant = grantTypes.get(context.parameters.values.grant_type)
   // Reports the last error of several, as Kong 0.8 does (kong/plugins/oauth2/access.lua).
-  const result = validateRedirect(ask, client) ?? (await grant?.(ask, client)) ?? faults.grantType
-  return answer(isFault(result) ? 400 : 200, { ...(isFault(result) ? result : tokenReply(result)), state })
+  const result =
+    validateRedirect(context, client) ?? (await grant?.(context, client)) ?? oauthErrors.grantType
+  return endpointResponse(isOAuthError(result) ? 400 : 200, {
+    ...(isOAuthError(result) ? result : tokenReply(result)),
+    state,
+  })
 }
 
 function validateRedirect({ parameters, model }: EndpointRequest, client: Row): OAuthError | undefined {
@@ -42,56 +46,58 @@ function validateRedirect({ parameters, model }: EndpointRequest, client: Row): 
 }
 
 /** Returns a token or an error. */
-type GrantType = (ask: EndpointRequest, client: Row) => Promise<Row | OAuthError>
+type GrantType = (context: EndpointRequest, client: Row) => Promise<Row | OAuthError>
 
-const byCode: GrantType = async (ask, client) => {
-  const { code, redirect_uri } = ask.parameters.values
-  if (code === undefined) return faults.code
-  const fault = validateVerifier(ask, client)
-  if (fault) return fault
-  const given = { code, ...(redirect_uri !== undefined && { redirect_uri }) }
-  const token = await ask.grants.tokenForCode(ask, client, given, (row) => validateProof(ask, row))
-  return token ?? { ...faults.code, error: ask.model.grantError }
+const byCode: GrantType = async (context, client) => {
+  const { code, redirect_uri } = context.parameters.values
+  if (code === undefined) return oauthErrors.code
+  const error = validateVerifier(context, client)
+  if (error) return error
+  const presented = { code, ...(redirect_uri !== undefined && { redirect_uri }) }
+  const token = await context.grants.tokenForCode(context, client, presented, (row) =>
+    validateProof(context, row),
+  )
+  return token ?? { ...oauthErrors.code, error: context.model.grantError }
 }
 
-const byRefreshToken: GrantType = async (ask, client) => {
-  const { refresh_token } = ask.parameters.values
-  if (refresh_token === undefined) return faults.refreshToken
-  const token = await ask.grants.renewed(ask, client, refresh_token, ({ scope }) =>
-    !ask.model.hasPkce || areOffered(ask, scope) ? undefined : faults.lostScope,
+const byRefreshToken: GrantType = async (context, client) => {
+  const { refresh_token } = context.parameters.values
+  if (refresh_token === undefined) return oauthErrors.refreshToken
+  const token = await context.grants.refresh(context, client, refresh_token, ({ scope }) =>
+    !context.model.hasPkce || areScopesAvailable(context, scope) ? undefined : oauthErrors.lostScope,
   )
-  return token ?? { ...faults.refreshToken, error: ask.model.grantError }
+  return token ?? { ...oauthErrors.refreshToken, error: context.model.grantError }
 }
 
 /** A client with the provision key may act for a user. */
-const byClientAlone: GrantType = async (ask, client) => {
-  if (ask.config.enable_client_credentials !== true) return faults.grantType
-  const { authenticated_userid: userId = null } = ask.parameters.values
-  if (userId !== null && !hasProvisionKey(ask)) return ask.model.wrongProvisionKey
-  return makeToken(ask, client, userId, false)
+const byClientCredentials: GrantType = async (context, client) => {
+  if (context.config.enable_client_credentials !== true) return oauthErrors.grantType
+  const { authenticated_userid: userId = null } = context.parameters.values
+  if (userId !== null && !hasProvisionKey(context)) return context.model.wrongProvisionKey
+  return createToken(context, client, userId, false)
 }
 
-/** The caller has verified the password and proves itself by the provision key. */
-const byUser: GrantType = async (ask, client) => {
-  if (ask.config.enable_password_grant !== true) return faults.grantType
-  const { authenticated_userid: userId = null } = ask.parameters.values
-  return validateUser(ask) ?? makeToken(ask, client, userId, true)
+/** The caller has verified the password and authenticates with the provision key. */
+const byPassword: GrantType = async (context, client) => {
+  if (context.config.enable_password_grant !== true) return oauthErrors.grantType
+  const { authenticated_userid: userId = null } = context.parameters.values
+  return validateUser(context) ?? createToken(context, client, userId, true)
 }
 
-async function makeToken(
-  ask: EndpointRequest,
+async function createToken(
+  context: EndpointRequest,
   client: Row,
   userId: string | null,
   renewable: boolean,
 ): Promise<Row | OAuthError> {
-  const scopes = scopesOf(ask)
-  if (isFault(scopes)) return scopes
-  return ask.grants.makeToken(ask, { client, userId, scope: scopes.scope }, renewable)
+  const scopes = scopesOf(context)
+  if (isOAuthError(scopes)) return scopes
+  return context.grants.createToken(context, { client, userId, scope: scopes.scope }, renewable)
 }
 
 const grantTypes: ReadonlyMap<string | undefined, GrantType> = new Map([
   ['authorization_code', byCode],
   ['refresh_token', byRefreshToken],
-  ['client_credentials', byClientAlone],
-  ['password', byUser],
+  ['client_credentials', byClientCredentials],
+  ['password', byPassword],
 ])

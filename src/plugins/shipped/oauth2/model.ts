@@ -1,8 +1,9 @@
-// Differences between the two models in the OAuth 2.0 grants.
+// The differences in OAuth 2.0 between the two configuration models: services and routes, and legacy Kong 0.8
+// APIs.
 import type { Row } from '../../../base/json.ts'
 import type { Table } from '../../../model/tables/define.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
-import type { Receiver } from './grant-binding.ts'
+import type { GrantReceiver } from './grant-binding.ts'
 import type { OAuthConfig } from './oauth2-fields.ts'
 import type { ParameterRules } from './parameters.ts'
 import type { OAuthError } from './responses.ts'
@@ -13,12 +14,14 @@ export interface OAuthModel extends ParameterRules {
   readonly codes: Table
   readonly tokens: Table
   /**
-   * Columns of codes and tokens: for the ID of the client, and of the API or service that accepts the token.
+   * The column names in the code and token tables: `client` holds the client's id, and `place` holds the id
+   * of the service or API that accepts the token.
    */
   readonly columns: { readonly client: string; readonly place: string }
+  /** Returns the id of the request's service or API. */
   placeOf(request: TypedRequest): string | null
   /** Whether the receiver may exchange the row of a code or of a refresh token. */
-  mayTake(receiver: Receiver, grant: Row): boolean
+  mayExchange(receiver: GrantReceiver, grant: Row): boolean
   urisOf(client: Row): readonly string[]
   /** Lifetime of refresh tokens in seconds; 0: unlimited. */
   refreshSeconds(config: OAuthConfig): number
@@ -33,7 +36,7 @@ export interface OAuthModel extends ParameterRules {
    */
   readonly grantError: 'invalid_grant' | 'invalid_request'
   /**
-   * False if a code that was requested without `redirect_uri` can be exchanged with any registered one (RFC
+   * False if a code that was requested without `redirect_uri` can be exchanged with any registered URI (RFC
    * 6749, 4.1.3).
    */
   readonly bindsDefaultUri: boolean

@@ -45,23 +45,23 @@ export const oauth2Credentials: Entity = {
       'The URIs that users can be redirected to after they give consent. The first one is the default.',
     ),
   },
-  checkOthers: async (given, references) => checkSecret(given, references !== undefined),
+  checkOthers: async (input, references) => checkSecret(input, references !== undefined),
 }
 
 /**
- * The Admin API hashes a generated secret, as Kong does (kong/plugins/oauth2/daos.lua). A file hashes only a
- * secret that it gives.
+ * The Admin API hashes a generated secret, as Kong does (kong/plugins/oauth2/daos.lua). A configuration file
+ * can hash only a secret that it contains.
  */
 function checkSecret(
   { hash_secret, client_secret: secret, client_type }: JsonObject,
   isAdminApi: boolean,
 ): RecordFaults | undefined {
-  const isLost =
+  const isSecretUnusable =
     hash_secret === true
       ? !isAdminApi && secret === undefined && client_type !== 'public'
       : isSecretHash(secret)
-  if (!isLost) return undefined
-  const faults = new RecordFaults()
-  faults.whole.push(new Fault('all-or-none', ['hash_secret', 'client_secret']))
-  return faults
+  if (!isSecretUnusable) return undefined
+  const errors = new RecordFaults()
+  errors.whole.push(new Fault('all-or-none', ['hash_secret', 'client_secret']))
+  return errors
 }

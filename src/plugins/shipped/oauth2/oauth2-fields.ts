@@ -65,7 +65,10 @@ const fields = {
   ),
 }
 
-/** The endpoints also serve the plugin for APIs, whose configuration has only some of these fields. */
+/**
+ * The endpoints also serve the plugin for legacy Kong 0.8 APIs, whose configuration has only some of these
+ * fields.
+ */
 export type OAuthConfig = Unchecked<typeof fields>
 
 const grants = [

@@ -19,7 +19,7 @@ export const oauth2Tokens: Entity = {
       text({ ...required, default: 'bearer', one_of: ['bearer'] }),
       'How clients present the token.',
     ),
-    // A row with a refresh token expires later.
+    // A row with a refresh token is kept for longer than this.
     expires_in: described(
       { type: 'integer', ...required },
       'The lifetime of the access token, in seconds from its creation. If 0, it never expires.',

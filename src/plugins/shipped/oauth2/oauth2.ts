@@ -22,14 +22,14 @@ import { forHttp } from '../../kit/schema-fields.ts'
 import { isUsableClient } from './client.ts'
 import { EndpointServer } from './endpoint-server.ts'
 import type { Endpoint } from './endpoints.ts'
-import { mayTakeGrant, type Receiver } from './grant-binding.ts'
+import { acceptsGrant, type GrantReceiver } from './grant-binding.ts'
 import type { OAuthModel } from './model.ts'
 import { oauth2AuthorizationCodes } from './oauth2-authorization-codes.ts'
 import { oauth2Credentials } from './oauth2-credentials.ts'
 import { oauth2Config } from './oauth2-fields.ts'
 import { oauth2Tokens } from './oauth2-tokens.ts'
 import { type PresentedToken, takeHeaderToken } from './presented-token.ts'
-import { fault, faults } from './responses.ts'
+import { oauthError, oauthErrors } from './responses.ts'
 
 const clients = tableOf(oauth2Credentials)
 const codes = tableOf(oauth2AuthorizationCodes)
@@ -75,8 +75,8 @@ export const oauth2 = defineShippedPlugin({
         if (!endpoint)
           return authenticate(authenticator, { request, plugin, config, catalog, clock: host.clock })
         return request.incoming.method === 'POST'
-          ? server.answer(endpoint, { request, plugin, config, catalog, once })
-          : refuseMethod(request, endpoint, config.realm)
+          ? server.handle(endpoint, { request, plugin, config, catalog, once })
+          : methodNotAllowed(request, endpoint, config.realm)
       },
     }
   },
@@ -88,20 +88,20 @@ const model: OAuthModel = {
   tokens,
   columns: { client: 'credential', place: 'service' },
   placeOf: ({ service }) => service?.id ?? null,
-  mayTake: mayTakeGrant,
+  mayExchange: acceptsGrant,
   urisOf: ({ redirect_uris }) => (redirect_uris ?? []) as readonly string[],
   refreshSeconds: ({ refresh_token_ttl }) => Number(refresh_token_ttl),
   usesFragment: true,
   hasPkce: true,
   grantError: 'invalid_grant',
   bindsDefaultUri: false,
-  wrongProvisionKey: fault('invalid_provision_key', 'Invalid provision_key'),
-  wrongRedirect: (grantType) => (grantType === 'client_credentials' ? undefined : faults.redirectUri),
+  wrongProvisionKey: oauthError('invalid_provision_key', 'Invalid provision_key'),
+  wrongRedirect: (grantType) => (grantType === 'client_credentials' ? undefined : oauthErrors.redirectUri),
 }
 
 /** The endpoints are below any path of the route. */
 function endpointOf({ incoming }: PluginRequest): Endpoint | undefined {
-  // Most requests are for no endpoint, and this test spares them the pattern.
+  // Fast path: most requests are not for an endpoint, so skip the regular expression.
   if (!incoming.target.includes('/oauth2/')) return undefined
   const [path = ''] = incoming.target.split('?', 1)
   return /\/oauth2\/(authorize|token)\/?$/.exec(path)?.[1] as Endpoint | undefined
@@ -109,7 +109,7 @@ function endpointOf({ incoming }: PluginRequest): Endpoint | undefined {
 
 const endpointNames = { authorize: 'authorization', token: 'token' }
 
-function refuseMethod(
+function methodNotAllowed(
   { incoming: { method } }: PluginRequest,
   endpoint: Endpoint,
   realm: string | null,
@@ -117,13 +117,13 @@ function refuseMethod(
   const description = `The HTTP method ${method} is invalid for the ${endpointNames[endpoint]} endpoint`
   return {
     status: 405,
-    body: fault('invalid_method', description),
+    body: oauthError('invalid_method', description),
     headers: challengeHeader('Bearer', realm, challengeParameters('invalid_method', description)),
   }
 }
 
 /** A request that has to present an access token. */
-interface Access extends Receiver {
+interface Access extends GrantReceiver {
   readonly config: AuthenticationConfig & {
     readonly auth_header_name: string | null
     readonly hide_credentials: boolean
@@ -141,7 +141,7 @@ type Found = Row | Denial | Promise<Row | Denial>
 function authenticate(authenticator: Authenticator, access: Access): undefined | Promise<undefined> {
   const { request, config, catalog } = access
   const identified = authenticator.authenticate(request, config, { catalog }, () => findClient(access))
-  return andThen(identified, () => passGrant(access))
+  return andThen(identified, () => setGrantHeaders(access))
 }
 
 function findClient(access: Access): Found {
@@ -157,52 +157,55 @@ function findClient(access: Access): Found {
 
 function findToken(presented: PresentedToken | undefined, access: Access): Found {
   const { config, catalog, clock } = access
-  if (presented === undefined) return missing
-  if (presented === null || isMeantAsReference(presented)) return invalid
+  if (presented === undefined) return missingToken
+  if (presented === null || isMeantAsReference(presented)) return invalidToken
   const nowMs = clock.now()
   return andThen(catalog.one(tokens, byAccessToken, presented), (token) => {
-    if (!token || isOver(token, nowMs)) return invalid
-    if (token.service === null && !config.global_credentials) return unwanted
-    return mayTakeGrant(access, token) ? token : invalid
+    if (!token || isTokenExpired(token, nowMs)) return invalidToken
+    if (token.service === null && !config.global_credentials) return globalTokenDenied
+    return acceptsGrant(access, token) ? token : invalidToken
   })
 }
 
-/** Notes a valid token, and returns the client that it was issued to. */
+/** Records a valid token, and returns the client that it was issued to. */
 function acceptToken(token: Row, access: Access): Found {
   access.token = token
   access.request.callerToken = String(token.access_token)
   const client = access.catalog.one(clients, byId, String(token.credential))
-  return andThen(client, (found) => (isUsableClient(found) ? found : invalid))
+  return andThen(client, (found) => (isUsableClient(found) ? found : invalidToken))
 }
 
-/** Tells the service the scope and the user of the token. An anonymous request has neither. */
-function passGrant({ request, token }: Access): undefined {
+/** Sends the token's scope and user to the service in headers. An anonymous request has neither. */
+function setGrantHeaders({ request, token }: Access): undefined {
   const granted = request.credential ? token : undefined
   setIdentityHeader(request.headers, 'X-Authenticated-Scope', granted?.scope)
   setIdentityHeader(request.headers, 'X-Authenticated-UserId', granted?.authenticated_userid)
 }
 
-function isOver({ created_at, expires_in, expires_at }: Row, nowMs: number): boolean {
+function isTokenExpired({ created_at, expires_in, expires_at }: Row, nowMs: number): boolean {
   const seconds = Number(expires_in)
   const isExpired = seconds > 0 && nowMs >= (Number(created_at) + seconds) * 1000
   return isExpired || (expires_at != null && Number(expires_at) <= nowMs)
 }
 
-const missing = new Denial({ ...fault('invalid_request', 'The access token is missing') })
-const invalidText = 'The access token is invalid or has expired'
-const invalid = denial(invalidText)
-const unwanted = denial(
+const missingToken = new Denial({ ...oauthError('invalid_request', 'The access token is missing') })
+const invalidTokenMessage = 'The access token is invalid or has expired'
+const invalidToken = denial(invalidTokenMessage)
+const globalTokenDenied = denial(
   "The access token is global, but the current plugin is configured without 'global_credentials'",
 )
 
 function denial(description: string): Denial {
   return new Denial(
-    { ...fault('invalid_token', description) },
-    challengeParameters('invalid_token', invalidText),
+    { ...oauthError('invalid_token', description) },
+    challengeParameters('invalid_token', invalidTokenMessage),
   )
 }
 
-/** They have the comma of RFC 9110, 11.3. Kong leaves it out, and parsers then find no `error`. */
+/**
+ * The parameters are separated by a comma, as in RFC 9110, 11.3. Kong leaves it out, and parsers then find no
+ * `error`.
+ */
 function challengeParameters(error: string, description: string): string {
   return `error="${error}", error_description="${description}"`
 }

@@ -17,22 +17,22 @@ const commonNames = [
   'refresh_token',
 ] as const
 
-/** Of RFC 7636. */
+/** The PKCE parameters (RFC 7636). */
 const pkceNames = ['code_challenge', 'code_challenge_method', 'code_verifier'] as const
 
 export type ParameterName = (typeof commonNames)[number] | (typeof pkceNames)[number]
 
 export interface OAuthParameters {
-  /** Blank parameters count as missing. */
+  /** Empty parameters count as missing. */
   readonly values: Readonly<Partial<Record<ParameterName, string>>>
-  /** Error of the request, e.g. a repeated parameter. */
-  readonly fault: string | undefined
+  /** Why the request is invalid, e.g. a repeated parameter. */
+  readonly error: string | undefined
 }
 
-/** Parameters are short, so larger bodies are refused. */
+/** Parameters are short, so larger bodies are rejected. */
 const bodyBytesMax = 64 * 1024
 
-/** Must not appear in logs. */
+/** The parameters that must not appear in logs. */
 const secrets = [
   'client_secret',
   'provision_key',
@@ -67,15 +67,15 @@ function collectParameters(
   query: string | undefined,
 ): OAuthParameters {
   const values: Partial<Record<ParameterName, string>> = {}
-  let fault: string | undefined
+  let error: string | undefined
   for (const name of names) {
-    const [value, ...others] = given(name, form, query)
+    const [value, ...others] = parameterValues(name, form, query)
     if (value === undefined) continue
-    if (others.length > 0) fault ??= `${name} is given more than once`
-    if (value.includes('\0')) fault ??= `${name} has a character that is not allowed`
+    if (others.length > 0) error ??= `${name} is given more than once`
+    if (value.includes('\0')) error ??= `${name} has a character that is not allowed`
     values[name] = value
   }
-  return { values, fault }
+  return { values, error }
 }
 
 /** Removes secrets from the request, which is logged although it does not go upstream. */
@@ -84,7 +84,7 @@ export function redactSecrets(request: PluginRequest, headerNames: readonly stri
   for (const name of headerNames) request.headers.remove(name)
 }
 
-function given(name: string, form: NamedValues | undefined, query: string | undefined): string[] {
+function parameterValues(name: string, form: NamedValues | undefined, query: string | undefined): string[] {
   const inBody = (form?.values(name) ?? []).filter((value) => value !== undefined && value !== '')
   const found = inBody.length > 0 ? inBody : queryValues(query, name)
   return found.filter((value) => value !== undefined && value !== '') as string[]

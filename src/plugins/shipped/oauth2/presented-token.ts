@@ -7,7 +7,7 @@ import { bodyReader } from '../../kit/editing/named-values.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { queryValues, withoutParameter } from '../../kit/query.ts'
 
-/** Null stands for several tokens. */
+/** Null means that the request has several tokens. */
 export type PresentedToken = string | null
 
 const parameter = 'access_token'
@@ -16,7 +16,7 @@ const parameter = 'access_token'
 const bodyBytesMax = 1024 * 1024
 
 /**
- * Returns undefined without a token. The body is read only if no other place has one.
+ * Returns undefined without a token. The body is read only if the query and the header have no token.
  * @param isHidden  removes the token from the request, so that no upstream and no log sees it
  */
 export function takeToken(
@@ -25,7 +25,7 @@ export function takeToken(
 ): PresentedToken | undefined | Promise<PresentedToken | undefined> {
   const inQuery = takeFromQuery(request, isHidden)
   if (inQuery !== undefined) return inQuery
-  const inHeader = oneOf(request.headers.all('Authorization').map(bearerOf))
+  const inHeader = singleToken(request.headers.all('Authorization').map(bearerOf))
   if (inHeader !== undefined) {
     if (isHidden) request.headers.remove('Authorization')
     return inHeader
@@ -41,7 +41,7 @@ function hasForm(request: PluginRequest): boolean {
 }
 
 function takeFromQuery(request: PluginRequest, isHidden: boolean): PresentedToken | undefined {
-  const token = oneOf(queryValues(request.query, parameter))
+  const token = singleToken(queryValues(request.query, parameter))
   if (token !== undefined && isHidden) request.query = withoutParameter(request.query, parameter)
   return token
 }
@@ -55,7 +55,7 @@ async function takeFromBody(request: PluginRequest, isHidden: boolean): Promise<
   })
   if (!bytes) return undefined
   return read?.(bytes, (body) => {
-    const token = oneOf(body?.values(parameter) ?? [])
+    const token = singleToken(body?.values(parameter) ?? [])
     if (isHidden) body?.remove(parameter)
     const rest = body?.bytes()
     if (rest) request.setBody(rest)
@@ -64,9 +64,9 @@ async function takeFromBody(request: PluginRequest, isHidden: boolean): Promise<
 }
 
 /**
- * The same for routes: the header comes first, and with one no parameter counts. Whatever does not begin with
- * `Bearer` or `token` is a token as a whole. A header of another scheme is not hidden: a later plugin may
- * accept it.
+ * Like `takeToken`, for the plugin on services and routes. The header comes first, and if it is present,
+ * parameters are ignored. A value that does not begin with `Bearer` or `token` is used as the token in full.
+ * A header with another scheme is not hidden: a later plugin may accept it.
  */
 export function takeHeaderToken(
   request: PluginRequest,
@@ -76,7 +76,8 @@ export function takeHeaderToken(
   if (request.headers.has(name)) return takeFromNamedHeader(request, name, isHidden)
   const inQuery = takeFromQuery(request, isHidden)
   const parameter = inQuery === undefined && bodyReader(request) ? takeFromBody(request, isHidden) : inQuery
-  // A header in another spelling comes last: beside a token in a parameter, it may be for the service.
+  // A header with another spelling (`-` for `_`) is tried last: if a parameter has a token, that header may
+  // be meant for the service.
   return andThen(parameter, (token) =>
     token === undefined ? takeFromNamedHeader(request, spellingIn(request.headers, name), isHidden) : token,
   )
@@ -91,7 +92,7 @@ function takeFromNamedHeader(
   if (isHidden && !fields.every(hasOtherScheme)) headers.remove(name)
   return fields.length === 1
     ? tokenOf(fields[0] as string) || undefined
-    : oneOf([...new Set(fields.map(tokenOf))])
+    : singleToken([...new Set(fields.map(tokenOf))])
 }
 
 function hasOtherScheme(header: string): boolean {
@@ -106,7 +107,7 @@ function bearerOf(header: string): string | undefined {
   return /^\s*(?:bearer|token)\s+(\S+)\s*$/i.exec(decodeHeader(header))?.[1]
 }
 
-function oneOf(values: readonly (string | undefined)[]): PresentedToken | undefined {
+function singleToken(values: readonly (string | undefined)[]): PresentedToken | undefined {
   const [token, ...others] = values.filter((value) => value !== undefined && value !== '')
   return others.length > 0 ? null : token
 }

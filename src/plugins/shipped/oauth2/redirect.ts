@@ -4,23 +4,28 @@
 export type Parameters = Readonly<Record<string, string | number | undefined>>
 
 /**
- * Sets query parameters, replaces existing ones of the same name, and sorts all by name. Blanks become `%20`.
+ * Sets query parameters, replaces existing ones of the same name, and sorts all by name. Spaces become `%20`.
  */
 export function withParameters(uri: string, parameters: Parameters): string {
-  const [whole = ''] = uri.split('#', 1)
-  const mark = whole.indexOf('?')
-  const [address, query] = mark < 0 ? [whole, ''] : [whole.slice(0, mark), whole.slice(mark + 1)]
-  const given = Object.entries(parameters).filter(([, value]) => value !== undefined)
-  const own = [...new URLSearchParams(query)].filter(([name]) => given.every(([other]) => other !== name))
-  return `${address}?${written([...own, ...given])}`
+  const [withoutFragment = ''] = uri.split('#', 1)
+  const queryStart = withoutFragment.indexOf('?')
+  const [address, query] =
+    queryStart < 0
+      ? [withoutFragment, '']
+      : [withoutFragment.slice(0, queryStart), withoutFragment.slice(queryStart + 1)]
+  const added = Object.entries(parameters).filter(([, value]) => value !== undefined)
+  const existing = [...new URLSearchParams(query)].filter(([name]) =>
+    added.every(([other]) => other !== name),
+  )
+  return `${address}?${encodeSorted([...existing, ...added])}`
 }
 
 /** Leaves the query as it is. */
 export function withFragment(uri: string, parameters: Parameters): string {
-  return `${uri}#${written(Object.entries(parameters).filter(([, value]) => value !== undefined))}`
+  return `${uri}#${encodeSorted(Object.entries(parameters).filter(([, value]) => value !== undefined))}`
 }
 
-function written(parameters: readonly (readonly [string, string | number | undefined])[]): string {
+function encodeSorted(parameters: readonly (readonly [string, string | number | undefined])[]): string {
   const sorted = parameters.toSorted(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0))
   return sorted.map(([name, value]) => `${encode(name)}=${encode(String(value))}`).join('&')
 }

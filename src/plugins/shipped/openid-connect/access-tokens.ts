@@ -21,17 +21,17 @@ import { queryValues, withoutParameter } from '../../kit/query.ts'
 import { type Settings, uses } from './settings.ts'
 import { isAtJwt, validateIntrospected, validateSigned } from './token-kinds.ts'
 
-/** The caller, or the reason why its token is refused. */
-export type Verdict = Caller | string
+/** The caller, or the reason why its token is rejected. */
+export type TokenResult = Caller | string
 
 interface Introspected {
   readonly until: number
-  readonly verdict: Verdict
+  readonly outcome: TokenResult
 }
 
 /** A thread keeps up to twice as many results for each configuration. */
 const resultsMax = 2500
-/** Spares the issuer a client that repeats a bad token. */
+/** How long a rejection is cached, which protects the issuer from a client that repeats a bad token. */
 const inactiveMs = 5000
 /** A larger form is an upload, which streams through unread. */
 const formBytesMax = 64 * 1024
@@ -49,41 +49,45 @@ export class AccessTokens {
     this.#clock = clock
   }
 
-  /** Returns the reason for a refusal that needs no call to the issuer. */
-  foresee(text: string, settings: Settings): string | undefined {
+  /**
+   * Returns the reason for a rejection that needs no call to the issuer. Used by dry runs (`troop explain`).
+   */
+  precheck(text: string, settings: Settings): string | undefined {
     const screened = this.#screen(text, settings)
     return typeof screened === 'string' ? screened : undefined
   }
 
   /** @throws {IssuerAway} {Refusal} */
-  verify(text: string, settings: Settings, request: PluginRequest): Verdict | Promise<Verdict> {
+  verify(text: string, settings: Settings, request: PluginRequest): TokenResult | Promise<TokenResult> {
     const screened = this.#screen(text, settings)
     if (typeof screened === 'string') return screened
     if (screened) return this.#verifySigned(screened, settings)
-    return andThen(this.#introspected(text, settings, request), ({ verdict }) =>
-      typeof verdict === 'string'
-        ? verdict
-        : (validateTimes(verdict.claims, settings, this.#clock.now()) ?? verdict),
+    return andThen(this.#introspected(text, settings, request), ({ outcome }) =>
+      typeof outcome === 'string'
+        ? outcome
+        : (validateTimes(outcome.claims, settings, this.#clock.now()) ?? outcome),
     )
   }
 
   /**
-   * Returns a token whose signature decides, the reason for a refusal, or undefined if introspection decides.
+   * Runs the local checks. Returns the parsed token if its signature must be verified next, the reason for a
+   * rejection, or undefined if the token must be introspected.
    */
   #screen(text: string, settings: Settings): Token | string | undefined {
     const usesKeys = uses(settings, 'bearer')
     const token = usesKeys || settings.require_at_jwt ? this.#issuers.read(text) : undefined
     if (settings.require_at_jwt && !(token && isAtJwt(token))) return 'it does not have the type at+jwt'
     if (!usesKeys) return undefined
-    const misfit = token ? settings.misfitOf(token) : 'it is not a JWT signed with a public-key algorithm'
-    if (!token || misfit) return uses(settings, 'introspection') ? undefined : misfit
+    const mismatch = token ? settings.mismatchOf(token) : 'it is not a JWT signed with a public-key algorithm'
+    if (!token || mismatch) return uses(settings, 'introspection') ? undefined : mismatch
     if (!isTime(token.claims.exp)) return 'it has no expiry'
-    // The kind of a token is judged once, since only a token of a right kind gets a caller.
-    const fault = this.#callers.has(token.claims) ? undefined : validateSigned(token)
-    return fault ?? validateTimes(token.claims, settings, this.#clock.now()) ?? token
+    // The token's kind is validated only once, since only a token of an accepted kind gets an entry in
+    // `#callers`.
+    const error = this.#callers.has(token.claims) ? undefined : validateSigned(token)
+    return error ?? validateTimes(token.claims, settings, this.#clock.now()) ?? token
   }
 
-  #verifySigned(token: Token, settings: Settings): Verdict | Promise<Verdict> {
+  #verifySigned(token: Token, settings: Settings): TokenResult | Promise<TokenResult> {
     const { claims } = token
     return andThen(this.#issuers.hasSigned(settings, token), (isSigned) => {
       if (!isSigned) return "it does not have the issuer's name or signature"
@@ -100,7 +104,7 @@ export class AccessTokens {
   ): Introspected | Promise<Introspected> {
     if (!settings.cache_introspection) return this.#introspect(text, settings, abortSignalOf(request))
     const results = this.#resultsOf(settings)
-    // Strangers choose the length of their tokens, so the cache keeps digests.
+    // Unauthenticated clients control the length of their tokens, so the cache keeps digests.
     const key = hash('sha256', text, 'base64')
     const known = results.get(key)
     if (known instanceof SharedCall) {
@@ -109,7 +113,7 @@ export class AccessTokens {
     const call = new SharedCall((signal) => this.#introspect(flatStringCopy(text), settings, signal))
     results.set(key, call)
     call.result.then(
-      // An abandoned call may end after the one that has replaced it.
+      // An abandoned call may end after the call that has replaced it.
       (result) => results.peek(key) === call && results.set(key, result),
       () => results.peek(key) === call && results.delete(key),
     )
@@ -117,55 +121,57 @@ export class AccessTokens {
   }
 
   async #introspect(accessToken: string, settings: Settings, signal: AbortSignal): Promise<Introspected> {
-    // The issuer may have decided at once, so a slow response must not prolong `cache_ttl`.
-    const askedAt = this.#clock.monotonic()
-    const verdict = await this.#judge(accessToken, settings, signal)
-    const keptMs = Math.min(settings.cache_ttl * 1000, typeof verdict === 'string' ? inactiveMs : Infinity)
-    return { until: askedAt + keptMs, verdict }
+    // The issuer may have decided as soon as it got the request, so a slow response must not prolong
+    // `cache_ttl`.
+    const requestedAt = this.#clock.monotonic()
+    const outcome = await this.#evaluate(accessToken, settings, signal)
+    const ttlMs = Math.min(settings.cache_ttl * 1000, typeof outcome === 'string' ? inactiveMs : Infinity)
+    return { until: requestedAt + ttlMs, outcome }
   }
 
-  async #judge(accessToken: string, settings: Settings, signal: AbortSignal): Promise<Verdict> {
+  async #evaluate(accessToken: string, settings: Settings, signal: AbortSignal): Promise<TokenResult> {
     const metadata = await this.#issuers.metadata(settings)
     if (!(settings.introspection_endpoint ?? metadata.introspection_endpoint))
       return 'it requires introspection, but the issuer has no introspection endpoint'
-    const claims = await this.#ask(accessToken, settings, signal)
+    const claims = await this.#requestIntrospection(accessToken, settings, signal)
     if (claims.active !== true) return 'the issuer reports it as inactive'
     if (claims.iss !== undefined && !isAllowedIssuer(settings, metadata, claims.iss))
       return 'it is from a different issuer'
     return validateIntrospected(claims) ?? { claims, accessToken }
   }
 
-  async #ask(token: string, settings: Settings, signal: AbortSignal): Promise<JsonObject> {
+  async #requestIntrospection(token: string, settings: Settings, signal: AbortSignal): Promise<JsonObject> {
     try {
       return await new IssuerClient(this.#issuers, settings, signal).introspect(token)
     } catch (error) {
-      // An issuer calls a bad token inactive, so an error is about the gateway's own credentials.
+      // An issuer reports a bad token as inactive, so an error concerns the gateway's own credentials.
       throw error instanceof GrantRefused
-        ? this.#issuers.away(settings.issuer, `introspection: ${error.message}`)
+        ? this.#issuers.outageError(settings.issuer, `introspection: ${error.message}`)
         : error
     }
   }
 }
 
-/** Returns the different tokens of the request. */
+/** Returns the distinct tokens of the request. */
 export function tokensOf(request: PluginRequest, settings: Settings): string[] | Promise<string[]> {
   if (!uses(settings, 'bearer') && !uses(settings, 'introspection')) return []
-  const places = settings.bearer_token_param_type
-  const inHeader = places.includes('header') ? bearerTokens(request) : []
+  const locations = settings.bearer_token_param_type
+  const inHeader = locations.includes('header') ? bearerTokens(request) : []
   const tokens =
-    request.query && places.includes('query') ? [...inHeader, ...tokensIn(request.query)] : inHeader
-  const form = places.includes('body') ? formOf(request) : undefined
+    request.query && locations.includes('query') ? [...inHeader, ...tokensIn(request.query)] : inHeader
+  const form = locations.includes('body') ? formOf(request) : undefined
   if (form) return form.then((text) => [...new Set([...tokens, ...tokensIn(text)])])
   return tokens.length > 1 ? [...new Set(tokens)] : tokens
 }
 
-/** Removes the token from the places in which `tokensOf` has found it. */
+/** Removes the token from the locations in which `tokensOf` has found it. */
 export function hideToken(request: PluginRequest, settings: Settings): undefined | Promise<void> {
-  const places = settings.bearer_token_param_type
-  if (places.includes('header') && bearerTokens(request).length > 0) request.headers.remove('Authorization')
-  if (places.includes('query') && tokensIn(request.query).length > 0)
+  const locations = settings.bearer_token_param_type
+  if (locations.includes('header') && bearerTokens(request).length > 0)
+    request.headers.remove('Authorization')
+  if (locations.includes('query') && tokensIn(request.query).length > 0)
     request.query = withoutParameter(request.query, 'access_token')
-  if (!places.includes('body')) return undefined
+  if (!locations.includes('body')) return undefined
   return formOf(request)?.then((form) => {
     if (tokensIn(form).length > 0)
       request.setBody(Buffer.from(withoutParameter(form, 'access_token') ?? '', 'latin1'))

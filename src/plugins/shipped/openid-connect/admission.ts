@@ -1,4 +1,4 @@
-// Decides by the claims of a caller whether it may pass, and tells the service and later plugins about it.
+// Authorizes a caller by its token's claims, and passes its identity to the service and to later plugins.
 
 import { type JsonObject, memberAt, type Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
@@ -23,22 +23,25 @@ import { callerNameOf } from './token-kinds.ts'
  * it.
  */
 interface Admission {
-  /** The kind of requirement that the caller misses. */
-  readonly lacks: string | undefined
+  /** The kind of requirement (such as `scopes`) that the caller does not meet. */
+  readonly unmetRequirement: string | undefined
   /** True if the configuration needs groups that the issuer has left out. */
   readonly hasUnknownGroups: boolean
   readonly credential: Row
   readonly groups: readonly string[] | null
   readonly headers: readonly Header[]
-  /** The names of the headers that have a token, except `Authorization`, which no record shows. */
+  /**
+   * The names of the headers that contain a token and must be redacted, except `Authorization`, which log
+   * records never include.
+   */
   readonly tokenNames: readonly string[]
 }
 
 const { consumers } = gatewayTables
 
 const admissionsOf = memoize((settings: Settings) =>
-  memoize((given: Caller): Admission => {
-    const caller = settings.isCommunity ? withUserInfoFirst(given) : given
+  memoize((original: Caller): Admission => {
+    const caller = settings.isCommunity ? withUserInfoFirst(original) : original
     const { claims } = caller
     const groupsPath = settings.authenticated_groups_claim ?? []
     const areLeftOut =
@@ -51,17 +54,20 @@ const admissionsOf = memoize((settings: Settings) =>
     })
     const headers = [...claimHeadersOf(settings, claims), ...tokenHeaders]
     return {
-      lacks: requirements.find(
+      unmetRequirement: requirements.find(
         (kind) =>
-          !meets(wordsAt(claims, settings[`${kind}_claim`], kind === 'scopes'), settings[`${kind}_required`]),
+          !meets(
+            claimValuesAt(claims, settings[`${kind}_claim`], kind === 'scopes'),
+            settings[`${kind}_required`],
+          ),
       ),
-      // The plugin oidc always has a claim for groups. It finds no consumer, so acl refuses its callers
-      // without groups.
+      // The community `oidc` plugin always has a groups claim configured. It finds no consumer, so acl
+      // rejects its callers if they have no groups.
       hasUnknownGroups:
         (areLeftOut && !settings.isCommunity) ||
         (Boolean(settings.groups_required?.length) && isLeftOut(claims, settings.groups_claim)),
       credential: { id: String(id), ...(settings.isCommunity && personOf(claims)) },
-      groups: groupsPath.length > 0 && !areLeftOut ? wordsAt(claims, groupsPath) : null,
+      groups: groupsPath.length > 0 && !areLeftOut ? claimValuesAt(claims, groupsPath) : null,
       headers,
       tokenNames: headers.flatMap(([name, value]) =>
         name.toLowerCase() !== 'authorization' && hasToken(value, caller) ? name : [],
@@ -81,12 +87,13 @@ export function admit(
   catalog: View,
   unknownGroups: FailureLog | undefined,
 ): Row | Promise<Row> {
-  const { lacks, hasUnknownGroups, credential, groups, headers, tokenNames } = admissionsOf(settings)(caller)
+  const { unmetRequirement, hasUnknownGroups, credential, groups, headers, tokenNames } =
+    admissionsOf(settings)(caller)
   if (hasUnknownGroups) {
     unknownGroups?.add(1)
     throw forbidden("The issuer has left the caller's groups out of its token")
   }
-  if (lacks) throw forbidden(`The caller lacks the required ${lacks}`)
+  if (unmetRequirement) throw forbidden(`The caller lacks the required ${unmetRequirement}`)
   for (const [name, value] of headers) request.headers.set(name, value)
   if (tokenNames.length > 0) redactTokens(request, tokenNames)
   if (groups) request.authenticatedGroups = groups
@@ -100,7 +107,7 @@ export function admit(
   })
 }
 
-/** The scopes stay those that the issuer has granted. */
+/** Lets the user info override the claims, except `scope`, which stays as the issuer granted it. */
 function withUserInfoFirst(caller: Caller): Caller {
   const { claims, userInfo } = caller
   return userInfo ? { ...caller, claims: { ...claims, ...userInfo, scope: claims.scope ?? null } } : caller
@@ -131,13 +138,19 @@ function findConsumer(
   return andThen(found, (consumer) => (consumer as ConsumerRow | null) ?? findConsumer(catalog, name, others))
 }
 
-/** One entry is enough. An entry with spaces is one name, or several that are all needed. */
-function meets(words: readonly string[], required: readonly string[] | null): boolean {
-  const has = (word: string) => words.includes(word)
+/**
+ * True if the caller has at least one required entry. An entry with spaces matches either as one name, or if
+ * the caller has all of its parts.
+ */
+function meets(values: readonly string[], required: readonly string[] | null): boolean {
+  const has = (value: string) => values.includes(value)
   return !required?.length || required.some((entry) => has(entry) || entry.split(' ').every(has))
 }
 
-/** Entra ID does this for users with many groups (OpenID Connect Core, 5.6.2). */
+/**
+ * True if the issuer has omitted the claim from the token. Entra ID does this for users with many groups
+ * (OpenID Connect Core, 5.6.2).
+ */
 function isLeftOut(claims: JsonObject, [name]: readonly string[]): boolean {
   if (name === undefined || Object.hasOwn(claims, name)) return false
   return (
@@ -145,7 +158,9 @@ function isLeftOut(claims: JsonObject, [name]: readonly string[]): boolean {
   )
 }
 
-/** The session may be of a route that asks for no user info, or the issuer may have refused it. */
+/**
+ * The session may come from a route that requests no user info, or the issuer may have rejected that request.
+ */
 function lacksUserInfo({ idToken, userInfo, hasAllClaims }: Caller, settings: Settings): boolean {
   return settings.search_user_info && idToken !== undefined && !userInfo && !hasAllClaims
 }
@@ -155,7 +170,7 @@ function nameAt(claims: JsonObject, path: readonly string[]): string | undefined
 }
 
 /** Only scopes are lists with spaces (RFC 6749, 3.3). The group `Former Admins` is one name. */
-function wordsAt(claims: JsonObject, path: readonly string[], areScopes = false): string[] {
+function claimValuesAt(claims: JsonObject, path: readonly string[], areScopes = false): string[] {
   const hasSpaces = areScopes || ['scope', 'scp'].includes(path.at(-1) ?? '')
   const value = memberAt(claims, path)
   const parts = typeof value === 'string' && hasSpaces ? value.split(' ') : [value].flat()

@@ -1,23 +1,26 @@
-// Keeps sign-ins that are under way in cookies. Parallel requests cannot count each other's cookies, so the
-// cookie of an attempt is small, and long targets share a few cookies with fixed names.
+// Stores pending sign-ins (attempts) in cookies. Parallel requests cannot count each other's cookies, so each
+// attempt's cookie is small, and long return URLs share a few cookies with fixed names.
 import { cookieOf, cookiePairs } from '../../../base/http/cookie.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { attemptCookie } from './cookies.ts'
 import type { Settings } from './settings.ts'
 
-export interface KeptAttempt {
+export interface StoredAttempt {
   readonly secret: string
-  /** The path and query that the browser has asked for. */
+  /** The path and query that the browser requested. */
   readonly target: string
-  /** The callback can arrive on another route, so the cookie carries the wishes of the first one. */
+  /**
+   * The scopes and options that the sign-in requested. The cookie carries them because the callback can
+   * arrive on another route.
+   */
   readonly wishes: readonly string[]
 }
 
-/** The time that a user has at the issuer. */
+/** The time that a user has to sign in at the issuer. */
 const attemptSeconds = 900
 /** Each tab has an attempt of its own. */
 const attemptsMax = 5
-/** With this bound, the cookie of an attempt has about 300 bytes. */
+/** The longest target in an attempt's own cookie. With this limit, that cookie has about 300 bytes. */
 const shortCharsMax = 128
 /** The cookies of long targets have 6 KB together at most. */
 const longCharsMax = 1500
@@ -39,7 +42,7 @@ export class AttemptCookies {
     this.#longNames = longSlots.map((slot) => `${this.#prefix}page${slot}`)
   }
 
-  write({ secret, target, wishes }: KeptAttempt): string[] {
+  write({ secret, target, wishes }: StoredAttempt): string[] {
     const forms = [target, target.split('?', 1)[0] as string]
     const [short = '/', long = '/'] = [shortCharsMax, longCharsMax].map((charsMax) =>
       forms.find(({ length }) => length <= charsMax),
@@ -53,7 +56,7 @@ export class AttemptCookies {
   }
 
   /** The target lacks its query if a later attempt has taken the cookie with the long form. */
-  read(): KeptAttempt | undefined {
+  read(): StoredAttempt | undefined {
     const [secret, short = '', ...wishes] = this.#partsOf(this.#prefix + this.#id)
     const [long] = this.#ownLongNames().map((name) => this.#partsOf(name)[1])
     return secret === undefined ? undefined : { secret, target: decode(long ?? short), wishes }

@@ -1,18 +1,21 @@
-// The cookie of a session, and the cookies of sign-ins that are under way. Each holds a random secret, and no
+// The cookie of a session, and the cookies of pending sign-ins. Each holds a random secret, and no
 // token.
 import { cookiePairs, cookieValues } from '../../../base/http/cookie.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import type { Settings } from './settings.ts'
 
-/** An answer has one value for each header, so its cookies are set in the phase `headers`. */
+/** A plugin's response has one value per header, so its cookies are set separately in the `headers` phase. */
 export interface Reply {
   readonly answer: PluginAnswer
   readonly cookies: readonly string[]
 }
 
-/** Tells the gateway's cookie from one of the same name that the service or the session plugin has set. */
-const mark = 'oidc.'
+/**
+ * Distinguishes the gateway's cookie from a cookie with the same name that the service or the session plugin
+ * has set.
+ */
+const valuePrefix = 'oidc.'
 
 /** Each cookie costs a lookup, and clients choose how many they send. */
 const triedMax = 3
@@ -26,18 +29,18 @@ export function redirect(location: string, cookies: readonly string[]): Reply {
  */
 export function takeSecrets({ headers }: PluginRequest, { session_cookie_name: name }: Settings): string[] {
   const fields = headers.all('Cookie')
-  const values = cookieValues(fields, name).filter((value) => value.startsWith(mark))
+  const values = cookieValues(fields, name).filter((value) => value.startsWith(valuePrefix))
   if (values.length === 0) return values
-  const others = cookiePairs(fields).filter((pair) => !pair.startsWith(`${name}=${mark}`))
+  const others = cookiePairs(fields).filter((pair) => !pair.startsWith(`${name}=${valuePrefix}`))
   if (others.length > 0) headers.set('Cookie', others.join('; '))
   else headers.remove('Cookie')
-  return values.slice(0, triedMax).map((value) => value.slice(mark.length))
+  return values.slice(0, triedMax).map((value) => value.slice(valuePrefix.length))
 }
 
 /** @param secret  null deletes the cookie */
 export function sessionCookie(request: PluginRequest, settings: Settings, secret: string | null): string {
   const { session_cookie_name: name, session_cookie_same_site: sameSite } = settings
-  const pair = secret === null ? `${name}=; Max-Age=0` : `${name}=${mark}${secret}`
+  const pair = secret === null ? `${name}=; Max-Age=0` : `${name}=${valuePrefix}${secret}`
   const domain = settings.session_cookie_domain ? `; Domain=${settings.session_cookie_domain}` : ''
   return (
     pair + domain + attributesOf(request, settings) + (sameSite === 'Default' ? '' : `; SameSite=${sameSite}`)
@@ -49,14 +52,14 @@ export function attemptCookie(
   request: PluginRequest,
   settings: Settings,
   pair: string,
-  lifeSeconds: number,
+  maxAgeSeconds: number,
 ): string {
   const sameSite = settings.session_cookie_same_site === 'None' ? 'None' : 'Lax'
-  return `${pair}; Max-Age=${lifeSeconds}${attributesOf(request, settings)}; SameSite=${sameSite}`
+  return `${pair}; Max-Age=${maxAgeSeconds}${attributesOf(request, settings)}; SameSite=${sameSite}`
 }
 
 function attributesOf(request: PluginRequest, { session_cookie_secure, redirect_uri }: Settings): string {
-  // Behind a load balancer that is not trusted, only the configuration knows that browsers use HTTPS.
+  // Behind a load balancer that is not trusted, only the configuration shows that browsers use HTTPS.
   const isHttps =
     clientUrl(request).scheme === 'https' ||
     (redirect_uri?.[0] && redirect_uri.every((uri) => uri.startsWith('https:')))

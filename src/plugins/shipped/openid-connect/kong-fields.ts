@@ -1,13 +1,13 @@
-// The fields of Kong Enterprise's openid-connect that Troop lacks. A dump has them all, so they are dropped
-// while they have their defaults. With another value they stay in the configuration, which is then refused
-// with their name.
+// The fields of Kong Enterprise's openid-connect that Troop does not support. A Kong dump contains them all,
+// so they are dropped if they have their default values. With any other value they stay in the configuration,
+// which is then rejected with the field's name.
 import { isDeepStrictEqual } from 'node:util'
 import { isObject, type Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
 import { text } from '../../../model/fields.ts'
 import type { Alias } from '../../../model/schema.ts'
 
-const unset = `
+const unsetByDefault = `
   authorization_cookie_domain authorization_cookie_httponly authorization_cookie_lifetime authorization_cookie_samesite
   authorization_cookie_secure authorization_query_args_client bearer_token_cookie_name bearer_token_header_name
   cache_ttl_max cache_ttl_min cache_ttl_neg cache_ttl_resurrect claims_forbidden client_alg client_jwk consumer_groups_claim
@@ -31,16 +31,16 @@ const unset = `
   userinfo_headers_client userinfo_headers_names userinfo_headers_values userinfo_query_args_client
   userinfo_query_args_names userinfo_query_args_values`
 
-const off = `
+const falseByDefault = `
   by_username_ignore_case consumer_groups_optional display_errors dpop_use_nonce enable_hs_signatures introspect_jwt_tokens
   resolve_distributed_claims reverify session_enforce_same_subject session_remember`
 
-const on = `
+const trueByDefault = `
   authorization_cookie_http_only introspection_check_active logout_revoke_access_token logout_revoke_refresh_token
   proof_of_possession_auth_methods_validation refresh_tokens session_cookie_http_only tls_client_auth_ssl_verify
   verify_claims verify_nonce verify_signature`
 
-/** Any value is dropped: these tune storage and caches, or ask for something that Troop always does. */
+/** Any value is dropped: these tune storage and caches, or enable something that Troop always does. */
 const withoutEffect = `
   authorization_cookie_name authorization_cookie_same_site authorization_rolling_timeout cache_token_exchange cache_tokens
   cache_tokens_salt cache_user_info cluster_cache_items cluster_cache_redis cluster_cache_strategy dpop_proof_lifetime
@@ -56,7 +56,7 @@ const withoutEffect = `
 
 const everywhere = ['header', 'query', 'body']
 
-const others: Readonly<Record<string, Json>> = {
+const otherDefaults: Readonly<Record<string, Json>> = {
   authorization_cookie_path: '/',
   client_arg: 'client_id',
   client_credentials_param_type: everywhere,
@@ -80,14 +80,17 @@ const others: Readonly<Record<string, Json>> = {
   userinfo_accept: 'application/json',
 }
 
-/** These records have no effect unless the member is set. */
+/** These records have no effect unless the given member is set. */
 const switchedBy = {
   principals: 'enabled',
   proof_of_possession_mtls_from_header: 'certificate_header_name',
   token_exchange: 'subject_token_issuers',
 }
 
-const lacked = new Fault('plugin', 'Troop does not support this Kong field and accepts only its default')
+const unsupportedField = new Fault(
+  'plugin',
+  'Troop does not support this Kong field and accepts only its default',
+)
 
 const namesIn = (names: string) => names.trim().split(/\s+/)
 
@@ -98,20 +101,21 @@ function isUnset(value: Json): boolean {
   return value === null || isDeepStrictEqual(value, [])
 }
 
-/** Returns the alias for a field that Troop lacks. */
-export function droppedAt(name: string, usual: Json): readonly [string, Alias] {
-  const type = typeof usual === 'boolean' ? 'boolean' : Array.isArray(usual) ? 'array' : 'string'
-  return droppedIf(name, type, (value) => isDeepStrictEqual(sorted(value), sorted(usual)))
+/** Returns the alias for an unsupported field, which drops the field if it has Kong's default value. */
+export function droppedIfDefault(name: string, defaultValue: Json): readonly [string, Alias] {
+  const type =
+    typeof defaultValue === 'boolean' ? 'boolean' : Array.isArray(defaultValue) ? 'array' : 'string'
+  return droppedIf(name, type, (value) => isDeepStrictEqual(sorted(value), sorted(defaultValue)))
 }
 
 function droppedIf(
   name: string,
   type: Alias['type'],
-  isUsual: (value: Json) => boolean,
+  isDefault: (value: Json) => boolean,
 ): readonly [string, Alias] {
-  const replace = (value: Json) => (isUnset(value) || isUsual(value) ? {} : { [name]: value })
+  const replace = (value: Json) => (isUnset(value) || isDefault(value) ? {} : { [name]: value })
   // Without `elements`, a form's single value would not become a list.
-  return [name, { type, ...(type === 'array' && { elements: text() }), fault: lacked, replace }]
+  return [name, { type, ...(type === 'array' && { elements: text() }), fault: unsupportedField, replace }]
 }
 
 /** The later form of `consumer_claim`, with several paths. */
@@ -120,8 +124,10 @@ const consumerClaims: Alias = {
   fault: new Fault('plugin', 'Troop supports this Kong field only with a single path'),
   replace(value) {
     if (isUnset(value)) return {}
-    const [path = null, ...others] = Array.isArray(value) ? value : []
-    return Array.isArray(path) && others.length === 0 ? { consumer_claim: path } : { consumer_claims: value }
+    const [path = null, ...otherDefaults] = Array.isArray(value) ? value : []
+    return Array.isArray(path) && otherDefaults.length === 0
+      ? { consumer_claim: path }
+      : { consumer_claims: value }
   },
 }
 
@@ -142,14 +148,14 @@ const upstreamHeaders: Alias = {
 }
 
 export const kongFields: Readonly<Record<string, Alias>> = Object.fromEntries([
-  ...namesIn(unset).map((name) => droppedAt(name, null)),
-  ...namesIn(off).map((name) => droppedAt(name, false)),
-  ...namesIn(on).map((name) => droppedAt(name, true)),
-  ...Object.entries(others).map(([name, usual]) => droppedAt(name, usual)),
+  ...namesIn(unsetByDefault).map((name) => droppedIfDefault(name, null)),
+  ...namesIn(falseByDefault).map((name) => droppedIfDefault(name, false)),
+  ...namesIn(trueByDefault).map((name) => droppedIfDefault(name, true)),
+  ...Object.entries(otherDefaults).map(([name, defaultValue]) => droppedIfDefault(name, defaultValue)),
   ...Object.entries(switchedBy).map(([name, member]) =>
     droppedIf(name, 'string', (value) => isObject(value) && isUnset(value[member] || null)),
   ),
-  // The query brings the same answer as a form.
+  // Troop always uses `query`, which delivers the same response as `form_post`.
   droppedIf('response_mode', 'string', (value) => value === 'query' || value === 'form_post'),
   ...namesIn(withoutEffect).map((name) => [name, { type: 'string', replace: () => ({}) }]),
   ['consumer_claims', consumerClaims],

@@ -1,4 +1,4 @@
-// Ends sessions, at the wish of a browser (RP-Initiated Logout 1.0) or of the issuer (Back-Channel Logout
+// Ends sessions, at the request of a browser (RP-Initiated Logout 1.0) or of the issuer (Back-Channel Logout
 // 1.0).
 
 import type { Clock } from '../../../base/clock.ts'
@@ -14,7 +14,7 @@ import type { Issuers } from '../../kit/openid/issuers.ts'
 import { Parameters, queryValues } from '../../kit/query.ts'
 import { formOf, validateTimes } from './access-tokens.ts'
 import { type Reply, redirect, sessionCookie } from './cookies.ts'
-import type { SessionStore, Stored } from './session-store.ts'
+import type { SessionStore, StoredSession } from './session-store.ts'
 import type { Settings } from './settings.ts'
 
 const logoutEvent = 'http://schemas.openid.net/event/backchannel-logout'
@@ -31,26 +31,30 @@ export class Logout {
     this.#issuers = issuers
   }
 
-  /** The browser's sessions end even if the issuer is away. */
-  async byBrowser(request: PluginRequest, settings: Settings, sessions: readonly Stored[]): Promise<Reply> {
+  /** The browser's sessions end even if the issuer is unreachable. */
+  async byBrowser(
+    request: PluginRequest,
+    settings: Settings,
+    sessions: readonly StoredSession[],
+  ): Promise<Reply> {
     const grants = sessions.map(({ session }) => session.grant)
     const [grant] = grants
     await this.#store.remove(...sessions)
     if (settings.logout_revoke) await Promise.all(grants.map((one) => this.#revoke(one, settings)))
     // A form on another site arrives without the cookie, and must not be able to delete it.
     const cookies = grant ? [sessionCookie(request, settings, null)] : []
-    const next = (await this.#pageOf(settings, grant)) ?? settings.logout_redirect_uri?.[0]
+    const next = (await this.#logoutPageUrl(settings, grant)) ?? settings.logout_redirect_uri?.[0]
     return next === undefined ? { answer: done, cookies } : redirect(next, cookies)
   }
 
   async byIssuer(request: PluginRequest, settings: Settings): Promise<Reply> {
     const [text = ''] = queryValues(await formOf(request), 'logout_token')
     const token = this.#issuers.read(text)
-    const isFitting =
+    const isValid =
       token &&
       isLogoutToken(token.claims, settings) &&
       !validateTimes(token.claims, settings, this.#clock.now())
-    if (!isFitting || !(await this.#issuers.hasSigned(settings, token)))
+    if (!isValid || !(await this.#issuers.hasSigned(settings, token)))
       throw new Refusal(400, { error: 'invalid_request' })
     const claim = token.claims.sid ? 'sid' : 'sub'
     await this.#store.logOut(
@@ -66,23 +70,24 @@ export class Logout {
     const client = new IssuerClient(this.#issuers, settings)
     const revoke = (token: string) =>
       client.revoke(token).catch((error) => {
-        if (error instanceof GrantRefused) this.#issuers.away(settings.issuer, `revocation: ${error.message}`)
+        if (error instanceof GrantRefused)
+          this.#issuers.outageError(settings.issuer, `revocation: ${error.message}`)
       })
     await Promise.all([refreshToken, accessToken].map((token) => token && revoke(token)))
   }
 
-  async #pageOf(settings: Settings, grant: Grant | undefined): Promise<string | undefined> {
-    const { logoutPage: own, logout_redirect_uri } = settings
-    const page = own?.url ?? (await this.#issuersPage(settings))
+  async #logoutPageUrl(settings: Settings, grant: Grant | undefined): Promise<string | undefined> {
+    const { logoutPage: configured, logout_redirect_uri } = settings
+    const page = configured?.url ?? (await this.#endSessionEndpoint(settings))
     if (page === undefined) return undefined
     const parameters = new Parameters(undefined)
-    if (!own) parameters.append('client_id', clientIdOf(settings) as string)
-    if (grant && (own?.getsIdToken ?? true)) parameters.append('id_token_hint', grant.idToken)
+    if (!configured) parameters.append('client_id', clientIdOf(settings) as string)
+    if (grant && (configured?.getsIdToken ?? true)) parameters.append('id_token_hint', grant.idToken)
     if (logout_redirect_uri?.[0]) parameters.append('post_logout_redirect_uri', logout_redirect_uri[0])
     return parameters.text ? `${page}${page.includes('?') ? '&' : '?'}${parameters.text}` : page
   }
 
-  async #issuersPage(settings: Settings): Promise<string | undefined> {
+  async #endSessionEndpoint(settings: Settings): Promise<string | undefined> {
     try {
       return URL.parse(String((await this.#issuers.metadata(settings)).end_session_endpoint))?.href
     } catch (error) {
@@ -92,7 +97,7 @@ export class Logout {
   }
 }
 
-/** The missing nonce and the event tell it from an ID token (Back-Channel Logout, 2.6). */
+/** The missing nonce and the event distinguish a logout token from an ID token (Back-Channel Logout, 2.6). */
 function isLogoutToken({ events, nonce, aud, iat, sid, sub }: JsonObject, settings: Settings): boolean {
   const hasEvent = isObject(events) && isObject(events[logoutEvent])
   const isForClient = [aud].flat<unknown[]>().includes(clientIdOf(settings))

@@ -19,23 +19,23 @@ import { defineShippedPlugin } from '../../api/shipped.ts'
 import type { Token } from '../../kit/auth/token.ts'
 import { clientUrl, hasHiddenParent } from '../../kit/client-url.ts'
 import { forHttp, httpUrl } from '../../kit/schema-fields.ts'
-import { droppedAt } from './kong-fields.ts'
+import { droppedIfDefault } from './kong-fields.ts'
 import {
   clientAuthMethod,
   headerName,
   location,
   type OpenidConfig,
   openidFields,
+  redirectUriWarning,
   secret,
-  unverified,
+  unverifiedTlsWarning,
   url,
-  warnOfRedirectForm,
 } from './openid-fields.ts'
 import { openPhases } from './phases.ts'
 import { encodedJson, type Settings, settingsOf, type UpstreamHeader } from './settings.ts'
 import { hasAudience } from './token-kinds.ts'
 
-const yesOrNo = (usual: 'yes' | 'no') => text({ one_of: ['yes', 'no'], default: usual })
+const yesOrNo = (defaultValue: 'yes' | 'no') => text({ one_of: ['yes', 'no'], default: defaultValue })
 const no = yesOrNo('no')
 
 const patternList: Format = (value) => {
@@ -88,7 +88,7 @@ const oidcFields = {
   use_nonce: withoutEffect(no, 'every sign-in uses a nonce'),
   use_pkce: withoutEffect(no, 'every sign-in uses PKCE'),
   redirect_uri: described(
-    text({ format: location, warn: warnOfRedirectForm }),
+    text({ format: location, warn: redirectUriWarning }),
     'The URL or path that the issuer redirects browsers back to.',
   ),
   redirect_uri_path: described(text({ format: location }), 'The former name of `redirect_uri`.'),
@@ -148,7 +148,7 @@ const oidcFields = {
     'The timeout for each response from the issuer, in milliseconds. The default is 10,000.',
   ),
   ssl_verify: described(
-    { ...yesOrNo('yes'), warn: (value) => (value === 'no' ? unverified : undefined) },
+    { ...yesOrNo('yes'), warn: (value) => (value === 'no' ? unverifiedTlsWarning : undefined) },
     "Verifies the issuer's certificate.",
   ),
 }
@@ -197,7 +197,7 @@ export const oidc = defineShippedPlugin({
       ...notForConsumers,
       config: record(oidcFields, {
         shorthand_fields: Object.fromEntries(
-          ['http_proxy', 'https_proxy'].map((name) => droppedAt(name, null)),
+          ['http_proxy', 'https_proxy'].map((name) => droppedIfDefault(name, null)),
         ),
         warn: (config: Json) => warningOf(config as OidcConfig),
       }),
@@ -226,16 +226,17 @@ function translate(config: OidcConfig): Settings {
   return {
     ...settings,
     isCommunity: true,
-    // This plugin cannot be told not to ask for the user info.
+    // The community plugin has no setting to turn off the user info request, so a failure of that request is
+    // tolerated.
     isUserInfoOptional: true,
     realm: config.realm,
     headers: [...settings.headers, ...tokenHeaders(config)],
     skips: (request) =>
       (config.skip_already_auth_requests === 'yes' && request.credential !== null) ||
       (patterns.length > 0 && isFiltered(clientUrl(request).path, patterns)),
-    // The community plugin has this switch for ID tokens, so these pass too.
-    misfitOf:
-      config.bearer_jwt_auth_enable === 'yes' ? (token) => misfitOf(token, config) : settings.misfitOf,
+    // The community plugin uses this setting for ID tokens, so those are accepted too.
+    mismatchOf:
+      config.bearer_jwt_auth_enable === 'yes' ? (token) => mismatchOf(token, config) : settings.mismatchOf,
     isLogout: (_method, path) => path === config.logout_path,
     logoutPage: page === null ? undefined : { url: page, getsIdToken },
   }
@@ -317,7 +318,7 @@ function isFiltered(path: string, patterns: readonly LuaPattern[]): boolean {
   return patterns.some((pattern) => pattern.isIn(path)) && !hasHiddenParent(path)
 }
 
-function misfitOf({ algorithm, claims }: Token, config: OidcConfig): string | undefined {
+function mismatchOf({ algorithm, claims }: Token, config: OidcConfig): string | undefined {
   if (!config.bearer_jwt_auth_signing_algs.includes(algorithm)) return 'its algorithm is not allowed'
   const audiences = config.bearer_jwt_auth_allowed_auds ?? [config.client_id]
   return hasAudience(claims, audiences) ? undefined : 'its audience is not allowed'

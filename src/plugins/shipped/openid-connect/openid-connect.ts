@@ -1,5 +1,5 @@
-// Authenticates callers by an OpenID provider: programs by its tokens, and browsers by a sign-in and a
-// session.
+// Authenticates callers with an OpenID provider: programs with bearer tokens, and browsers with a sign-in and
+// a session.
 import { isEmptyList, type Json } from '../../../base/json.ts'
 import { Fault } from '../../../model/fault.ts'
 import { notForConsumers, record } from '../../../model/fields.ts'
@@ -15,17 +15,21 @@ import { openPhases } from './phases.ts'
 import { requirements, settingsOf, uses } from './settings.ts'
 import { clientClaims } from './token-kinds.ts'
 
-/** Kong has lists for these fields, and people write texts. */
+/** These fields are lists in Kong, but users often write a single string, which is accepted too. */
 const singleValues = ['client_id', 'client_secret', 'client_auth', 'redirect_uri'].map(
   (name): [string, Alias] => [name, { type: 'string', replace: (value) => ({ [name]: listOf(value) }) }],
 )
 
-/** Kong can sign a browser in for one request. Troop redirects after the sign-in, so it needs a session. */
+/**
+ * Kong can sign a browser in for one request. Troop redirects after the sign-in, so this alias adds `session`
+ * to `authorization_code`.
+ */
 const withSession: Alias = {
   type: 'array',
   replace(value) {
-    const isLone = Array.isArray(value) && value.includes('authorization_code') && !value.includes('session')
-    return { auth_methods: isLone ? [...value, 'session'] : value }
+    const lacksSession =
+      Array.isArray(value) && value.includes('authorization_code') && !value.includes('session')
+    return { auth_methods: lacksSession ? [...value, 'session'] : value }
   },
 }
 
@@ -47,8 +51,8 @@ export const openidConnect = defineShippedPlugin({
       config: record(openidFields, {
         shorthand_fields: { ...kongFields, ...Object.fromEntries(singleValues), auth_methods: withSession },
         check(config: Json) {
-          const fault = validateConfig(config as OpenidConfig)
-          return fault === undefined ? undefined : new Fault('plugin', fault)
+          const error = validateConfig(config as OpenidConfig)
+          return error === undefined ? undefined : new Fault('plugin', error)
         },
         warn: (config: Json) => warningOf(config as OpenidConfig),
       }),
@@ -57,7 +61,10 @@ export const openidConnect = defineShippedPlugin({
   open: (host) => openPhases(host, settingsOf),
 })
 
-/** An empty list is stored as null, so a list that a node finds empty has lost its value from a vault. */
+/**
+ * An empty list is stored as null, so an empty list on a node means that a vault reference could not be
+ * resolved.
+ */
 function listOf(value: Json): Json {
   if (typeof value === 'string') return [value]
   return isEmptyList(value) ? null : value
@@ -65,8 +72,8 @@ function listOf(value: Json): Json {
 
 function validateConfig(config: OpenidConfig): string | undefined {
   const { authorization_query_args_names: names, authorization_query_args_values: values } = config
-  const fault = validateClaimHeaders(config)
-  if (fault) return fault
+  const error = validateClaimHeaders(config)
+  if (error) return error
   if ((names?.length ?? 0) !== (values?.length ?? 0))
     return 'authorization_query_args_names and authorization_query_args_values must have the same length'
   if (uses(config, 'bearer') || uses(config, 'introspection') || uses(config, 'session')) return undefined
@@ -78,9 +85,9 @@ function warningOf(config: OpenidConfig): string | undefined {
   const audiences = requiredOf(config, 'aud')
   if (audiences.length === 0 && clientClaims.every((claim) => requiredOf(config, claim).length === 0))
     return 'tokens that the issuer issued for any other application are accepted: set audience_required for the aud claim, or remove bearer and introspection from auth_methods'
-  const own = clientIdOf(config) ?? ''
-  const isMeant = config.require_at_jwt || config.id_token_audiences?.includes(own)
-  return uses(config, 'bearer') && audiences.includes(own) && !isMeant
+  const clientId = clientIdOf(config) ?? ''
+  const isIntended = config.require_at_jwt || config.id_token_audiences?.includes(clientId)
+  return uses(config, 'bearer') && audiences.includes(clientId) && !isIntended
     ? "this client's ID tokens are accepted as bearer tokens unless the issuer marks them: require an audience other than client_id, set require_at_jwt, or remove bearer from auth_methods"
     : undefined
 }

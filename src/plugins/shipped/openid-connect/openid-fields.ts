@@ -13,31 +13,43 @@ export const secret = text({ referenceable: true, encrypted: true, format: witho
 export const url = text({ format: httpUrl })
 export const headerName = text({ format: fieldName })
 export const clientAuthMethod = text({ one_of: ['client_secret_basic', 'client_secret_post', 'none'] })
-export const unverified =
+export const unverifiedTlsWarning =
   'anyone who can intercept traffic to the issuer can sign in as any user: verify its certificate'
 
-const ownMethods = ['authorization_code', 'session', 'bearer', 'introspection'] as const
-/** Kong's default has these too, so its dumps list them. They let no request in. */
-const otherMethods = ['password', 'client_credentials', 'userinfo', 'kong_oauth2', 'refresh_token'] as const
+const supportedMethods = ['authorization_code', 'session', 'bearer', 'introspection'] as const
+/**
+ * Kong's default includes these too, so its dumps list them. They are accepted, but never authenticate a
+ * request.
+ */
+const unsupportedMethods = [
+  'password',
+  'client_credentials',
+  'userinfo',
+  'kong_oauth2',
+  'refresh_token',
+] as const
 
 const yearSeconds = 31_536_000
-const seconds = (usual: number) => integer(0, yearSeconds, { ...required, default: usual })
-const words = list(text())
-const claimPath = (usual: string) => list(text(), { ...required, len_min: 1, default: [usual] })
+const seconds = (defaultValue: number) => integer(0, yearSeconds, { ...required, default: defaultValue })
+const stringList = list(text())
+const claimPath = (defaultValue: string) => list(text(), { ...required, len_min: 1, default: [defaultValue] })
 const tokenHeader: Format = (value) => fieldName(value.replace(/:bearer$/, ''))
 
 const endpoint = described(url, 'Overrides the URL that the issuer publishes for this endpoint.')
-const requiredValues = described(words, "The accepted values. The caller's claim must contain one of them.")
+const requiredValues = described(
+  stringList,
+  "The accepted values. The caller's claim must contain one of them.",
+)
 const domain: Format = (value) =>
   /^\.?[\w-]+(?:\.[\w-]+)*$/.test(value)
     ? undefined
     : new Fault('plugin', 'expected a domain, such as example.com')
 
-function warnOfMethods(value: Json): string | undefined {
-  const idle = otherMethods.filter((method) => (value as string[]).includes(method))
-  return idle.length === 0 || idle.length === otherMethods.length
+function methodsWarning(value: Json): string | undefined {
+  const unsupported = unsupportedMethods.filter((method) => (value as string[]).includes(method))
+  return unsupported.length === 0 || unsupported.length === unsupportedMethods.length
     ? undefined
-    : `Troop does not support these Kong methods, so they never authenticate a caller: ${idle.join(', ')}`
+    : `Troop does not support these Kong methods, so they never authenticate a caller: ${unsupported.join(', ')}`
 }
 
 export const location: Format = (value) =>
@@ -45,8 +57,8 @@ export const location: Format = (value) =>
     ? undefined
     : new Fault('plugin', 'expected a path or a URL, in ASCII and without spaces')
 
-/** Issuers compare redirect URIs as texts, so `https://host` does not match `https://host/`. */
-export function warnOfRedirectForm(value: Json): string | undefined {
+/** Issuers compare redirect URIs as strings, so `https://host` does not match `https://host/`. */
+export function redirectUriWarning(value: Json): string | undefined {
   const changed = [value].flat().find((uri) => (URL.parse(String(uri))?.href ?? uri) !== uri)
   return changed
     ? `the issuer receives ${new URL(String(changed)).href}, so register exactly this URL there`
@@ -59,7 +71,7 @@ export const openidFields = {
     'The URL of the issuer, or of its discovery document.',
   ),
   issuers_allowed: described(
-    words,
+    stringList,
     "The accepted values of the `iss` claim, instead of the issuer's own name.",
   ),
   client_id: described(
@@ -72,10 +84,10 @@ export const openidFields = {
     'How the gateway sends its client secret. The default is `client_secret_basic`.',
   ),
   auth_methods: described(
-    list(text({ one_of: [...ownMethods, ...otherMethods] }), {
+    list(text({ one_of: [...supportedMethods, ...unsupportedMethods] }), {
       ...required,
-      default: ownMethods,
-      warn: warnOfMethods,
+      default: supportedMethods,
+      warn: methodsWarning,
     }),
     'How callers authenticate. Only the four default methods have an effect. `authorization_code` implies `session`.',
   ),
@@ -89,7 +101,9 @@ export const openidFields = {
   require_at_jwt: added(
     described(flag(false), 'Rejects any bearer token that is not a JWT of type `at+jwt` (RFC 9068).'),
   ),
-  id_token_audiences: added(described(words, 'The audiences whose ID tokens are accepted as bearer tokens.')),
+  id_token_audiences: added(
+    described(stringList, 'The audiences whose ID tokens are accepted as bearer tokens.'),
+  ),
   hide_credentials: added(
     described(
       flag(false),
@@ -115,11 +129,14 @@ export const openidFields = {
     list(text(), { default: ['openid'] }),
     'The scopes to request at sign-in. `openid` is always included.',
   ),
-  audience: described(words, 'The audience to request at sign-in. It is not verified.'),
-  authorization_query_args_names: described(words, 'The names of additional sign-in parameters.'),
-  authorization_query_args_values: described(words, 'The values of these parameters, in the same order.'),
+  audience: described(stringList, 'The audience to request at sign-in. It is not verified.'),
+  authorization_query_args_names: described(stringList, 'The names of additional sign-in parameters.'),
+  authorization_query_args_values: described(
+    stringList,
+    'The values of these parameters, in the same order.',
+  ),
   redirect_uri: described(
-    list(url, { warn: warnOfRedirectForm }),
+    list(url, { warn: redirectUriWarning }),
     "Where the issuer redirects browsers back to. Troop uses the URL that matches the request's host, or the first one if none matches. Defaults to the request's URL.",
   ),
   login_action: described(
@@ -154,7 +171,7 @@ export const openidFields = {
   roles_claim: described(claimPath('roles'), 'The path of the claim for `roles_required`.'),
   groups_required: requiredValues,
   groups_claim: described(claimPath('groups'), 'The path of the claim for `groups_required`.'),
-  consumer_claim: described(words, 'The path of the claim that identifies a consumer.'),
+  consumer_claim: described(stringList, 'The path of the claim that identifies a consumer.'),
   consumer_by: described(
     list(text({ one_of: ['id', 'username', 'custom_id'] }), {
       ...required,
@@ -168,7 +185,7 @@ export const openidFields = {
     'The path of the claim that distinguishes callers, for example for rate limits.',
   ),
   authenticated_groups_claim: described(
-    words,
+    stringList,
     'The path of the claim that contains the groups for the acl plugin.',
   ),
   anonymous: authenticationFields.anonymous,
@@ -247,7 +264,7 @@ export const openidFields = {
     'The timeout for each response from the issuer, in milliseconds.',
   ),
   ssl_verify: described(
-    { ...flag(true), warn: (value) => (value ? undefined : unverified) },
+    { ...flag(true), warn: (value) => (value ? undefined : unverifiedTlsWarning) },
     "Verifies the issuer's certificate.",
   ),
 }

@@ -1,4 +1,4 @@
-// The facts about openid-connect that masks, undo and files need.
+// The traits of openid-connect, which secret masking, undo and configuration files need.
 import { anyValue, equals } from '../../../model/edition-defaults.ts'
 import type { PluginTraits } from '../../../model/plugin-traits.ts'
 

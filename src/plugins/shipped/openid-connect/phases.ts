@@ -1,8 +1,9 @@
-// Loads the code behind the plugins at the first request that needs it, since most nodes never do.
+// Loads the implementation of openid-connect and oidc at the first request that needs it, since most nodes
+// never do.
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { andThen, type Phases } from '../../api/plugin.ts'
-import type { Guard } from './guard.ts'
+import type { OidcAuthenticator } from './oidc-authenticator.ts'
 import type { Settings } from './settings.ts'
 
 export function openPhases<Config extends object>(
@@ -10,16 +11,16 @@ export function openPhases<Config extends object>(
   translate: (config: Config) => Settings,
 ): Phases<Config> {
   const settingsOf = memoize(translate)
-  let guard: Guard | undefined
-  async function load(): Promise<Guard> {
-    const module = await import('./guard.ts')
-    guard ??= new module.Guard(host)
-    return guard
+  let authenticator: OidcAuthenticator | undefined
+  async function load(): Promise<OidcAuthenticator> {
+    const module = await import('./oidc-authenticator.ts')
+    authenticator ??= new module.OidcAuthenticator(host)
+    return authenticator
   }
   return {
     access: (request, config, tools) =>
-      andThen(guard ?? load(), (loaded) => loaded.access(request, settingsOf(config), tools)),
-    headers: (response, _config, request) => guard?.headers(response, request),
-    stop: () => guard?.stop(),
+      andThen(authenticator ?? load(), (loaded) => loaded.access(request, settingsOf(config), tools)),
+    headers: (response, _config, request) => authenticator?.headers(response, request),
+    stop: () => authenticator?.stop(),
   }
 }

@@ -1,4 +1,4 @@
-// Keeps tokens and the secrets of cookies out of the records of logging plugins.
+// Keeps tokens and cookie secrets out of the records of logging plugins.
 import type { Json } from '../../../base/json.ts'
 import type { LogRecord } from '../../api/request.ts'
 import type { NotedRequest } from '../../api/shipped.ts'
@@ -7,7 +7,7 @@ type Headers = Record<string, Json>
 
 const redacted = 'REDACTED'
 
-/** @param names  of the headers with tokens that the service gets */
+/** @param names  the headers that carry tokens to the service */
 export function redactTokens(request: NotedRequest, names: readonly string[]): void {
   edit(request, 'request', (headers) => {
     for (const name of names)
@@ -15,7 +15,9 @@ export function redactTokens(request: NotedRequest, names: readonly string[]): v
   })
 }
 
-/** For the plugin's own answers, which set cookies and send the ID token to the issuer's page for logouts. */
+/**
+ * Redacts the plugin's own responses, which set cookies and send the ID token to the issuer's logout page.
+ */
 export function redactReply(request: NotedRequest): void {
   edit(request, 'response', (headers) => {
     if (headers['set-cookie']) headers['set-cookie'] = redacted

@@ -5,37 +5,37 @@ import { Refusal } from '../../api/plugin.ts'
 import { GrantRefused, IssuerAway } from '../../kit/openid/errors.ts'
 import { IssuerClient } from '../../kit/openid/issuer-client.ts'
 import type { Issuers } from '../../kit/openid/issuers.ts'
-import type { OpenidSession, SessionStore, Stored } from './session-store.ts'
+import type { OpenidSession, SessionStore, StoredSession } from './session-store.ts'
 import type { Settings } from './settings.ts'
 
 /**
- * A refresh begins in the background this long before the access token expires, or a quarter of its life
- * before.
+ * A refresh begins in the background this long before the access token expires, or a quarter of its lifetime
+ * before, if that is shorter.
  */
 const earlyMaxMs = 30_000
-/** The pause after a refresh that found the issuer away. */
+/** The pause after a refresh that found the issuer unreachable. */
 const retryMs = 10_000
 /** For this long after such a failure, requests do not wait for the next try. */
-const awayMs = 60_000
-/** A refresh calls the issuer for its document, the tokens, its keys and the user info. */
+const unreachableMs = 60_000
+/** A refresh calls the issuer for its discovery document, the tokens, its keys and the user info. */
 const callsMax = 4
 /** The document and the keys are usually cached, so a refresh is overdue after the time for two calls. */
-const callsUsual = 2
-const lookAgainMs = 50
-/** The pause before a failed write of a refresh's result is repeated. */
-const rewriteMs = 250
-/** Such a write is repeated for this long. That outlasts a failover, and bounds the tokens in memory. */
-const rewritingMs = 300_000
-/** Requests wait this long for an overdue result, which allows for a repeated write. */
+const typicalCalls = 2
+const pollIntervalMs = 50
+/** The pause before a failed write of a refresh's result is retried. */
+const writeRetryIntervalMs = 250
+/** Such a write is retried for this long. That outlasts a failover, and bounds the tokens in memory. */
+const writeRetryLimitMs = 300_000
+/** Requests wait this long for an overdue result, which allows for a retried write. */
 const graceMs = 1000
 
-type Write = () => Promise<Stored | undefined>
+type Write = () => Promise<StoredSession | undefined>
 
 export class Refresher {
   readonly #host: PluginHost
   readonly #store: SessionStore
   readonly #issuers: Issuers
-  readonly #flights = new Map<string, Promise<Stored | undefined>>()
+  readonly #runningRefreshes = new Map<string, Promise<StoredSession | undefined>>()
   /** The results of refreshes that are not stored yet, by session id. */
   readonly #unsaved = new Map<string, Write>()
 
@@ -46,29 +46,35 @@ export class Refresher {
   }
 
   /**
-   * Returns the session with valid tokens, or with its old ones while the issuer is away; undefined if it has
-   * ended. Rejects with 503 if the lease's holder is overdue, since the issuer may have refused the refresh.
+   * Returns the session with valid tokens, or with its old tokens while the issuer is unreachable; undefined
+   * if it has ended. Rejects with 503 if the lease's holder is overdue, since the issuer may have rejected
+   * the refresh.
    */
-  current(stored: Stored, settings: Settings): Stored | undefined | Promise<Stored | undefined> {
+  current(
+    stored: StoredSession,
+    settings: Settings,
+  ): StoredSession | undefined | Promise<StoredSession | undefined> {
     const { session } = stored
     const now = this.#host.clock.now()
     const isValid = now < expiryOf(session)
     if (!session.grant.refreshToken) return isValid ? stored : undefined
     if (!isDue(session, now)) return stored
-    if (!isValid && now >= (session.failedAt ?? -Infinity) + awayMs) return this.#flight(stored, settings)
-    if (!isLeased(session, now)) this.#store.inBackground(this.#flight(stored, settings))
+    if (!isValid && now >= (session.failedAt ?? -Infinity) + unreachableMs)
+      return this.#refreshOnce(stored, settings)
+    if (!isLeased(session, now)) this.#store.inBackground(this.#refreshOnce(stored, settings))
     return stored
   }
 
-  #flight(stored: Stored, settings: Settings): Promise<Stored | undefined> {
+  #refreshOnce(stored: StoredSession, settings: Settings): Promise<StoredSession | undefined> {
     const { id } = stored
-    const flight =
-      this.#flights.get(id) ?? this.#renew(stored, settings).finally(() => this.#flights.delete(id))
-    this.#flights.set(id, flight)
-    return flight
+    const running =
+      this.#runningRefreshes.get(id) ??
+      this.#renew(stored, settings).finally(() => this.#runningRefreshes.delete(id))
+    this.#runningRefreshes.set(id, running)
+    return running
   }
 
-  async #renew(known: Stored, settings: Settings): Promise<Stored | undefined> {
+  async #renew(known: StoredSession, settings: Settings): Promise<StoredSession | undefined> {
     const { clock } = this.#host
     const leaseMs = callsMax * settings.timeout + retryMs
     const startedAt = clock.now()
@@ -86,16 +92,16 @@ export class Refresher {
         if (leased) return this.#save(leased.id, await this.#refresh(leased, settings))
       } else {
         // The holder may have died. Its lease must still run out, since it may also just be slow.
-        const overdueAt = leasedUntil - leaseMs + callsUsual * settings.timeout
+        const overdueAt = leasedUntil - leaseMs + typicalCalls * settings.timeout
         if (now >= Math.max(overdueAt, startedAt) + graceMs)
           throw new Refusal(503, 'The session could not be renewed')
       }
-      await clock.sleep(lookAgainMs)
+      await clock.sleep(pollIntervalMs)
     }
   }
 
-  /** Returns the write that stores the result and ends the lease. */
-  async #refresh(leased: Stored, settings: Settings): Promise<Write> {
+  /** Returns the write that stores the result and releases the lease. */
+  async #refresh(leased: StoredSession, settings: Settings): Promise<Write> {
     const { clock, logger } = this.#host
     const replace = (changes: Partial<OpenidSession>) => () =>
       this.#store.replace(leased, { ...leased.session, leasedUntil: undefined, ...changes })
@@ -110,8 +116,15 @@ export class Refresher {
     }
   }
 
-  /** Repeats a failed write in the background. A repeat never overwrites another worker's tokens. */
-  async #save(id: string, write: Write, until = this.#host.clock.now() + rewritingMs): ReturnType<Write> {
+  /**
+   * Runs the write, and retries it in the background if it fails. A retry never overwrites another worker's
+   * tokens.
+   */
+  async #save(
+    id: string,
+    write: Write,
+    until = this.#host.clock.now() + writeRetryLimitMs,
+  ): ReturnType<Write> {
     const { clock } = this.#host
     this.#unsaved.set(id, write)
     try {
@@ -120,7 +133,7 @@ export class Refresher {
       return stored
     } catch (error) {
       if (clock.now() >= until) this.#unsaved.delete(id)
-      else clock.after(rewriteMs, () => this.#store.inBackground(this.#save(id, write, until)))
+      else clock.after(writeRetryIntervalMs, () => this.#store.inBackground(this.#save(id, write, until)))
       throw error
     }
   }

@@ -1,5 +1,5 @@
-// Keeps sessions in the rows of the entity `sessions`. The id of a row and the key of its content both follow
-// from the secret in the cookie, so the database alone gives neither a session nor a token.
+// Stores sessions as rows of the `sessions` entity. A row's id and the key that encrypts its content are both
+// derived from the secret in the cookie, so the database alone reveals neither a session nor a token.
 
 import { hash } from 'node:crypto'
 import type { Row } from '../../../base/json.ts'
@@ -17,10 +17,11 @@ import type { Grant } from '../../kit/openid/issuer-client.ts'
 import { clientIdOf } from '../../kit/openid/issuer-settings.ts'
 import type { Settings } from './settings.ts'
 
-/** How a sign-in began. Sessions that a node of 0.3.0 has made lack these members. */
-export interface Origin {
-  /** The path and query that the browser had asked for. */
+/** How a sign-in began. Sessions created by a 0.3.0 node lack these members. */
+export interface SignInOrigin {
+  /** The path and query that the browser originally requested. */
   readonly target?: string
+  /** Digests of the scopes and options that the sign-in requested. See requested-options.ts. */
   readonly wishes?: readonly string[] | undefined
   readonly state?: string
   /**
@@ -29,23 +30,23 @@ export interface Origin {
   readonly earlier?: readonly string[]
 }
 
-/** Times are milliseconds since 1970, unless they say otherwise. */
-export interface OpenidSession extends Origin {
+/** Times are milliseconds since 1970, unless noted otherwise. */
+export interface OpenidSession extends SignInOrigin {
   readonly grant: Grant
   readonly signedInAt: number
   readonly grantedAt: number
   /** The `iat` of the first ID token, in seconds by the issuer's clock. */
   readonly issuedAt: number
-  /** The ids of the rows by which the issuer can end this session. */
+  /** The ids of the rows that a back-channel logout from the issuer writes to end this session. */
   readonly logoutIds: readonly string[]
   /** Until then, one worker of the cluster has the right to use the refresh token. */
   readonly leasedUntil?: number | undefined
-  /** When a refresh last found the issuer away. */
+  /** When a refresh last found the issuer unreachable. */
   readonly failedAt?: number | undefined
 }
 
 /** A session with the row that it was read from. */
-export interface Stored {
+export interface StoredSession {
   readonly secret: string
   readonly id: string
   readonly key: Buffer
@@ -53,7 +54,7 @@ export interface Stored {
   readonly session: OpenidSession
 }
 
-export type Found = Stored | undefined | Promise<Stored | undefined>
+export type SessionLookup = StoredSession | undefined | Promise<StoredSession | undefined>
 
 const sessions = tableOf(sessionEntity)
 const bySessionId = lookupBy(sessions, 'session_id')
@@ -68,7 +69,7 @@ const idleMaxMs = 30 * dayMs
 export class SessionStore {
   readonly #host: PluginHost
   readonly #failures: FailureLog
-  readonly #opened = new WeakMap<Row, Stored>()
+  readonly #decrypted = new WeakMap<Row, StoredSession>()
   readonly #extending = new Set<string>()
 
   constructor(host: PluginHost) {
@@ -77,29 +78,29 @@ export class SessionStore {
   }
 
   /**
-   * A browser has two cookies after a change of their domain. If the older one won, no sign-in could replace
-   * it.
+   * A browser has two cookies after a change of the cookie domain. If the older cookie took precedence, no
+   * sign-in could replace it.
    */
-  findNewest(secrets: readonly string[], settings: Settings, catalog: View): Found {
+  findNewest(secrets: readonly string[], settings: Settings, catalog: View): SessionLookup {
     if (secrets.length > 1) return this.#findEach(secrets, settings, catalog).then((found) => found[0])
     return secrets[0] === undefined ? undefined : this.#find(secrets[0], settings, catalog)
   }
 
-  /** Returns all sessions that the cookies lead to, newest first. */
-  async findAll(secrets: readonly string[], settings: Settings, catalog: View): Promise<Stored[]> {
+  /** Returns all sessions that the cookies refer to, directly or through `earlier`, newest first. */
+  async findAll(secrets: readonly string[], settings: Settings, catalog: View): Promise<StoredSession[]> {
     const named = await this.#findEach(secrets, settings, catalog)
     const all = await Promise.all(named.map((stored) => this.withEarlier(stored, settings, catalog)))
     return [...new Map(all.flat().map((stored) => [stored.id, stored])).values()]
   }
 
-  /** Returns the session, and its earlier ones that have not ended. */
-  async withEarlier(stored: Stored, settings: Settings, catalog: View): Promise<Stored[]> {
+  /** Returns the session, and the browser's earlier sessions that have not ended. */
+  async withEarlier(stored: StoredSession, settings: Settings, catalog: View): Promise<StoredSession[]> {
     const earlier = (stored.session.earlier ?? []).map((secret) => this.#find(secret, settings, catalog))
     return [stored, ...(await Promise.all(earlier))].filter((one) => one !== undefined)
   }
 
   /** Resolves with the secret for the cookie once all nodes have the session. */
-  async insert(grant: Grant, origin: Origin, settings: Settings): Promise<string> {
+  async insert(grant: Grant, origin: SignInOrigin, settings: Settings): Promise<string> {
     const { clock, random, writer } = this.#host
     const [secret, now] = [random.hex(32), clock.now()]
     const logoutIds = (['sid', 'sub'] as const).flatMap((claim) =>
@@ -115,18 +116,18 @@ export class SessionStore {
     }
     const id = idOf(settings, secret)
     const data = sealJson(session, keyOf(settings, secret), id, random)
-    await writer.insert(sessions, { session_id: id, data, ...expiry(endOf(session, settings, now)) })
+    await writer.insert(sessions, { session_id: id, data, ...expiry(expiryTimeOf(session, settings, now)) })
     return secret
   }
 
-  /** Reads the session past the caches. */
-  async read(known: Stored): Promise<Stored | undefined> {
+  /** Reads the session from the database, bypassing the caches. */
+  async read(known: StoredSession): Promise<StoredSession | undefined> {
     const row = await this.#host.writer.read(sessions, { session_id: known.id })
-    return row ? this.#open(known, row) : undefined
+    return row ? this.#decrypt(known, row) : undefined
   }
 
   /** Returns undefined if the session has changed or ended since `stored` was read. */
-  async replace(stored: Stored, session: OpenidSession): Promise<Stored | undefined> {
+  async replace(stored: StoredSession, session: OpenidSession): Promise<StoredSession | undefined> {
     const { id, key, row } = stored
     const data = sealJson(session, key, id, this.#host.random)
     const isDone = await this.#host.writer.update(
@@ -138,12 +139,12 @@ export class SessionStore {
   }
 
   /**
-   * Moves the end of a session that is in use. Each write reaches all nodes, so it happens four times in a
-   * timeout.
+   * Extends the expiry of a session that is in use. Each write is sent to all nodes, so this writes at most
+   * four times per idle timeout.
    */
-  extend({ id, row, session }: Stored, settings: Settings): void {
-    const end = endOf(session, settings, this.#host.clock.now())
-    const stepMs = end === lastEndOf(session, settings) ? 0 : idleMsOf(settings) / 4
+  extend({ id, row, session }: StoredSession, settings: Settings): void {
+    const end = expiryTimeOf(session, settings, this.#host.clock.now())
+    const stepMs = end === absoluteExpiryOf(session, settings) ? 0 : idleMsOf(settings) / 4
     if (end - Number(row.expires_at) <= stepMs || this.#extending.has(id)) return
     this.#extending.add(id)
     const write = this.#host.writer.update(sessions, { session_id: id }, expiry(end))
@@ -151,17 +152,18 @@ export class SessionStore {
   }
 
   /**
-   * Resolves once the sessions have ended on all nodes. The first goes last, since a further try finds the
-   * others by it.
+   * Resolves once the sessions have ended on all nodes. The first session is deleted last, since a retry
+   * finds the others through it.
    */
-  async remove(...ended: readonly Stored[]): Promise<void> {
+  async remove(...ended: readonly StoredSession[]): Promise<void> {
     for (const { id } of ended.toReversed()) await this.#host.writer.remove(sessions, { session_id: id })
   }
 
   /**
-   * Ends the sessions with this claim on all nodes. Their ids are unknown, so it writes a row that they all
-   * look for.
-   * @param issuedAt  the `iat` of the logout token; later sign-ins stay, so a repeated token does no harm
+   * Ends the sessions with this claim on all nodes. Their ids are unknown, so it writes a row that each of
+   * them checks for.
+   * @param issuedAt  the `iat` of the logout token; later sign-ins stay valid, so a replayed token does no
+   *   harm
    */
   async logOut(settings: Settings, claim: 'sid' | 'sub', value: string, issuedAt: number): Promise<void> {
     const { clock, writer } = this.#host
@@ -181,12 +183,13 @@ export class SessionStore {
         if (!earlier) throw error
       }
     }
-    // The condition on `data` keeps this write from replacing that of a later logout.
+    // The condition on `data` keeps this write from overwriting a later logout.
     const unchanged = { ...where, data: earlier.data as string | null }
     const values = valuesAfter(earlier)
     if (!(await writer.update(sessions, unchanged, values)))
       return this.logOut(settings, claim, value, issuedAt)
-    // Unlike `update`, this waits for all nodes. It would not have found an expired row.
+    // Unlike `update`, this waits for all nodes. The `update` comes first, because `exchange` would not find
+    // an expired row.
     await writer.exchange(sessions, { ...where, data: values.data }, sessions, values)
   }
 
@@ -195,7 +198,7 @@ export class SessionStore {
   }
 
   /** Returns the sessions newest first. Browsers send the oldest cookie first, which decides a tie. */
-  async #findEach(secrets: readonly string[], settings: Settings, catalog: View): Promise<Stored[]> {
+  async #findEach(secrets: readonly string[], settings: Settings, catalog: View): Promise<StoredSession[]> {
     const found = await Promise.all(secrets.toReversed().map((one) => this.#find(one, settings, catalog)))
     return found
       .filter((one) => one !== undefined)
@@ -203,25 +206,25 @@ export class SessionStore {
   }
 
   /** Returns undefined if the session has ended. */
-  #find(secret: string, settings: Settings, catalog: View): Found {
+  #find(secret: string, settings: Settings, catalog: View): SessionLookup {
     const id = idOf(settings, secret)
     return andThen(catalog.one(sessions, bySessionId, id), (row) => {
       const stored =
-        row && (this.#opened.get(row) ?? this.#open({ secret, id, key: keyOf(settings, secret) }, row))
+        row && (this.#decrypted.get(row) ?? this.#decrypt({ secret, id, key: keyOf(settings, secret) }, row))
       if (!stored || this.#hasTimedOut(stored, settings)) return undefined
-      return andThen(isLoggedOut(stored.session, catalog), (isOver) => (isOver ? undefined : stored))
+      return andThen(isLoggedOut(stored.session, catalog), (hasEnded) => (hasEnded ? undefined : stored))
     })
   }
 
-  #open({ secret, id, key }: Omit<Stored, 'row' | 'session'>, row: Row): Stored | undefined {
+  #decrypt({ secret, id, key }: Omit<StoredSession, 'row' | 'session'>, row: Row): StoredSession | undefined {
     const session = unsealJson<OpenidSession>(String(row.data), key, id)
-    if (session) this.#opened.set(row, { secret, id, key, row, session })
-    return this.#opened.get(row)
+    if (session) this.#decrypted.set(row, { secret, id, key, row, session })
+    return this.#decrypted.get(row)
   }
 
-  #hasTimedOut({ row, session }: Stored, settings: Settings): boolean {
+  #hasTimedOut({ row, session }: StoredSession, settings: Settings): boolean {
     const now = this.#host.clock.now()
-    return hasExpired(row, now) || now >= lastEndOf(session, settings)
+    return hasExpired(row, now) || now >= absoluteExpiryOf(session, settings)
   }
 }
 
@@ -234,14 +237,14 @@ function isLoggedOut(session: OpenidSession, catalog: View, at = 0): boolean | P
   )
 }
 
-/** Issuer and client are part of each digest, so a session counts only where both are the same. */
+/** Issuer and client are part of each digest, so a session is valid only where both are the same. */
 function digestOf(settings: Settings, ...parts: readonly (string | null)[]): Buffer {
   return hash('sha256', JSON.stringify([settings.issuer, clientIdOf(settings), ...parts]), 'buffer')
 }
 
 /**
  * Routes share a session only if they trust the same sources of claims. Without these endpoints, the id is
- * that of 0.3.0.
+ * the same as in 0.3.0.
  */
 function idOf(settings: Settings, secret: string): string {
   const { session_secret, issuers_allowed, token_endpoint, userinfo_endpoint } = settings
@@ -262,12 +265,12 @@ function idleMsOf({ session_idling_timeout: idling, session_rolling_timeout: rol
   return Math.min(idling * 1000 || idleMaxMs, rolling * 1000 || idleMaxMs, idleMaxMs)
 }
 
-function lastEndOf({ signedInAt }: OpenidSession, { session_absolute_timeout }: Settings): number {
+function absoluteExpiryOf({ signedInAt }: OpenidSession, { session_absolute_timeout }: Settings): number {
   return signedInAt + (session_absolute_timeout * 1000 || Infinity)
 }
 
-function endOf(session: OpenidSession, settings: Settings, now: number): number {
-  return Math.min(now + idleMsOf(settings), lastEndOf(session, settings))
+function expiryTimeOf(session: OpenidSession, settings: Settings, now: number): number {
+  return Math.min(now + idleMsOf(settings), absoluteExpiryOf(session, settings))
 }
 
 function expiry(endMs: number): Row {

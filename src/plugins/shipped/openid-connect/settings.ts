@@ -1,4 +1,5 @@
-// The form in which both plugins of this folder hand their configurations to the code that they share.
+// The common settings to which both plugins in this directory (openid-connect and oidc) convert their
+// configurations.
 import type { JsonObject } from '../../../base/json.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { staysPreflight } from '../../kit/auth/authenticator.ts'
@@ -16,15 +17,18 @@ export interface Settings extends OpenidConfig, Pick<IssuerSettings, 'isUserInfo
   readonly headers: readonly UpstreamHeader[]
   /** True for a request that passes without authentication. */
   readonly skips: (request: PluginRequest) => boolean
-  /** Returns why the issuer's keys must not decide about a token. Only this function keeps ID tokens out. */
-  readonly misfitOf: (token: Token) => string | undefined
+  /**
+   * Returns the reason why a token must not be accepted on its signature, or undefined. Only this function
+   * rejects ID tokens.
+   */
+  readonly mismatchOf: (token: Token) => string | undefined
   readonly isLogout: (method: string, path: string) => boolean
   /**
-   * True for the plugin oidc, which keeps the redirect URIs, the claims and the credential of the community
-   * plugin.
+   * True for the `oidc` plugin, which is compatible with the community plugin's redirect URIs, claims and
+   * credential.
    */
   readonly isCommunity?: true
-  /** Where a browser goes after a logout, in place of the issuer's page for that. */
+  /** Where a browser goes after a logout, instead of the issuer's logout page. */
   readonly logoutPage?: { readonly url: string; readonly getsIdToken: boolean } | undefined
 }
 
@@ -39,7 +43,7 @@ export function settingsOf(config: OpenidConfig): Settings {
     realm: null,
     headers: headersOf(config),
     skips: (request) => !config.run_on_preflight && staysPreflight(request),
-    misfitOf: (token) =>
+    mismatchOf: (token) =>
       isIdToken(token) && !hasAudience(token.claims, config.id_token_audiences)
         ? 'it is an ID token'
         : undefined,

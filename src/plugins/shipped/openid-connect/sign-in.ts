@@ -1,5 +1,5 @@
-// The authorization code flow with PKCE. Until the issuer has answered, an attempt exists only in a cookie of
-// the browser, so anonymous requests write nothing.
+// The authorization code flow with PKCE. Until the issuer has responded, an attempt exists only in a cookie
+// of the browser, so anonymous requests write nothing.
 
 import { hash } from 'node:crypto'
 import type { PluginHost } from '../../api/host.ts'
@@ -16,23 +16,23 @@ import type { Issuers } from '../../kit/openid/issuers.ts'
 import { queryValues } from '../../kit/query.ts'
 import { AttemptCookies } from './attempt-cookies.ts'
 import { type Reply, redirect, sessionCookie } from './cookies.ts'
-import type { Origin, SessionStore, Stored } from './session-store.ts'
+import { coversOptions, requestedOptionsOf, userInfoOption } from './requested-options.ts'
+import type { SessionStore, SignInOrigin, StoredSession } from './session-store.ts'
 import type { Settings } from './settings.ts'
-import { covers, userInfoWish, wishesOf } from './wishes.ts'
 
-/** An attempt that a browser has come back from. */
-export interface Returned extends Origin {
+/** A sign-in attempt for which the browser has returned from the issuer. */
+export interface ReturnedAttempt extends SignInOrigin {
   readonly attempt: SignInAttempt
   readonly target: string
 }
 
-/** Bounds the further sessions of a browser, each of which can cost a request a lookup. */
+/** Limits the earlier sessions that a browser keeps, each of which can add a lookup to a request. */
 const earlierMax = 4
 /**
- * Ends the secret and the state of an attempt that follows a stale one. A browser that refuses cookies gets
- * no third.
+ * The suffix on the secret and the state of an attempt that retries a stale attempt. It ensures that a
+ * browser that blocks cookies is not redirected a third time.
  */
-const repeatMark = '-again'
+const retrySuffix = '-again'
 
 export class SignIn {
   readonly #host: PluginHost
@@ -56,38 +56,44 @@ export class SignIn {
 
   /** Sends a browser with a stale callback to the issuer again. */
   repeat(request: PluginRequest, settings: Settings): Promise<Reply> {
-    const target = pageNear(request, settings)
-    return this.#begin(request, settings, { callbackPath: clientUrl(request).path, target, mark: repeatMark })
+    const target = guessOriginalPage(request, settings)
+    return this.#begin(request, settings, {
+      callbackPath: clientUrl(request).path,
+      target,
+      mark: retrySuffix,
+    })
   }
 
   async #begin(
     request: PluginRequest,
     settings: Settings,
-    { callbackPath, target, mark }: Record<'callbackPath' | 'target' | 'mark', string>,
+    { callbackPath, target, mark: suffix }: Record<'callbackPath' | 'target' | 'mark', string>,
   ): Promise<Reply> {
-    const secret = this.#host.random.hex(32) + mark
+    const secret = this.#host.random.hex(32) + suffix
     const attempt = attemptOf(secret, settings)
     const url = await new IssuerClient(this.#issuers, settings)
       .signInUrl(attempt, redirectUriOf(request, settings, callbackPath))
       .catch((error) => {
-        throw error instanceof GrantRefused ? this.#issuers.away(settings.issuer, error.message) : error
+        throw error instanceof GrantRefused
+          ? this.#issuers.outageError(settings.issuer, error.message)
+          : error
       })
     const cookies = new AttemptCookies(request, settings, attempt.state)
-    return redirect(url, cookies.write({ secret, target, wishes: wishesOf(settings) }))
+    return redirect(url, cookies.write({ secret, target, wishes: requestedOptionsOf(settings) }))
   }
 
   /**
-   * Makes a session of the issuer's code. The redirect takes the code out of the browser's address.
+   * Exchanges the issuer's code for a session. The redirect removes the code from the browser's address bar.
    * @param earlier  the sessions that the browser has already, newest first
    */
   async finish(
     request: PluginRequest,
     settings: Settings,
-    { attempt, ...origin }: Returned,
-    earlier: readonly Stored[],
+    { attempt, ...origin }: ReturnedAttempt,
+    earlier: readonly StoredSession[],
   ): Promise<Reply> {
-    const search_user_info = settings.search_user_info || Boolean(origin.wishes?.includes(userInfoWish))
-    const spent = new AttemptCookies(request, settings, attempt.state).remove()
+    const search_user_info = settings.search_user_info || Boolean(origin.wishes?.includes(userInfoOption))
+    const cookieRemovals = new AttemptCookies(request, settings, attempt.state).remove()
     const redirectUri = redirectUriOf(request, settings)
     try {
       const grant = await new IssuerClient(
@@ -97,33 +103,33 @@ export class SignIn {
       ).redeem(attempt, redirectUri, clientUrl(request).search)
       const kept = earlier
         .filter(({ session }) => this.#issuers.isSameUser(session.grant.idToken, grant.idToken))
-        .filter(({ session }) => !isOutgrown(session, origin))
+        .filter(({ session }) => !isSuperseded(session, origin))
         .slice(0, earlierMax)
       const secret = await this.#store.insert(
         grant,
         { ...origin, state: attempt.state, earlier: kept.map((one) => one.secret) },
         settings,
       )
-      // The browser forgets the other sessions, so no logout would end them.
+      // The browser no longer refers to the other sessions, so no logout would end them.
       this.#store.inBackground(this.#store.remove(...earlier.filter((one) => !kept.includes(one))))
       return redirect(landingOf(settings, origin.target), [
-        ...spent,
+        ...cookieRemovals,
         sessionCookie(request, settings, secret),
       ])
     } catch (error) {
       if (!(error instanceof GrantRefused)) throw error
       this.#failures.add(1, error)
-      return { answer: { status: 401, body: { message: 'The sign-in has failed' } }, cookies: spent }
+      return { answer: { status: 401, body: { message: 'The sign-in has failed' } }, cookies: cookieRemovals }
     }
   }
 }
 
-/** True if the new session is made with all wishes of the old one, and further ones. */
-function isOutgrown(old: Origin, { wishes }: Origin): boolean {
-  return covers(wishes, old.wishes) && !covers(old.wishes, wishes)
+/** True if the new session requested all scopes and options of the old session, and more. */
+function isSuperseded(old: SignInOrigin, { wishes }: SignInOrigin): boolean {
+  return coversOptions(wishes, old.wishes) && !coversOptions(old.wishes, wishes)
 }
 
-/** Returns the `state` of a request that looks like the issuer's answer to a sign-in. */
+/** Returns the `state` of a request that looks like the issuer's callback after a sign-in. */
 export function callbackState({ query }: PluginRequest): string | undefined {
   const [state] = query ? queryValues(query, 'state') : []
   return state && ['code', 'error'].some((name) => queryValues(query, name).length > 0) ? state : undefined
@@ -134,7 +140,7 @@ export function returnedFrom(
   request: PluginRequest,
   settings: Settings,
   state: string,
-): Returned | undefined {
+): ReturnedAttempt | undefined {
   const kept = new AttemptCookies(request, settings, state).read()
   const attempt = kept && attemptOf(kept.secret, settings)
   if (!kept || attempt?.state !== state) return undefined
@@ -153,7 +159,7 @@ export function landingOf({ login_action, login_redirect_uri }: Settings, target
 }
 
 /** Guesses the page that a stale callback belongs to. */
-export function pageNear(request: PluginRequest, settings: Settings): string {
+export function guessOriginalPage(request: PluginRequest, settings: Settings): string {
   const { path } = clientUrl(request)
   if (settings.redirect_uri?.length) return onThisHost(path.slice(0, path.lastIndexOf('/') + 1))
   if (!settings.isCommunity) return onThisHost(path)
@@ -168,15 +174,15 @@ export function isAtRedirectUri(request: PluginRequest, settings: Settings): boo
 }
 
 /**
- * A callback can arrive at any path: without `redirect_uri`, or behind a proxy that changes paths. Only its
- * form then tells the gateway's state from `state=CA`.
+ * A callback can arrive at any path: without `redirect_uri`, or behind a proxy that changes paths. Only the
+ * format then distinguishes the gateway's `state` from an application's parameter, such as `state=CA`.
  */
-export function hasOwnForm(state: string): boolean {
-  return /^[\w-]{43}$/.test(isRepeated(state) ? state.slice(0, -repeatMark.length) : state)
+export function isGatewayState(state: string): boolean {
+  return /^[\w-]{43}$/.test(isRepeated(state) ? state.slice(0, -retrySuffix.length) : state)
 }
 
 export function isRepeated(state: string): boolean {
-  return state.endsWith(repeatMark)
+  return state.endsWith(retrySuffix)
 }
 
 /** Scripts, images and gRPC clients cannot show the issuer's page. */
@@ -186,7 +192,7 @@ export function canShowPage(request: PluginRequest): boolean {
   if (headers.get('sec-fetch-mode') === 'navigate') return true
   const destination = headers.get('sec-fetch-dest')
   if (destination) return ['document', 'iframe', 'frame'].includes(destination)
-  // Browsers send neither header over plain HTTP, but they ask for HTML when they open a page.
+  // Browsers send neither header over plain HTTP, but they accept HTML when they open a page.
   const isScript =
     headers.get('x-requested-with') === 'XMLHttpRequest' ||
     (headers.get('user-agent')?.startsWith('Mozilla/') &&
@@ -194,30 +200,36 @@ export function canShowPage(request: PluginRequest): boolean {
   return !isScript && !isGrpcCall(request)
 }
 
-/** The issuer learns the digests, from which the secret and the verifier do not follow. */
+/**
+ * Derives the attempt's values from the secret. The issuer sees only digests, which reveal neither the secret
+ * nor the verifier.
+ */
 function attemptOf(secret: string, settings: Settings): SignInAttempt {
   const digest = (purpose: string) =>
     hash('sha256', JSON.stringify([purpose, secret, settings.issuer, clientIdOf(settings)]), 'base64url')
   return {
-    state: digest('state') + (isRepeated(secret) ? repeatMark : ''),
+    state: digest('state') + (isRepeated(secret) ? retrySuffix : ''),
     nonce: digest('nonce'),
     verifier: digest('verifier'),
   }
 }
 
 /**
- * Returns the URL in its normal form. Issuers compare texts, and users of 0.3.0 have registered that form.
+ * Returns the URL in its normal form. Issuers compare strings, and users of 0.3.0 have registered that form.
  */
 function redirectUriOf(request: PluginRequest, { redirect_uri }: Settings, callbackPath?: string): string {
   const { scheme, host, path } = clientUrl(request)
-  const own = URL.parse(`${scheme}://${host}${path}`)
-  if (!own) throw new Refusal(400, 'The request has no valid host')
-  const given = (redirect_uri ?? []).map((uri) => new URL(uri, own))
-  const fitting = given.find((uri) => uri.host === own.host) ?? given[0]
-  return (fitting ?? new URL(own.origin + (callbackPath ?? path))).href
+  const requestUrl = URL.parse(`${scheme}://${host}${path}`)
+  if (!requestUrl) throw new Refusal(400, 'The request has no valid host')
+  const configured = (redirect_uri ?? []).map((uri) => new URL(uri, requestUrl))
+  const matching = configured.find((uri) => uri.host === requestUrl.host) ?? configured[0]
+  return (matching ?? new URL(requestUrl.origin + (callbackPath ?? path))).href
 }
 
-/** People have registered these paths with their issuers, which compare them exactly. */
+/**
+ * Returns the callback path that the community plugin uses. Users have registered these paths with their
+ * issuers, which compare them exactly.
+ */
 function communityCallbackOf(path: string): string {
   if (path === '/') return '/cb'
   return path.endsWith('/') ? path.slice(0, -1) : `${path}/`

@@ -1,37 +1,38 @@
-// Tells access tokens from the other tokens of an issuer, which have the same signature and often the same
-// audience (RFC 8725, 3.12). The lists name the harmless kinds, so a kind that an issuer invents is refused.
+// Distinguishes access tokens from an issuer's other tokens, which have the same signature and often the same
+// audience (RFC 8725, 3.12). The patterns are allowlists, so any new kind of token that an issuer introduces
+// is rejected.
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import { claimText } from '../../kit/auth/claims.ts'
 import type { Token } from '../../kit/auth/token.ts'
 
-/** `application/` is optional (RFC 7515, 4.1.9). These types name a format, and no kind. */
+/** `application/` is optional (RFC 7515, 4.1.9). These types specify a format, not a kind of token. */
 const plainType = /^(?:application\/)?(?:jwt|jws|jose)$/i
 const atJwtType = /^(?:application\/)?at\+jwt$/i
 const accessType =
   /^(?:bearer|(?:application\/)?at\+jwt|(?:urn:ietf:params:oauth:token-type:)?access(?:[_-]?token)?)$/i
 const idType = /^(?:application\/)?id(?:[_-]?token)?(?:\+jwt)?$/i
 
-/** The claims with the id of the client: of RFC 9068, OpenID Connect, Okta and Entra ID. */
+/** The claims that hold the client id, as used by RFC 9068, OpenID Connect, Okta and Entra ID. */
 export const clientClaims = ['client_id', 'azp', 'cid', 'appid']
 /** Results of introspection can have `username` in place of `sub`. */
 const callerClaims = ['sub', ...clientClaims, 'username']
 
-const otherType = 'it is not of the access token type'
+const wrongTypeReason = 'it is not of the access token type'
 
 /** Returns why a JWT is neither an access token nor an ID token. */
 export function validateSigned({ header, claims }: Token): string | undefined {
   const isKnown = typesOf(claims, header).every((type) => accessType.test(type) || idType.test(type))
-  return isKnown ? validateBearer(claims) : otherType
+  return isKnown ? validateBearer(claims) : wrongTypeReason
 }
 
 /**
- * Issuers call refresh tokens active too. If they name no type, only an audience tells an access token from
- * these.
+ * Issuers report refresh tokens as active too. If the result has no type, only an audience distinguishes an
+ * access token from a refresh token.
  */
 export function validateIntrospected(claims: JsonObject): string | undefined {
   const types = typesOf(claims)
-  if (!types.every((type) => accessType.test(type))) return otherType
+  if (!types.every((type) => accessType.test(type))) return wrongTypeReason
   if (types.length === 0 && claims.aud === undefined)
     return 'the issuer specifies neither its type nor its audience'
   return types.length === 0 && looksLikeIdToken(claims) ? 'it is an ID token' : validateBearer(claims)
@@ -60,11 +61,12 @@ export function callerNameOf(claims: JsonObject): string | undefined {
 function validateBearer(claims: JsonObject): string | undefined {
   if (claims.events !== undefined) return 'it reports an event, such as a logout'
   if (claims.cnf !== undefined) return 'it is bound to a key or a certificate'
-  // Keycloak signs its answer to a sign-in for anybody who asks (JARM), also if that answer is an error.
+  // Keycloak signs its authorization response for anybody who requests it (JARM), even if that response is an
+  // error.
   return callerNameOf(claims) === undefined ? 'it specifies neither a subject nor a client' : undefined
 }
 
-/** Keycloak names the kind in the claim `typ`, Cognito in `token_use`, and ForgeRock in `tokenName`. */
+/** Keycloak puts the kind in the claim `typ`, Cognito in `token_use`, and ForgeRock in `tokenName`. */
 function typesOf({ typ, token_use, token_type, tokenName }: JsonObject, header: JsonObject = {}): string[] {
   return [header.typ, typ, token_use, token_type, tokenName]
     .filter((type) => type !== undefined && type !== null)

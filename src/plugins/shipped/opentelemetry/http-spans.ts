@@ -6,9 +6,9 @@ import type { RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows
 import type { LogRecord } from '../../api/request.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import { clientUrl } from '../../kit/client-url.ts'
-import { grpcStatusesOf, isServerFault } from '../../kit/tracing/grpc-call.ts'
+import { grpcStatusesOf, isServerError } from '../../kit/tracing/grpc-call.ts'
 import { clientCharsMax } from '../../kit/tracing/span-receiver.ts'
-import { brokenAttempt, type TimedAttempt, type Timeline } from '../../kit/tracing/timeline.ts'
+import { abortedAttempt, type TimedAttempt, type Timeline } from '../../kit/tracing/timeline.ts'
 import { longId } from '../../kit/tracing/trace-formats.ts'
 import type { RandomIds, Trace } from '../../kit/tracing/tracer.ts'
 import type { Attributes, Span } from './otlp.ts'
@@ -20,12 +20,13 @@ export interface TracedRequest {
   readonly timeline: Timeline
 }
 
-/** Other methods get one name, since a client could otherwise make any number of span names. */
+/** Other methods get one name, since a client could otherwise create any number of span names. */
 const knownMethods = new Set('CONNECT DELETE GET HEAD OPTIONS PATCH POST PUT QUERY TRACE'.split(' '))
 
 export function httpSpans(traced: TracedRequest, ids: RandomIds): Span[] {
   const { trace, timeline } = traced
-  // All attempts send the same headers. They name the last attempt, since the client gets its response.
+  // All attempts send the same headers. The headers carry the span id of the last attempt, since the client
+  // gets its response.
   const idOf = (index: number) => (index === timeline.attempts.length - 1 ? trace.upstreamSpanId : ids.next())
   const attempts = timeline.attempts.map((attempt, index) => attemptSpan(traced, attempt, index, idOf(index)))
   return [requestSpan(traced), ...attempts]
@@ -39,7 +40,7 @@ function requestSpan(traced: TracedRequest): Span {
   const { scheme, host, path } = clientUrl(request)
   const [, address, port] = /^\[?(.*?)\]?(?::(\d{1,5}))?$/.exec(host) ?? []
   const route = request.routePath
-  const grpcStatus = grpcStatusesOf(request, record).ofRequest
+  const grpcStatus = grpcStatusesOf(request, record).finalStatus
   const errorType = requestErrorType(status, grpcStatus, timeline)
   return {
     traceId: longId(trace.id),
@@ -77,7 +78,7 @@ function attemptSpan(traced: TracedRequest, attempt: TimedAttempt, index: number
   const { protocol, host } = { ...request.service, ...request.serviceChanges } as Unchecked<ServiceRow>
   const scheme = protocol === 'https' || protocol === 'grpcs' ? 'https' : 'http'
   const name = String(host)
-  const grpcStatus = attempt.status === undefined ? undefined : grpcStatusesOf(request, record).ofService
+  const grpcStatus = attempt.status === undefined ? undefined : grpcStatusesOf(request, record).serviceStatus
   const errorType = errorTypeOf(attempt) ?? (grpcStatus ? `grpc_${grpcStatus}` : undefined)
   return {
     traceId: longId(trace.id),
@@ -110,8 +111,8 @@ function requestErrorType(
   timeline: Timeline,
 ): string | undefined {
   if (status >= 500) return String(status)
-  if (isServerFault(grpcStatus)) return `grpc_${grpcStatus}`
-  const broken = brokenAttempt(timeline)
+  if (isServerError(grpcStatus)) return `grpc_${grpcStatus}`
+  const broken = abortedAttempt(timeline)
   return broken && errorTypeOf(broken)
 }
 
@@ -120,7 +121,7 @@ function errorTypeOf({ failure, status = 0 }: TimedAttempt): string | undefined 
   return status >= 400 ? String(status) : undefined
 }
 
-/** A long state is left out, since a cut one would be malformed. */
+/** A long state is left out, since a truncated state would be malformed. */
 function traceStateOf({ request, trace }: TracedRequest): string | undefined {
   const state = request.incoming.headers.all('tracestate').join(',')
   return trace.caller?.format === 'w3c' && state.length <= clientCharsMax ? state : undefined

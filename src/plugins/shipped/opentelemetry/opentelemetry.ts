@@ -1,4 +1,4 @@
-// Continues or begins a trace for each request, and sends its spans to a receiver of OTLP over HTTP.
+// Continues or begins a trace for each request, and sends its spans to an OTLP/HTTP receiver.
 
 import type { Json } from '../../../base/json.ts'
 import { packageVersion } from '../../../base/os/version.ts'
@@ -26,7 +26,7 @@ const endpoint = { referenceable: true, format: httpUrl } as const
 
 const fields = {
   traces_endpoint: described(
-    text({ ...endpoint, warn: warnOfEndpoint }),
+    text({ ...endpoint, warn: endpointWarning }),
     'The full URL to send spans to, usually with port 4318 and the path `/v1/traces`.',
   ),
   logs_endpoint: withoutEffect(
@@ -45,7 +45,7 @@ const fields = {
     number(0, 1, { required: false }),
     'The fraction of traces to sample. If not set, the `proxy.trace_sampling_rate` setting applies.',
   ),
-  // Kong Enterprise has the same names. The field has no default, since Kong 3.9 would refuse a dump that has
+  // Kong Enterprise has the same names. The field has no default, since Kong 3.9 would reject a dump that has
   // it.
   sampling_strategy: described(
     text({ one_of: ['parent_drop_probability_fallback', 'parent_probability_fallback'], isAdded: true }),
@@ -116,14 +116,18 @@ export const opentelemetry = defineShippedPlugin({
   },
 })
 
-/** OTLP forbids a retry after any other status, and the refused batch would hold up all later ones. */
+/** OTLP forbids a retry after any other status, and the rejected batch would block all later batches. */
 const retriedStatuses = [429, 502, 503, 504]
 
 function sendSpans(host: PluginHost, tracer: Tracer<Config>): Phases<Config, TypedRequest> {
   return sendRecords(
     host,
     (config: Config) => ({
-      ...senderOptions(config.traces_endpoint as string, 'application/x-protobuf', withFormerNames(config)),
+      ...senderOptions(
+        config.traces_endpoint as string,
+        'application/x-protobuf',
+        withDeprecatedFields(config),
+      ),
       retriedStatuses,
       attributes: config.resource_attributes,
     }),
@@ -154,8 +158,8 @@ function resourceOf({ nodeId }: PluginHost) {
   return { 'service.name': 'kong', 'service.version': packageVersion(), 'service.instance.id': nodeId?.() }
 }
 
-/** Former names count unless they have their former defaults. */
-function withFormerNames(config: Config): Config {
+/** The deprecated batch fields override `queue`, unless they have their old defaults. */
+function withDeprecatedFields(config: Config): Config {
   const { batch_span_count: count, batch_flush_delay: delay } = config
   const queue = {
     ...config.queue,
@@ -165,7 +169,7 @@ function withFormerNames(config: Config): Config {
   return { ...config, queue }
 }
 
-function warnOfEndpoint(value: Json): string | undefined {
+function endpointWarning(value: Json): string | undefined {
   const url = URL.parse(String(value))
   if (url?.port === '4317')
     return 'port 4317 is usually for gRPC, but Troop sends OTLP over HTTP: use port 4318'

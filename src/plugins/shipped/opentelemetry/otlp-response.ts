@@ -3,10 +3,10 @@
 import { PartlyRejected } from '../../kit/logging/record-queue.ts'
 import { shortened } from '../../kit/tracing/span-receiver.ts'
 
-/** The keys have the number of the field and its wire type. */
+/** Each protobuf key combines the field number and its wire type. */
 const keys = { partialSuccess: 0x0a, rejectedSpans: 0x08, errorMessage: 0x12 } as const
 
-/** By wire type. */
+/** The size in bytes of fixed-length values, by wire type. */
 const fixedSizes: Readonly<Record<number, number>> = { 1: 8, 5: 4 }
 
 /**
@@ -23,8 +23,8 @@ export function checkResponse(body: Buffer): void {
 }
 
 /**
- * Returns the values by their keys, up to the first malformed field. A message that is cut off keeps its
- * beginning.
+ * Returns the values by their keys, up to the first malformed field. A message that is truncated keeps its
+ * first fields.
  */
 function fieldsOf(message: Buffer): Map<number, number | Buffer> {
   const fields = new Map<number, number | Buffer>()

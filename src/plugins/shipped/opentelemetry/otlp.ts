@@ -1,9 +1,9 @@
 // Encodes spans as the protobuf messages of OTLP (opentelemetry/proto/trace/v1/trace.proto). Encoded parts
-// are texts with one character for each byte, since the queue keeps texts, and a batch is then their
+// are strings with one character per byte, since the queue holds strings, and a batch is then their
 // concatenation.
 import { shortened } from '../../kit/tracing/span-receiver.ts'
 
-/** Numbers are whole and not negative. Undefined values are left out, and long texts are cut. */
+/** Numbers must be non-negative integers. Undefined values are left out, and long strings are truncated. */
 export type Attributes = Readonly<Record<string, string | number | undefined>>
 
 export interface Span {
@@ -60,7 +60,7 @@ function attributeFields(field: number, attributes: Attributes): string {
   return fields
 }
 
-/** A receiver refuses the whole batch if one text is not valid UTF-8. */
+/** A receiver rejects the entire batch if one string is not valid UTF-8. */
 function textField(field: number, text: string): string {
   return bytesField(field, /[^ -~]/.test(text) ? Buffer.from(text).toString('latin1') : text)
 }
@@ -69,7 +69,7 @@ function idField(field: number, hex: string): string {
   return bytesField(field, Buffer.from(hex, 'hex').toString('latin1'))
 }
 
-/** Nanoseconds since 1970 exceed the precision of a number. */
+/** Uses a BigInt, because nanoseconds since 1970 exceed the precision of a number. */
 function timeField(field: number, us: number): string {
   const bytes = Buffer.allocUnsafe(8)
   bytes.writeBigUInt64LE(BigInt(us) * 1000n)

@@ -1,4 +1,4 @@
-// The metrics that the plugin counts, with Kong's names and buckets: dashboards ask for them.
+// The metrics that the plugin counts, with Kong's names and buckets, because dashboards query them.
 import type { SeriesMetric } from '../../api/host.ts'
 import { modelMetrics } from './model-metrics.ts'
 

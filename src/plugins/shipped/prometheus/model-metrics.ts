@@ -29,7 +29,7 @@ export const modelMetrics = {
   },
 } satisfies Record<string, SeriesMetric>
 
-/** @param use  a member of the record's `ai` */
+/** @param use  one entry of the log record's `ai` object */
 export function countModelUse(series: SeriesWriter, use: Json): void {
   const meta = recordMember(use, 'meta')
   if (!isObject(meta)) return

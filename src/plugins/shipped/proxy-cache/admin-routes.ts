@@ -1,4 +1,4 @@
-// The stored responses in the Admin API: they are read from this node, and dropped on all nodes.
+// The Admin API routes for cached responses. Reads use this node's cache, and purges apply to all nodes.
 import type { AdminReply, AdminResponse, AdminRoute } from '../../api/admin.ts'
 import type { NodeAdminHost } from '../../api/shipped.ts'
 import { resourcesOfUrl } from './cache-key.ts'
@@ -70,7 +70,7 @@ function entryRoutes(path: string): readonly AdminRoute[] {
   ]
 }
 
-/** The memory keeps a response that has expired or is outdated, until newer ones need its place. */
+/** The cache keeps a response that has expired or was invalidated, until newer responses need its space. */
 function isCurrent(found: CachedResponse, { responseCache, clock }: NodeAdminHost): boolean {
   const storedSeconds = (clock.now() - found.storedAtMs) / 1000
   const { version, resource, keptSeconds, epoch = responseCache.epoch } = found

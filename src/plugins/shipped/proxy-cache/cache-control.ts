@@ -4,7 +4,7 @@ import type { PluginHeaders } from '../../api/request.ts'
 
 type Fields = Pick<PluginHeaders, 'all' | 'get' | 'has'>
 
-/** By lower-case name; true for one without a value. */
+/** The directives by lowercase name. The value is true for a directive without a value. */
 export type Directives = ReadonlyMap<string, string | true>
 
 export function directivesOf(headers: Fields): Directives {
@@ -18,8 +18,8 @@ export function directivesOf(headers: Fields): Directives {
 }
 
 /**
- * False for a response that is meant for one client. One that sets a cookie counts as such unless it says
- * otherwise: its body may belong to the session that the cookie begins.
+ * False for a response that is meant for one client. That includes a response that sets a cookie, unless it
+ * is marked as shareable: its body may belong to the session that the cookie starts.
  */
 export function isShareable(headers: Fields): boolean {
   const directives = directivesOf(headers)
@@ -27,13 +27,13 @@ export function isShareable(headers: Fields): boolean {
   return !headers.has('set-cookie') || directives.has('public') || directives.has('s-maxage')
 }
 
-/** What the service says about the time for which its response may be used. */
+/** How long a response may be served from the cache, according to the service's headers. */
 export interface Freshness {
   /** Seconds from its arrival until it is stale. */
   readonly ttlSeconds: number
   /** Seconds that it had spent in other caches when it arrived. */
   readonly initialAgeSeconds: number
-  /** True if not even a client that asks for it may get it once it is stale. */
+  /** True if the response must not be served once it is stale, even to a client that sends `max-stale`. */
   readonly forbidsStale: boolean
 }
 
@@ -54,7 +54,7 @@ export function freshnessOf(headers: Fields, nowMs: number): Freshness {
 
 /**
  * @param storedSeconds  time since the response arrived
- * @param directives     of the request, which can ask for a newer response, or take an older one
+ * @param directives     the request's directives, which can require a newer response or accept a stale one
  */
 export function isFresh(
   { ttlSeconds, initialAgeSeconds, forbidsStale }: Freshness,
@@ -71,7 +71,7 @@ export function isFresh(
   )
 }
 
-/** Larger numbers count as this one (RFC 9111, 1.2.2). */
+/** Larger numbers are treated as this value (RFC 9111, 1.2.2). */
 const secondsMax = 2 ** 31
 
 /** Returns undefined for anything but a number. */
@@ -80,8 +80,8 @@ function parseSeconds(value: string | true | undefined): number | undefined {
 }
 
 /**
- * The lifetime runs from `Date` to `Expires`. The time since `Date` is used up, or `Age` if that is more (RFC
- * 9111, 4.2.1 and 4.2.3). An invalid `Expires` is in the past (5.3).
+ * The lifetime runs from `Date` to `Expires`. The time since `Date`, or `Age` if that is greater, is
+ * subtracted (RFC 9111, 4.2.1 and 4.2.3). An invalid `Expires` is in the past (5.3).
  */
 function secondsUntilExpiry(headers: Fields, ageSeconds: number, nowMs: number): number {
   const expiresMs = parseDate(headers.get('expires'))
@@ -90,7 +90,7 @@ function secondsUntilExpiry(headers: Fields, ageSeconds: number, nowMs: number):
   return Math.floor((expiresMs - Math.max(nowMs, dateMs + ageSeconds * 1000)) / 1000)
 }
 
-/** Returns undefined for anything but a date. `Date.parse` alone would take `3600` for a year. */
+/** Returns undefined for anything but a date. `Date.parse` alone would parse `3600` as a year. */
 export function parseDate(value: string | undefined): number | undefined {
   // A date in the form of asctime ends with its year, and is in UTC too (RFC 9110, 5.6.7).
   const atMs = value?.includes(':') ? Date.parse(value.replace(/:\d\d \d{4}$/, '$& GMT')) : Number.NaN

@@ -1,6 +1,6 @@
-// The cache key: requests with the same key get the same stored response. It has the request both as the
-// client sent it and as it goes upstream, because routes and plugins move parts of it to other places, where
-// the service still reads them.
+// The cache key: requests with the same key get the same stored response. The key includes the request both
+// as the client sent it and as it goes upstream, because routes and plugins move parts of it to other places,
+// where the service still reads them.
 import { cookiePairs } from '../../../base/http/cookie.ts'
 import { normalizePath } from '../../../base/http/request-path.ts'
 import type { Row } from '../../../base/json.ts'
@@ -18,8 +18,8 @@ export interface KeyConfig {
 }
 
 /**
- * @param body    of the request
- * @param groups  of the consumer, whose plugins may change the request in any way
+ * @param body    the request body
+ * @param groups  the consumer's groups, whose plugins may change the request in any way
  */
 export function cacheKeyOf(
   request: TypedRequest,
@@ -45,9 +45,9 @@ export function cacheKeyOf(
     // Only cookies that reach the service count, so a route that removes `Cookie` shares responses between
     // browsers.
     cookiesOf(request),
-    headersWhere(sent, namesCaller),
-    headersWhere(request.headers.toObject(), (name) => namesCaller(name) || selecting.test(name)),
-    config.vary_headers?.flatMap(spellingsOf).map((name) => headerText(request, name)),
+    headersWhere(sent, identifiesCaller),
+    headersWhere(request.headers.toObject(), (name) => identifiesCaller(name) || selectingHeaders.test(name)),
+    config.vary_headers?.flatMap(spellingsOf).map((name) => varyValueOf(request, name)),
   ]
   if (request.variantKey) parts.push([request.variantKey])
   // With `preserve_host`, nothing else shows that a plugin has chosen another server.
@@ -56,16 +56,16 @@ export function cacheKeyOf(
 }
 
 /**
- * Returns the name of what a request reads or changes. It is the same for all callers, routes and query
- * strings.
+ * Returns the resource (host and path) that a request reads or changes. It is the same for all callers,
+ * routes and query strings.
  */
 export function resourceOf(request: PluginRequest): string {
   return resourceAt(clientUrlOf(request))
 }
 
 /**
- * Returns the resources that a typed URL can stand for: its path as it is, and as a browser would send it.
- * The list is empty if the text is no URL.
+ * Returns the resources that a URL entered by an operator can refer to: its path as typed, and as a browser
+ * would send it. The list is empty if the string is not a URL.
  */
 export function resourcesOfUrl(text: string): string[] {
   const target = /^https?:\/\//i.test(text) ? text : `http://${text}`
@@ -74,15 +74,17 @@ export function resourcesOfUrl(text: string): string[] {
   return [...new Set([target, url.origin + url.pathname].map((one) => resourceAt(splitTarget(one, ''))))]
 }
 
-/** Equivalent spellings are one resource. Merging different ones only costs a cache miss. */
+/** Equivalent spellings are one resource. Merging different resources only costs a cache miss. */
 function resourceAt({ host, path }: Url): string {
   const normal = normalizePath(path || '/') ?? path
   const plain = normal.includes('%') ? normal.replace(/%[2-7][\da-f]/gi, decodeURIComponent) : normal
   return `${host.endsWith('.') ? host.slice(0, -1) : host}${plain.toLowerCase()}`
 }
 
-/** Returns the text by which requests are compared in a header that `Vary` or `vary_headers` names. */
-export function headerText({ incoming, headers, clientAddress }: PluginRequest, name: string): string {
+/**
+ * Returns the string by which requests are compared for a header that is listed in `Vary` or `vary_headers`.
+ */
+export function varyValueOf({ incoming, headers, clientAddress }: PluginRequest, name: string): string {
   // The gateway adds these two after all plugins.
   const address = /^x-(?:forwarded-for|real-ip)$/i.test(name) ? clientAddress : null
   return JSON.stringify([incoming.headers.all(name), headers.all(name), address])
@@ -103,7 +105,7 @@ function splitTarget(target: string, hostHeader: string): Url {
 
 function urlParts({ host, path, query }: Url, { ignore_uri_case, vary_query_params: names }: KeyConfig) {
   const parameters = new Parameters(query)
-  if (names?.length) parameters.keep((name) => names.includes(name) || namesCaller(name))
+  if (names?.length) parameters.keep((name) => names.includes(name) || identifiesCaller(name))
   parameters.sort()
   // As in Kong (kong/plugins/proxy-cache/handler.lua), a URL without a query differs from one whose
   // parameters are all ignored.
@@ -111,14 +113,14 @@ function urlParts({ host, path, query }: Url, { ignore_uri_case, vary_query_para
 }
 
 function cookiesOf({ headers }: PluginRequest): string[] {
-  return cookiePairs(headers.all('cookie')).filter((pair) => !ofAnalytics.test(pair))
+  return cookiePairs(headers.all('cookie')).filter((pair) => !analyticsCookie.test(pair))
 }
 
 /**
- * Scripts of Google, Meta, Microsoft, Hotjar and Matomo keep these cookies for themselves. Each browser has
- * other values, and some change with each page, so no browser would ever get a stored response.
+ * Scripts of Google, Meta, Microsoft, Hotjar and Matomo set these cookies for their own use. Each browser has
+ * different values, and some change with each page, so no browser would ever get a stored response.
  */
-const ofAnalytics =
+const analyticsCookie =
   /^(?:_ga|_ga_\w+|_gid|_gat|_g(?:at|ac|cl)_[\w-]+|__utm[a-z]|_fb[pc]|_cl[cs]k|_uet[sv]id|_hj\w+|_pk_[\w.]+)=/
 
 /** Leaves out `Cookie`, which `cookiesOf` reads. */
@@ -128,20 +130,23 @@ function headersWhere(headers: Readonly<Record<string, string>>, isKept: (name: 
 }
 
 /**
- * True for a header or parameter by which a service may tell callers apart. Such services seldom say so in
- * `Vary`. The key cannot have all headers instead: tracers and load balancers add some that differ in each
- * request.
+ * True for a header or parameter by which a service may distinguish callers. Such services seldom declare
+ * that in `Vary`. The key cannot have all headers instead: tracers and load balancers add some that differ in
+ * each request.
  */
-function namesCaller(name: string): boolean {
-  return callerWords.test(name) && !notOfCaller.test(name)
+function identifiesCaller(name: string): boolean {
+  return callerWords.test(name) && !notCallerHeaders.test(name)
 }
 
 const callerWords =
   /auth|cookie|key|token|secret|passw|session|jwt|credential|signature|cert|user|account|tenant|client.?id|consumer-groups/i
 
-/** These have such a word, but differ between the requests of one caller, or between programs. */
-const notOfCaller = /user-agent$|^(?:sec-fetch-user|postman-token|idempotency-key|session-.*timeout)$/i
+/** These headers match `callerWords`, but differ between the requests of one caller, or between programs. */
+const notCallerHeaders = /user-agent$|^(?:sec-fetch-user|postman-token|idempotency-key|session-.*timeout)$/i
 
-/** Headers that select a form or a part of the response, or that stand for a part of the request line. */
-const selecting =
+/**
+ * Headers that select a representation or a part of the response, or that override a part of the request
+ * line.
+ */
+const selectingHeaders =
   /^(?:accept(?:-.*)?|origin|(?:if-)?range|content-(?:type|encoding)|x-forwarded-(?!for$).*|x-(?:original|rewrite)-ur[il]|x-.*method-override)$/

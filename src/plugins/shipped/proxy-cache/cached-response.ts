@@ -1,4 +1,4 @@
-// A response as it stands in the cache: a head in JSON, then the body.
+// A response as it is stored in the cache: a head in JSON, then the body.
 import type { SharedCache } from '../../../base/threads/shared-cache.ts'
 import type { Freshness } from './cache-control.ts'
 
@@ -15,9 +15,15 @@ export interface CachedHead extends Freshness {
   /** The Admin API shows the response for this time, which is `storage_ttl` or else its lifetime. */
   readonly keptSeconds: number
   readonly resource: string
-  /** Version of its resource before the request went upstream. */
+  /**
+   * The version of its resource before the request went upstream. Invalidating the resource changes the
+   * version.
+   */
   readonly version: number
-  /** The cache's epoch at the same time. Only with `invalidation: cluster`. */
+  /**
+   * The cache's epoch (a version of the entire cache) at the same time. Set only with `invalidation:
+   * cluster`.
+   */
   readonly epoch?: number | undefined
 }
 

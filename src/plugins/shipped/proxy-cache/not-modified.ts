@@ -1,16 +1,16 @@
-// Answers a conditional request from a stored response (RFC 9111, 4.3.2).
+// Responds to a conditional request from a stored response (RFC 9111, 4.3.2).
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import { parseDate } from './cache-control.ts'
 import type { CachedHead } from './cached-response.ts'
 
 /** A 304 does not describe the body that it lacks (RFC 9110, 15.4.5). */
-const ofBody = /^(?:content-(?:type|length|encoding|language|md5|digest)|trailer)$/
+const bodyHeaders = /^(?:content-(?:type|length|encoding|language|md5|digest)|trailer)$/
 
 /** Returns a 304 if the client has the stored response already. */
 export function notModified(request: PluginRequest, stored: CachedHead): PluginAnswer | undefined {
   const isRead = [request.incoming.method, request.method].every((name) => name === 'GET' || name === 'HEAD')
   if (!isRead || stored.status !== 200 || !isHeldByClient(request, stored)) return undefined
-  const headers = Object.entries(stored.headers).filter(([name]) => !ofBody.test(name))
+  const headers = Object.entries(stored.headers).filter(([name]) => !bodyHeaders.test(name))
   return { status: 304, headers: Object.fromEntries(headers) }
 }
 

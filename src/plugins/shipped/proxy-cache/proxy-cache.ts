@@ -1,4 +1,4 @@
-// Answers repeated requests from memory.
+// Serves repeated requests from an in-memory cache.
 
 import { SharedCache, sharedCacheBuffer } from '../../../base/threads/shared-cache.ts'
 import {
@@ -23,19 +23,27 @@ import {
   type TypedRequest,
   type TypedTools,
 } from '../../api/shipped.ts'
-import { isSourceFinal } from '../../api/stand-in.ts'
+import { isSourceFinal } from '../../api/substitute.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { fieldName, forAllProtocols } from '../../kit/schema-fields.ts'
 import { adminRoutes } from './admin-routes.ts'
 import { type Directives, directivesOf, isFresh } from './cache-control.ts'
-import { cacheKeyOf, headerText, type KeyConfig, resourceOf } from './cache-key.ts'
+import { cacheKeyOf, type KeyConfig, resourceOf, varyValueOf } from './cache-key.ts'
 import { type CachedResponse, isKept, readResponse, showResponse } from './cached-response.ts'
 import { notModified } from './not-modified.ts'
-import { answers } from './purges.ts'
-import { configuredFreshness, ResponseRecorder, type StorageConfig, usualTtl } from './response-recorder.ts'
+import { queryHandlers } from './purges.ts'
+import {
+  configuredFreshness,
+  defaultTtlSeconds,
+  ResponseRecorder,
+  type StorageConfig,
+} from './response-recorder.ts'
 
-/** Enough for a single thread. */
-const ownBytes = 16 * 2 ** 20
+/**
+ * The size of the private cache that is used if the host provides no shared cache. Enough for a single
+ * thread.
+ */
+const fallbackCacheBytes = 16 * 2 ** 20
 
 const methods = ['HEAD', 'GET', 'POST', 'PATCH', 'PUT'] as const
 
@@ -78,7 +86,7 @@ export const proxyCache = defineShippedPlugin({
           'The `Content-Type` values of responses to cache.',
         ),
         cache_ttl: described(
-          { type: 'integer', default: usualTtl, gt: 0 },
+          { type: 'integer', default: defaultTtlSeconds, gt: 0 },
           'How long a response stays fresh, in seconds.',
         ),
         storage_ttl: described(
@@ -118,7 +126,7 @@ export const proxyCache = defineShippedPlugin({
             'each node has a single cache for all names',
           ),
         }),
-        // The field has no default, since Kong 3.9 would refuse a dump that has it.
+        // The field has no default, since Kong 3.9 would reject a dump that has it.
         invalidation: described(
           added(text({ one_of: ['node', 'cluster'] })),
           'Whether a write invalidates cached responses only on the node that proxied it, which is the default, or on all nodes.',
@@ -129,14 +137,19 @@ export const proxyCache = defineShippedPlugin({
     entity_checks: [{ custom_entity_check: { field_sources: ['config'] }, check: () => undefined }],
   },
   adminRoutes,
-  answers,
-  open: ({ clock, invalidate, responseCache: cache = new SharedCache(sharedCacheBuffer(ownBytes)) }) => ({
+  answers: queryHandlers,
+  open: ({
+    clock,
+    invalidate,
+    responseCache: cache = new SharedCache(sharedCacheBuffer(fallbackCacheBytes)),
+  }) => ({
     access(request, config, tools) {
       if (isSourceFinal(request)) return undefined
       const outcome: Outcome = { status: 'Bypass' }
       outcomes.set(request, outcome)
       const consult = () => consultCache({ request, config, tools, outcome }, { clock, invalidate, cache })
-      // The key must be that of the final request. A forecast runs each plugin only in its own turn.
+      // The key must be computed from the final request, so the lookup is deferred if custom code runs later.
+      // A dry run (`troop explain`) cannot defer it.
       if (!(tools as AccessTools as NodeTools).precedesCode || tools.explain) return consult()
       request.lastAccess = consult
       return undefined
@@ -165,7 +178,10 @@ interface CacheAccess {
   readonly outcome: Outcome
 }
 
-/** Sets a stand-in for a hit, or observes the response of the service. */
+/**
+ * On a hit, sets the cached response as a substitute for the service. Otherwise it records the service's
+ * response.
+ */
 function consultCache(
   { request, config, tools, outcome }: CacheAccess,
   { clock, invalidate, cache }: Pick<NodeHost, 'clock' | 'invalidate'> & { readonly cache: SharedCache },
@@ -183,17 +199,18 @@ function consultCache(
     const epoch = isClustered ? cache.epoch : undefined
     const found = readResponse(cache, key)
     const storedSeconds = found ? Math.max(0, Math.floor((clock.now() - found.storedAtMs) / 1000)) : 0
-    const isKnown =
+    const isUsable =
       found?.version === version &&
       found.epoch === epoch &&
       isKept(storedSeconds, config.storage_ttl) &&
       isSameVariant(found, request)
-    if (isKnown && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
+    if (isUsable && isFresh(configuredFreshness(found, config), storedSeconds, directives)) {
       const unchanged = notModified(request, found)
-      // A hit is a copy that waits in memory, whereas the service's response passes in chunks.
+      // A hit is a complete copy in memory, so it counts against the body memory budget. The service's
+      // response would be streamed instead.
       const hold = unchanged || found.body.length <= smallBodyBytes ? uncountedHold : holdBodyOf(request)
       if (!hold.keep(found.body.length) && !directives.has('only-if-cached')) return undefined
-      request.standIn = {
+      request.substitute = {
         kind: 'cache',
         plugin: tools.plugin.name,
         show: () => showResponse(found, key),
@@ -210,8 +227,8 @@ function consultCache(
       outcomes.set(request, undefined)
       throw notCached
     }
-    // Without `storage_ttl`, Kong forgets a response as soon as it is stale.
-    const isRefresh = isKnown && (config.storage_ttl !== null || storedSeconds < found.ttlSeconds)
+    // Without `storage_ttl`, Kong evicts a response as soon as it is stale.
+    const isRefresh = isUsable && (config.storage_ttl !== null || storedSeconds < found.ttlSeconds)
     request.observeResponse(
       new ResponseRecorder({
         request,
@@ -233,7 +250,7 @@ function consultCache(
   })
 }
 
-/** Clients see it in headers. */
+/** The result of the cache lookup, which clients see in response headers. */
 interface Outcome {
   status: 'Hit' | 'Miss' | 'Refresh' | 'Bypass'
   key?: string
@@ -246,7 +263,10 @@ const allShown = { age: true, 'X-Cache-Status': true, 'X-Cache-Key': true }
 
 const noDirectives: Directives = new Map()
 
-/** A request has to send a longer body each time, so the cache would save little. */
+/**
+ * Requests with a longer body are not cached: the client must send the body each time, so the cache would
+ * save little.
+ */
 const requestBytesMax = 64 * 1024
 
 function isCacheable(
@@ -268,25 +288,25 @@ const notCached = new Refusal(504, 'The response is not in the cache')
 
 const safeMethods = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
 
-/** Methods whose responses are cached only read, as POST does for a search. */
+/** A method whose responses are cached counts as a read, such as POST for a search. */
 function isWrite({ method }: PluginRequest, cached: readonly string[]): boolean {
   return !safeMethods.includes(method) && !cached.includes(method)
 }
 
 /**
- * A write that succeeds outdates the stored responses of its resource (RFC 9111, 4.4). So does one without a
- * response, since the service may have applied it.
+ * A write that succeeds invalidates the stored responses of its resource (RFC 9111, 4.4). So does a write
+ * without a response, since the service may have applied it.
  */
 function watchWrite(request: TypedRequest, cache: SharedCache, onOtherNodes: NodeHost['invalidate']): void {
-  const outdate = () => {
+  const invalidateResource = () => {
     const hash = SharedCache.hashOf(resourceOf(request))
     cache.outdateHash(hash)
     return onOtherNodes?.(hash)
   }
-  request.onUnanswered = outdate
+  request.onUnanswered = invalidateResource
   request.observeResponse({
     onHead(status) {
-      if (status < 400) request.headDelay = outdate()
+      if (status < 400) request.headDelay = invalidateResource()
     },
     onData() {},
     onEnd() {},
@@ -307,7 +327,7 @@ function bodyOf(request: PluginRequest): Buffer | Promise<Buffer> {
 
 const noBytes = Buffer.alloc(0)
 
-/** Compares the headers that the upstream named in `Vary`. */
+/** Compares the headers that the upstream listed in `Vary`. */
 function isSameVariant({ vary }: CachedResponse, request: PluginRequest): boolean {
-  return Object.entries(vary).every(([name, text]) => headerText(request, name) === text)
+  return Object.entries(vary).every(([name, text]) => varyValueOf(request, name) === text)
 }

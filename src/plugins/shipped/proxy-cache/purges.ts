@@ -1,19 +1,19 @@
-// Drops stored responses on all nodes, each of which has its own.
+// Purges cached responses on all nodes, each of which has its own cache.
 import { isObject } from '../../../base/json.ts'
 import type { AdminHost, Answer, NodeAnswers } from '../../api/admin.ts'
 import type { NodeAdminHost } from '../../api/shipped.ts'
 
 /**
- * Wire format, which nodes of 0.2.0 know, so fields may only be added. The question has `key` or
- * `resources`, without which all responses are dropped, and `nodes`, without which it is for all nodes. Nodes
- * before 0.9.0 drop all responses for `resources`. The answer has `isFound`.
+ * The name of the query between nodes. 0.2.0 nodes use its wire format, so fields may only be added. The
+ * query has `key` or `resources` (with neither, all responses are purged), and `nodes` (without it, the query
+ * is for all nodes). Nodes before 0.9.0 purge all responses for `resources`. The reply has `isFound`.
  */
-const question = 'purge-responses'
+const purgeQuery = 'purge-responses'
 
-/** Time until nodes that have missed a purge are asked again. */
-const repeatMs = 5000
+/** The delay before a purge is retried on the nodes that missed it. */
+const retryDelayMs = 5000
 
-/** The names of nodes that have missed a purge, while a timer waits to ask them again. */
+/** The names of nodes that have missed a purge, while a timer waits to retry it. */
 const missingByHost = new WeakMap<AdminHost, Set<string>>()
 
 export interface Purge {
@@ -22,8 +22,8 @@ export interface Purge {
   readonly nodes: NodeAnswers
 }
 
-export const answers: Readonly<Record<string, Answer>> = {
-  [question]({ key, resources, nodes }, { nodeName, responseCache }: NodeAdminHost) {
+export const queryHandlers: Readonly<Record<string, Answer>> = {
+  [purgeQuery]({ key, resources, nodes }, { nodeName, responseCache }: NodeAdminHost) {
     if (Array.isArray(nodes) && !nodes.includes(nodeName)) return { isFound: false }
     if (typeof key === 'string') return { isFound: responseCache.delete(key) }
     if (Array.isArray(resources)) for (const resource of resources) responseCache.outdate(String(resource))
@@ -40,21 +40,21 @@ export async function purgeAll(
   host: AdminHost,
   chosen: { readonly key?: string; readonly resources?: string[] } = {},
 ): Promise<Purge> {
-  const nodes = await host.askAll(question, chosen)
-  for (const name of nodes.unanswered) askLater(host, name)
-  const isFound = Object.values(nodes.answers).some((answer) => isObject(answer) && answer.isFound === true)
+  const nodes = await host.askAll(purgeQuery, chosen)
+  for (const name of nodes.unanswered) scheduleRetry(host, name)
+  const isFound = Object.values(nodes.answers).some((reply) => isObject(reply) && reply.isFound === true)
   return { isFound, nodes }
 }
 
-function askLater(host: AdminHost, name: string): void {
+function scheduleRetry(host: AdminHost, name: string): void {
   const missing = missingByHost.get(host) ?? new Set()
-  if (missing.size === 0) host.clock.after(repeatMs, () => void askAgain(host, [...missing]))
+  if (missing.size === 0) host.clock.after(retryDelayMs, () => void retryPurge(host, [...missing]))
   missingByHost.set(host, missing.add(name))
 }
 
-async function askAgain(host: AdminHost, nodes: string[]): Promise<void> {
+async function retryPurge(host: AdminHost, nodes: string[]): Promise<void> {
   // Nodes that fail from now on go into a new set.
   missingByHost.delete(host)
-  const { unanswered } = await host.askAll(question, { nodes })
-  for (const name of unanswered) if (nodes.includes(name)) askLater(host, name)
+  const { unanswered } = await host.askAll(purgeQuery, { nodes })
+  for (const name of unanswered) if (nodes.includes(name)) scheduleRetry(host, name)
 }

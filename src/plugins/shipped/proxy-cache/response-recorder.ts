@@ -7,7 +7,7 @@ import { appendChunk, type BodyHold } from '../../api/body-hold.ts'
 import type { PluginHeaders, PluginRequest, ResponseObserver } from '../../api/request.ts'
 import { holdBodyOf } from '../../api/shipped.ts'
 import { type Freshness, freshnessOf, isShareable } from './cache-control.ts'
-import { headerText, resourceOf } from './cache-key.ts'
+import { resourceOf, varyValueOf } from './cache-key.ts'
 import { type CachedHead, encodeResponse, readResponse } from './cached-response.ts'
 
 export interface StorageConfig {
@@ -23,9 +23,9 @@ export interface RecorderOptions {
   readonly config: StorageConfig
   readonly cache: SharedCache
   readonly key: string
-  /** Those of the cache before the request went upstream. */
+  /** The cache's purge counter before the request went upstream. */
   readonly purges: bigint
-  /** That of the resource at the same time. */
+  /** The resource's version before the request went upstream. */
   readonly version: number
   /** See `CachedHead`. */
   readonly epoch: number | undefined
@@ -39,21 +39,24 @@ export interface RecorderOptions {
 }
 
 /**
- * A thread records at once what so many responses of the greatest length take. Further ones are not stored.
+ * A thread buffers at most this many times the maximum response size for recording. Further responses are not
+ * stored.
  */
-const longestAtOnce = 4
+const recordingLimitFactor = 4
 
 /** Bytes that the recorders of a thread hold. */
 const recordedIn = memoize((_cache: SharedCache) => ({ bytes: 0 }))
 
-export const usualTtl = 300
+export const defaultTtlSeconds = 300
 
 /** Returns the service's times with `cache_control`, and otherwise those of the configuration. */
 export function configuredFreshness(freshness: Freshness, config: StorageConfig): Freshness {
-  return config.cache_control ? freshness : { ...freshness, ttlSeconds: config.cache_ttl ?? usualTtl }
+  return config.cache_control
+    ? freshness
+    : { ...freshness, ttlSeconds: config.cache_ttl ?? defaultTtlSeconds }
 }
 
-/** These answer the conditions of one request, such as `If-None-Match`. */
+/** These statuses depend on the conditions of one request, such as `If-None-Match`. */
 const conditionalStatuses = [304, 412]
 
 export class ResponseRecorder implements ResponseObserver {
@@ -90,7 +93,7 @@ export class ResponseRecorder implements ResponseObserver {
       keptSeconds: config.storage_ttl ?? freshness.ttlSeconds,
       resource: resourceOf(request),
       ...freshness,
-      vary: Object.fromEntries(vary.filter(Boolean).map((name) => [name, headerText(request, name)])),
+      vary: Object.fromEntries(vary.filter(Boolean).map((name) => [name, varyValueOf(request, name)])),
     }
     onStored()
   }
@@ -103,18 +106,18 @@ export class ResponseRecorder implements ResponseObserver {
     appendChunk(this.#chunks, chunk, this.#bytes)
     recorded.bytes += chunk.length
     this.#hold ??= holdBodyOf(request)
-    const isTooMuch = this.#bytes > cache.bytesMax || recorded.bytes > longestAtOnce * cache.bytesMax
+    const isTooMuch = this.#bytes > cache.bytesMax || recorded.bytes > recordingLimitFactor * cache.bytesMax
     if (isTooMuch || !this.#hold.keep(this.#bytes)) this.onClose()
   }
 
   onEnd(): void {
     const { cache, key, purges } = this.#options
-    if (this.#head && !this.#isOvertaken) cache.set(key, encodeResponse(this.#head, this.#chunks), purges)
+    if (this.#head && !this.#isSuperseded) cache.set(key, encodeResponse(this.#head, this.#chunks), purges)
     this.onClose()
   }
 
   /** True if the cache has the response to a later request, which may show a newer state of the service. */
-  get #isOvertaken(): boolean {
+  get #isSuperseded(): boolean {
     const { cache, key, askedAt } = this.#options
     return (readResponse(cache, key)?.askedAt ?? askedAt) > askedAt
   }
@@ -129,25 +132,25 @@ export class ResponseRecorder implements ResponseObserver {
   }
 }
 
-/** The configuration can name the type as the service sends it, or as clients see it. */
+/** The configuration can list the type as the service sends it, or as clients see it. */
 function isConfigured(status: number, type: string, config: StorageConfig): boolean {
   if (!config.response_code.includes(status) || conditionalStatuses.includes(status)) return false
   return [type, withCharset(type, status) ?? type].some(typeRule(config))
 }
 
 /**
- * Returns whether responses of a type are stored. `text/*` has no parameters, and so fits only types without
- * any.
+ * Returns whether responses of a type are stored. `text/*` has no parameters, and so matches only types
+ * without any.
  */
 const typeRule = memoize(({ content_type }: StorageConfig) => {
   const rules = content_type.map(parseType)
   return (text: string) => {
-    const given = parseType(text)
+    const parsed = parseType(text)
     return rules.some(
       ({ type, subtype, parameters }) =>
-        (type === '*' || type === given.type) &&
-        (subtype === '*' || subtype === given.subtype) &&
-        parameters === given.parameters,
+        (type === '*' || type === parsed.type) &&
+        (subtype === '*' || subtype === parsed.subtype) &&
+        parameters === parsed.parameters,
     )
   }
 })
@@ -163,10 +166,10 @@ function parseType(text: string) {
 }
 
 /** Headers for a single client: cookies and remaining limits. */
-const ownHeader = /^(?:set-cookie|age|x-cache-(?:status|key)|x-kong-.*)$|ratelimit-remaining/
+const perClientHeader = /^(?:set-cookie|age|x-cache-(?:status|key)|x-kong-.*)$|ratelimit-remaining/
 
 function sharedHeaders(headers: PluginHeaders, method: string): Record<string, string> {
-  const shared = Object.entries(headers.toObject()).filter(([name]) => !ownHeader.test(name))
+  const shared = Object.entries(headers.toObject()).filter(([name]) => !perClientHeader.test(name))
   // The gateway sets the length of bodies.
   return Object.fromEntries(shared.filter(([name]) => name !== 'content-length' || method === 'HEAD'))
 }

@@ -1,4 +1,4 @@
-// Decides which requests share a count.
+// Decides which requests share a counter.
 import { hash } from 'node:crypto'
 import { isIP } from 'node:net'
 import type { Json } from '../../../base/json.ts'
@@ -6,7 +6,7 @@ import type { PluginRow } from '../../../model/entity-rows.ts'
 import type { UsageRequest } from '../../../model/limit-usage.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
-import { addressOr } from '../../kit/limits/limit-key.ts'
+import { subjectIdOrAddress } from '../../kit/limits/limit-key.ts'
 import { type Identifier, identifiersOf, type WindowConfig } from './window-fields.ts'
 
 /**
@@ -20,7 +20,7 @@ export function counterKey(request: TypedRequest, config: WindowConfig, plugin: 
   return keyOf(subjects, [request.consumer?.id, request.credential?.id], config, plugin)
 }
 
-/** Like `counterKey`, for a caller that an operator names. */
+/** Like `counterKey`, for a caller that an operator specifies. */
 export function callerKey(
   { caller, subjects }: UsageRequest,
   config: WindowConfig,
@@ -39,8 +39,9 @@ export function callerKey(
 }
 
 /**
- * The plugins of all groups in one place share a namespace, so that a consumer keeps its count in another
- * group. A count that members of several groups could reach, such as that of an address, is not shared.
+ * The plugins of all consumer groups on the same route and service share a namespace, so that a consumer
+ * keeps its count when it moves to another group. A counter that members of several groups could reach, such
+ * as that of an IP address, is not shared.
  * @param callerIds  the ids of the consumer and the credential
  */
 function keyOf(
@@ -49,7 +50,8 @@ function keyOf(
   config: WindowConfig,
   { id, route, service, consumer_group }: PluginRow,
 ): string {
-  const isShared = consumer_group && [...callerIds, consumer_group].some((own) => subjects.includes(own))
+  const isShared =
+    consumer_group && [...callerIds, consumer_group].some((callerId) => subjects.includes(callerId))
   const namespace = config.namespace ?? (isShared ? [route, service] : [id])
   return hash('sha256', JSON.stringify([namespace, subjects]), 'base64url')
 }
@@ -73,7 +75,7 @@ function subjectOf(
       return value ? headerSubject(value) : undefined
     }
     default:
-      return addressOr(request, identifier)
+      return subjectIdOrAddress(request, identifier)
   }
 }
 

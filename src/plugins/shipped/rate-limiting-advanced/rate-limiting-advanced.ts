@@ -2,9 +2,9 @@
 import { memoize } from '../../../base/memoize.ts'
 import { remainingOf, usedOf, type WindowCount } from '../../../base/window-count.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
-import { defineShippedPlugin, type WindowAsk, type WindowTally } from '../../api/shipped.ts'
-import { answerUsage, windowCounter } from '../../kit/limits/caller-usage.ts'
-import { limitRefusal } from '../../kit/limits/limit-refusal.ts'
+import { defineShippedPlugin, type WindowRequest, type WindowResult } from '../../api/shipped.ts'
+import { reportUsage, windowCounter } from '../../kit/limits/caller-usage.ts'
+import { limitRejection } from '../../kit/limits/limit-rejection.ts'
 import { allowanceOf } from '../../kit/limits/limits.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 import { forHttp } from '../../kit/schema-fields.ts'
@@ -41,17 +41,17 @@ export const rateLimitingAdvanced = defineShippedPlugin({
     const decisions = new PerRequest<Decision>()
     return {
       access(request, config, tools) {
-        const ask = { key: counterKey(request, config, tools.plugin), ...rulesOf(config) }
+        const counter = { key: counterKey(request, config, tools.plugin), ...rulesOf(config) }
         const { explain } = tools
         if (explain)
-          return stores.read(ask, config).then((counts): undefined => {
-            explain(describeUse(ask, counts))
-            if (remainingOf(counts, ask.windows) < 1) throw limitRefusal(config)
+          return stores.read(counter, config).then((counts): undefined => {
+            explain(describeUsage(counter, counts))
+            if (remainingOf(counts, counter.windows) < 1) throw limitRejection(config)
           })
-        return andThen(takeOnce(stores, ask, config, tools), (tally): undefined => {
-          const isRefused = !hasPassed(tally, ask)
-          decisions.set(request, { ask, counts: tally.counts, isRefused })
-          if (isRefused) throw limitRefusal(config)
+        return andThen(takeOnce(stores, counter, config, tools), (tally): undefined => {
+          const isRejected = !hasPassed(tally, counter)
+          decisions.set(request, { counter, counts: tally.counts, isRejected })
+          if (isRejected) throw limitRejection(config)
         })
       },
       headers({ headers }, { hide_client_headers, retry_after_jitter_max }, request) {
@@ -61,12 +61,12 @@ export const rateLimitingAdvanced = defineShippedPlugin({
         setWindowHeaders(
           headers,
           decision,
-          decision.isRefused ? Math.floor(host.random.fraction() * choices) : 0,
+          decision.isRejected ? Math.floor(host.random.fraction() * choices) : 0,
         )
       },
       callerUsage(request, config, plugin) {
-        const ask = { key: callerKey(request, config, plugin), ...rulesOf(config) }
-        return answerUsage([windowCounter(stores.exactOf(config), ask, host.clock)], request.correction)
+        const counter = { key: callerKey(request, config, plugin), ...rulesOf(config) }
+        return reportUsage([windowCounter(stores.exactOf(config), counter, host.clock)], request.correction)
       },
       stop: () => stores.stop(),
     }
@@ -75,7 +75,7 @@ export const rateLimitingAdvanced = defineShippedPlugin({
 
 /** If a size appears twice, its lower limit applies. */
 const rulesOf = memoize(
-  ({ limit, window_size, window_type, sync_rate }: WindowConfig): Omit<WindowAsk, 'key'> => {
+  ({ limit, window_size, window_type, sync_rate }: WindowConfig): Omit<WindowRequest, 'key'> => {
     const bySize = Map.groupBy(limit, (_, i) => window_size[i] as number)
     const windows = [...bySize].map(([seconds, limits]) => ({ seconds, limit: Math.min(...limits) }))
     return { windows, slides: window_type !== 'fixed', ahead: (sync_rate ?? 0) > 0 }
@@ -88,33 +88,33 @@ const rulesOf = memoize(
  */
 function takeOnce(
   stores: WindowStores,
-  ask: WindowAsk,
+  counter: WindowRequest,
   config: WindowConfig,
   { once }: AccessTools,
-): WindowTally | Promise<WindowTally> {
-  const earlier = once(`${strategyOf(config)} ${ask.key}`, () => ({
+): WindowResult | Promise<WindowResult> {
+  const earlier = once(`${strategyOf(config)} ${counter.key}`, () => ({
     taken: [] as WindowCount[],
-    wasRefused: false,
+    wasRejected: false,
   }))
   const { taken } = earlier
-  const complete = ({ counted, counts }: WindowTally): WindowTally => {
+  const complete = ({ counted, counts }: WindowResult): WindowResult => {
     const known = [...taken, ...counts]
     if (counted) taken.push(...counts)
-    else earlier.wasRefused = true
+    else earlier.wasRejected = true
     return {
       counted,
-      counts: ask.windows.map(
+      counts: counter.windows.map(
         ({ seconds }) => known.find((count) => count.seconds === seconds) as WindowCount,
       ),
     }
   }
-  const windows = ask.windows.filter(({ seconds }) => !taken.some((count) => count.seconds === seconds))
+  const windows = counter.windows.filter(({ seconds }) => !taken.some((count) => count.seconds === seconds))
   if (windows.length === 0) return complete({ counted: true, counts: [] })
-  const penalizes = ask.slides && !config.disable_penalty && !earlier.wasRefused
-  return andThen(stores.take({ ...ask, windows }, config, penalizes), complete)
+  const penalizes = counter.slides && !config.disable_penalty && !earlier.wasRejected
+  return andThen(stores.take({ ...counter, windows }, config, penalizes), complete)
 }
 
-function describeUse({ windows }: WindowAsk, counts: readonly WindowCount[]): string {
+function describeUsage({ windows }: WindowRequest, counts: readonly WindowCount[]): string {
   return counts
     .map((count, i) => `${usedOf(count)} of ${windows[i]?.limit} used in ${count.seconds} s`)
     .join(', ')

@@ -15,7 +15,7 @@ import {
 } from '../../../model/fields.ts'
 import type { EntityCheck } from '../../../model/schema.ts'
 import type { ValuesOf } from '../../../model/values.ts'
-import { refusalFields } from '../../kit/limits/limit-refusal.ts'
+import { rejectionFields } from '../../kit/limits/limit-rejection.ts'
 import { hideClientHeaders, policyField } from '../../kit/limits/limits.ts'
 import { redis } from '../../kit/limits/redis-fields.ts'
 import { fieldName } from '../../kit/schema-fields.ts'
@@ -83,7 +83,7 @@ const fields = {
     'The maximum random jitter added to `Retry-After`, in seconds.',
   ),
   hide_client_headers: hideClientHeaders,
-  ...refusalFields,
+  ...rejectionFields,
   redis: record(
     {
       ...redis.fields,
@@ -103,7 +103,7 @@ export const windowConfig = record(fields, {
   },
 })
 
-/** A consumer can be in several groups, so the plugin's row must say which one counts. */
+/** A consumer can be in several groups, so the plugin's row must specify which group is counted. */
 export const groupCheck: EntityCheck = {
   custom_entity_check: { field_sources: ['config', 'consumer_group'], run_with_missing_fields: true },
   check: ({ config, consumer_group }: Unchecked<PluginRow>) =>

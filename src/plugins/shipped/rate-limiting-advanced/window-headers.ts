@@ -1,15 +1,15 @@
-// Tells a client about its limits.
+// Sets the response headers that report the limits to a client.
 import { usedOf, type WindowCount, waitMsOf } from '../../../base/window-count.ts'
 import type { PluginHeaders } from '../../api/request.ts'
-import type { WindowAsk } from '../../api/shipped.ts'
+import type { WindowRequest } from '../../api/shipped.ts'
 
 export interface Decision {
-  readonly ask: WindowAsk
+  readonly counter: WindowRequest
   readonly counts: readonly WindowCount[]
-  readonly isRefused: boolean
+  readonly isRejected: boolean
 }
 
-/** Other sizes appear as their seconds. */
+/** The header suffixes for window sizes in seconds. Other sizes use their number of seconds. */
 const sizeNames: Readonly<Record<number, string>> = {
   1: 'Second',
   60: 'Minute',
@@ -21,12 +21,12 @@ const sizeNames: Readonly<Record<number, string>> = {
 
 export function setWindowHeaders(
   headers: PluginHeaders,
-  { ask, counts, isRefused }: Decision,
+  { counter, counts, isRejected }: Decision,
   jitterSeconds: number,
 ): void {
-  const windows = ask.windows.map(({ seconds, limit }, i) => {
+  const windows = counter.windows.map(({ seconds, limit }, i) => {
     const count = counts[i] as WindowCount
-    const resetMs = isRefused ? waitMsOf(count, limit, ask.slides) : count.leftMs
+    const resetMs = isRejected ? waitMsOf(count, limit, counter.slides) : count.leftMs
     return {
       name: sizeNames[seconds] ?? seconds,
       limit,
@@ -38,7 +38,7 @@ export function setWindowHeaders(
     headers.set(`X-RateLimit-Limit-${name}`, String(limit))
     headers.set(`X-RateLimit-Remaining-${name}`, String(remaining))
   }
-  // Among windows that are used up, the longest wait decides when the client passes again.
+  // Among windows that are exhausted, the longest wait determines when the client is allowed again.
   const tightest = windows.reduce((a, b) =>
     (b.remaining - a.remaining || a.resetMs - b.resetMs) < 0 ? b : a,
   )
@@ -46,5 +46,5 @@ export function setWindowHeaders(
   headers.set('RateLimit-Limit', String(tightest.limit))
   headers.set('RateLimit-Remaining', String(tightest.remaining))
   headers.set('RateLimit-Reset', String(reset))
-  if (isRefused) headers.set('Retry-After', String(reset + jitterSeconds))
+  if (isRejected) headers.set('Retry-After', String(reset + jitterSeconds))
 }

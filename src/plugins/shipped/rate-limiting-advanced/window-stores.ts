@@ -1,9 +1,9 @@
-// Counts in the store that a configuration names, and charges the penalties of refused requests.
+// Counts requests in the configured store, and applies the penalty: a rejected request is counted too.
 import { memoize } from '../../../base/memoize.ts'
 import { remainingOf, usedOf, type WindowCount, withAdded } from '../../../base/window-count.ts'
 import type { CounterStore } from '../../api/correcting.ts'
 import { andThen } from '../../api/plugin.ts'
-import type { NodeHost, WindowAsk, WindowCounting, WindowTally } from '../../api/shipped.ts'
+import type { NodeHost, WindowCounting, WindowRequest, WindowResult } from '../../api/shipped.ts'
 import { withKnownCounts } from '../../kit/limits/known-counting.ts'
 import { RedisCounters } from '../../kit/limits/redis-counters.ts'
 import { preludes } from '../../kit/limits/redis-script.ts'
@@ -21,32 +21,36 @@ export class WindowStores {
       plugin: 'rate-limiting-advanced',
       keyPrefix: 'ratelimit',
       prelude: preludes.hashes,
-      makeCount: () => countWindowsInRedis('ratelimit'),
+      createCount: () => countWindowsInRedis('ratelimit'),
     })
   }
 
-  /** @param penalizes  counts a refused request too, in the windows that have refused it */
-  take(ask: WindowAsk, config: WindowConfig, penalizes: boolean): WindowTally | Promise<WindowTally> {
+  /** @param penalizes  counts a rejected request too, in the windows that rejected it */
+  take(
+    counter: WindowRequest,
+    config: WindowConfig,
+    penalizes: boolean,
+  ): WindowResult | Promise<WindowResult> {
     const counting = this.#countingOf(config)
     const at = this.#host.clock.now()
-    const decision = counting.takeWindows({ ...ask, penalizes })
+    const decision = counting.takeWindows({ ...counter, penalizes })
     if (!penalizes) return decision
     return andThen(decision, (tally) => {
       if (tally.counted) return tally
-      // While the store has room, earlier requests are still on their way, and a penalty would take their
-      // place.
-      const penalty = usedUpOf(ask, tally.stored ?? tally.counts)
+      // Only windows that are full in the store get a penalty. While the store has capacity, earlier requests
+      // are still being written to it, and a penalty would use up their quota.
+      const penalty = exhaustedWindowsOf(counter, tally.stored ?? tally.counts)
       if (penalty.windows.length === 0) return tally
       counting.addWindows(penalty, 1, at)
       // `Retry-After` must allow for the penalty, and for those of the client's concurrent requests.
-      const refusal = withPenalty(tally, penalty, [])
-      if (strategyOf(config) === 'local' || tally.isEstimate || ask.ahead) return refusal
+      const rejection = withPenalty(tally, penalty, [])
+      if (strategyOf(config) === 'local' || tally.isEstimate || counter.ahead) return rejection
       return andThen(counting.readWindows(penalty), (counts) => withPenalty(tally, penalty, counts))
     })
   }
 
-  async read(ask: WindowAsk, config: WindowConfig): Promise<readonly WindowCount[]> {
-    return this.#countingOf(config).readWindows(ask)
+  async read(counter: WindowRequest, config: WindowConfig): Promise<readonly WindowCount[]> {
+    return this.#countingOf(config).readWindows(counter)
   }
 
   /** Returns the store that requests use, but it fails instead of estimating. */
@@ -69,21 +73,24 @@ export class WindowStores {
   }
 }
 
-export function hasPassed({ counted, counts }: WindowTally, { windows }: WindowAsk): boolean {
+export function hasPassed({ counted, counts }: WindowResult, { windows }: WindowRequest): boolean {
   return counted && remainingOf(counts, windows) >= 0
 }
 
-/** Returns the ask for the windows without room. */
-function usedUpOf(ask: WindowAsk, counts: readonly WindowCount[]): WindowAsk {
-  return { ...ask, windows: ask.windows.filter(({ limit }, i) => usedOf(counts[i] as WindowCount) >= limit) }
+/** Returns the counter with only its exhausted windows. */
+function exhaustedWindowsOf(counter: WindowRequest, counts: readonly WindowCount[]): WindowRequest {
+  return {
+    ...counter,
+    windows: counter.windows.filter(({ limit }, i) => usedOf(counts[i] as WindowCount) >= limit),
+  }
 }
 
-/** @param stored  the counts that the store has after the penalty, if it was asked */
+/** @param stored  the counts that the store has after the penalty, if it was read */
 function withPenalty(
-  { counts }: WindowTally,
-  { windows }: WindowAsk,
+  { counts }: WindowResult,
+  { windows }: WindowRequest,
   stored: readonly WindowCount[],
-): WindowTally {
+): WindowResult {
   const isPenalized = (count: WindowCount) => windows.some(({ seconds }) => seconds === count.seconds)
   const penalized = counts.flatMap((count) => withAdded([count], Number(isPenalized(count))))
   return { counted: false, counts: higherOf(penalized, stored) }

@@ -4,18 +4,18 @@ import type { Ask, Counting, Tally } from '../../api/host.ts'
 import { type AccessTools, andThen } from '../../api/plugin.ts'
 
 /**
- * Like `Counting.take`, but returns the first tally for a request that was counted before. Refused requests
+ * Like `Counting.take`, but returns the first tally for a request that was counted before. Rejected requests
  * were not counted and are checked again.
  */
-export function takeOnce({ once }: AccessTools, counting: Counting, ask: Ask): Tally | Promise<Tally> {
-  const { api, identifier } = ask
+export function takeOnce({ once }: AccessTools, counting: Counting, counter: Ask): Tally | Promise<Tally> {
+  const { api, identifier } = counter
   const earlier = once('tallies', (): Counted[] => [])
   const store = 'store' in counting ? counting.store : counting
-  const before = earlier.find(
+  const existing = earlier.find(
     (one) => one.store === store && one.api === api && one.identifier === identifier,
   )
-  if (before) return before.tally
-  return andThen(counting.take(ask), (tally) => {
+  if (existing) return existing.tally
+  return andThen(counting.take(counter), (tally) => {
     if (tally.counted) earlier.push({ store, api, identifier, tally })
     return tally
   })

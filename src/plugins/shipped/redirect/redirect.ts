@@ -7,7 +7,7 @@ import { maskUrl } from '../../../model/tables/masks.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { pathAndQuery } from '../../kit/request-target.ts'
 import { forHttp, responseStatus } from '../../kit/schema-fields.ts'
-import { removeType, withoutType } from '../../kit/untyped-answers.ts'
+import { removeType, withoutType } from '../../kit/untyped-responses.ts'
 
 export const redirect = defineShippedPlugin({
   name: 'redirect',

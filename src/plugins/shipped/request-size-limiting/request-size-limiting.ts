@@ -1,4 +1,4 @@
-// Refuses requests with a body above a limit.
+// Rejects requests with a body above a limit.
 import { described, flag, record, required, text } from '../../../model/fields.ts'
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
@@ -52,15 +52,15 @@ export const requestSizeLimiting = defineShippedPlugin({
  * Bodies without `Content-Length` are counted as they stream through.
  * @throws {Refusal}
  */
-export function limitBody(request: PluginRequest, bytesMax: number, refusal = tooLarge): undefined {
-  if (Number(request.headers.get('content-length') ?? 0) > bytesMax) throw refusal
+export function limitBody(request: PluginRequest, bytesMax: number, rejection = tooLarge): undefined {
+  if (Number(request.headers.get('content-length') ?? 0) > bytesMax) throw rejection
   const { bodyLimit } = request
-  if (!bodyLimit || bytesMax < bodyLimit.bytesMax) request.bodyLimit = { bytesMax, answer: refusal.answer }
+  if (!bodyLimit || bytesMax < bodyLimit.bytesMax) request.bodyLimit = { bytesMax, answer: rejection.answer }
 }
 
-/** It closes the connection, which the unread rest of the body makes useless. */
-export function sizeRefusal(status: number): Refusal {
+/** The rejection closes the connection, which cannot be reused because the rest of the body is unread. */
+export function sizeRejection(status: number): Refusal {
   return new Refusal(status, 'Request size limit exceeded', { Connection: 'close' })
 }
 
-const tooLarge = sizeRefusal(413)
+const tooLarge = sizeRejection(413)

@@ -12,8 +12,8 @@ import { defineShippedPlugin } from '../../api/shipped.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
 import { queryValues } from '../../kit/query.ts'
 import { fieldName, forHttp, responseStatus } from '../../kit/schema-fields.ts'
-import { removeType, withoutType } from '../../kit/untyped-answers.ts'
-import { describeRequest } from './description.ts'
+import { removeType, withoutType } from '../../kit/untyped-responses.ts'
+import { describeRequest } from './echo-response.ts'
 
 export const requestTermination = defineShippedPlugin({
   name: 'request-termination',
@@ -65,14 +65,14 @@ export const requestTermination = defineShippedPlugin({
       if (echo) return describeRequest(request, status, message ?? messages[status], nodeId?.())
       if (body === null) return respond(status, message ?? messages[status])
       if (content_type !== null) return { status, body, headers: { 'Content-Type': content_type } }
-      // Browsers find out by themselves that a page is HTML.
+      // No `Content-Type` is sent: browsers detect HTML by themselves.
       return withoutType(request, { status, body })
     },
     headers: removeType,
   }),
 })
 
-/** Texts for statuses that are configured without one. */
+/** The default `message` by status, which is sent as JSON. */
 const messages: Readonly<Record<number, string>> = {
   401: 'Unauthorized',
   404: 'Not found',
@@ -82,7 +82,7 @@ const messages: Readonly<Record<number, string>> = {
   503: 'Service unavailable',
 }
 
-/** Others get these in the format that the client accepts. */
+/** Without a `message`, these statuses get an error response in the format that the client accepts. */
 const errorTexts: Readonly<Record<number, string>> = {
   400: 'Bad request',
   408: 'Request timeout',
@@ -94,8 +94,8 @@ const errorTexts: Readonly<Record<number, string>> = {
   504: 'The upstream server is timing out',
 }
 
-/** For these nginx has a page. The rest have no body. */
-const withPage = [301, 302, 303, 307, 308, 402, 403, 406, 409, 410, 415, 416, 421, 429, 501, 505, 507]
+/** The statuses for which nginx has a default page. All remaining statuses get no body. */
+const statusesWithPage = [301, 302, 303, 307, 308, 402, 403, 406, 409, 410, 415, 416, 421, 429, 501, 505, 507]
 
 function checkBody({ message, content_type, body, echo }: JsonObject): Fault | undefined {
   const isTyped = content_type !== null || body !== null
@@ -115,6 +115,6 @@ function respond(status: number, message: string | undefined): PluginAnswer {
   if (message !== undefined) return { status, body: { message } }
   const text = errorTexts[status]
   if (text !== undefined) throw new Refusal(status, text)
-  const answer = withPage.includes(status) ? statusPage(status) : { status }
+  const answer = statusesWithPage.includes(status) ? statusPage(status) : { status }
   return withErrorText(answer, http.STATUS_CODES[status] ?? 'Error')
 }

@@ -1,11 +1,11 @@
-// Lua expressions as templates have them: values of the request, texts and numbers, with operators and the
-// usual methods of strings. They become functions, so they need no runtime. This subset does not grow:
-// migrations/gateway/0011_lua_fields.ts describes it too.
+// The subset of Lua expressions that templates support: request values, strings and numbers, with operators
+// and the common string methods. Expressions are compiled to JavaScript functions, so they need no Lua
+// runtime. This subset must not grow, because migrations/gateway/0011_lua_fields.ts describes it too.
 //
-// Wherever Lua gives a value, the subset gives the same, except as `Tables` says. It also accepts some
-// expressions that Lua refuses, such as `headers.x-user`.
+// Wherever Lua returns a value, the subset returns the same value, except as documented at `Tables`. It also
+// accepts some expressions that Lua rejects, such as `headers.x-user`.
 import { parseString } from '../../lua/literals.ts'
-import { describe, functions, isTrue, textOf, type Value } from './lua-functions.ts'
+import { functions, isTrue, luaToString, requireString, type Value } from './lua-functions.ts'
 
 /**
  * Parts of a request that expressions can read, by name. Names and values have one character for each byte.
@@ -22,18 +22,18 @@ export interface Expression {
   (tables: Tables): Value
   /** The value of a literal. */
   readonly constant?: Value
-  /** All results of a call. They count only if it is the last argument of another call. */
+  /** All results of a call. They are used only if the call is the last argument of another call. */
   readonly results?: (tables: Tables) => Value[]
 }
 
-/** Brackets and `not` within each other, as the stack bears them. */
+/** The maximum nesting of parentheses and `not`, which prevents a stack overflow. */
 const depthMax = 50
 
 export interface ParsedExpression {
   readonly expression: Expression
   /** The index after its closing bracket. */
   readonly end: number
-  /** About parts that are valid, but never give a value. */
+  /** Warnings about parts that are valid, but never return a value. */
   readonly warnings: readonly string[]
 }
 
@@ -101,19 +101,19 @@ class Parser {
   }
 
   #comparison(): Expression {
-    const left = this.#joined()
+    const left = this.#concatenation()
     const operator = Object.keys(comparisons).find((operator) => this.#take(operator))
     if (operator === undefined) return left
-    const right = this.#joined()
+    const right = this.#concatenation()
     const compare = comparisons[operator] as (left: Value, right: Value) => boolean
     return (tables) => compare(left(tables), right(tables))
   }
 
-  #joined(): Expression {
+  #concatenation(): Expression {
     return this.#chain(
       () => this.#operand(),
       '..',
-      (left, right) => (tables) => textOf(left(tables)) + textOf(right(tables)),
+      (left, right) => (tables) => requireString(left(tables)) + requireString(right(tables)),
     )
   }
 
@@ -132,7 +132,7 @@ class Parser {
     }
     if (this.#take('#')) {
       const operand = this.#operand()
-      return (tables) => textOf(operand(tables)).length
+      return (tables) => requireString(operand(tables)).length
     }
     let operand = this.#primary()
     for (;;) {
@@ -145,7 +145,7 @@ class Parser {
         this.warnings.push(
           `.${name} reads a member of a string, which returns nothing, or causes a 500 if the string is missing; write names that contain a dot like headers["a.b"]`,
         )
-        operand = memberOfText(operand, name)
+        operand = memberOfString(operand, name)
       } else {
         return operand
       }
@@ -153,7 +153,7 @@ class Parser {
   }
 
   #primary(): Expression {
-    // People nest templates: `$(headers.a or $(headers.b))`.
+    // Users nest templates: `$(headers.a or $(headers.b))`.
     if (this.#take('(') || this.#take('$(')) {
       const inner = this.parse()
       this.expect(')')
@@ -169,7 +169,7 @@ class Parser {
     if (word === 'tostring' && this.#take('(')) {
       const value = this.parse()
       this.expect(')')
-      return (tables) => describe(value(tables))
+      return (tables) => luaToString(value(tables))
     }
     if (word === 'string' && this.#take('.')) {
       const name = this.#next('word')
@@ -187,7 +187,7 @@ class Parser {
       this.expect(']')
       return (tables) => {
         const key = name(tables)
-        return key === undefined || typeof key === 'boolean' ? undefined : tables[table](textOf(key))
+        return key === undefined || typeof key === 'boolean' ? undefined : tables[table](requireString(key))
       }
     }
     this.expect('.')
@@ -208,16 +208,16 @@ class Parser {
     return all
   }
 
-  #call(name: string, given: readonly Expression[]): Expression {
-    const [subject, ...others] = given
-    const make = Object.hasOwn(functions, name) ? functions[name] : undefined
-    if (!make || !subject) throw new SyntaxError(`${name} is not supported`)
-    const apply = make(others.map(({ constant }) => constant))
+  #call(name: string, args: readonly Expression[]): Expression {
+    const [subject, ...others] = args
+    const createApply = Object.hasOwn(functions, name) ? functions[name] : undefined
+    if (!createApply || !subject) throw new SyntaxError(`${name} is not supported`)
+    const apply = createApply(others.map(({ constant }) => constant))
     const results = (tables: Tables) => {
-      const [text, ...values] = given.flatMap((one, i) =>
-        one.results && i === given.length - 1 ? one.results(tables) : [one(tables)],
+      const [text, ...values] = args.flatMap((one, i) =>
+        one.results && i === args.length - 1 ? one.results(tables) : [one(tables)],
       )
-      return apply(textOf(text), ...values)
+      return apply(requireString(text), ...values)
     }
     return Object.assign((tables: Tables) => results(tables)[0], { results })
   }
@@ -264,7 +264,7 @@ const comparisons: Readonly<Record<string, (left: Value, right: Value) => boolea
 }
 
 /** In Lua, indexing a string gives nil, and indexing another value is an error. */
-function memberOfText(subject: Expression, name: string): Expression {
+function memberOfString(subject: Expression, name: string): Expression {
   return (tables) => {
     const value = subject(tables)
     if (typeof value === 'string') return undefined

@@ -1,4 +1,4 @@
-// Lua's values, and the functions of its strings that templates can call (Lua 5.1 manual, 5.4).
+// Lua's values, and the string functions that templates can call (Lua 5.1 manual, 5.4).
 import { regexOf } from '../../../model/regex/lua-pattern.ts'
 import { compileProgram } from '../../kit/pattern.ts'
 import { formatNumber } from '../../lua/strings.ts'
@@ -19,15 +19,15 @@ interface Match {
 type Search = (text: string, from: number) => Match | undefined
 
 /**
- * Each is made from those of its arguments behind the text that are literals, since patterns are compiled
- * once.
+ * Each entry is a factory. It receives the literal values of the arguments after the subject string, so that
+ * patterns are compiled only once.
  */
 export const functions: Readonly<Record<string, (literals: readonly Value[]) => Apply>> = {
   tostring: () => (text) => [text],
   lower: () => (text) => [text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase())],
   upper: () => (text) => [text.replace(/[a-z]+/g, (letters) => letters.toUpperCase())],
   len: () => (text) => [text.length],
-  sub: () => (text, from, to) => [part(text, from, Math.trunc(Number(to ?? -1)))],
+  sub: () => (text, from, to) => [substring(text, from, Math.trunc(Number(to ?? -1)))],
   match([pattern]) {
     const search = searchOf(pattern)
     return (text, _pattern, from) => {
@@ -56,18 +56,18 @@ export function isTrue(value: Value): boolean {
 }
 
 /** @throws {TypeError} as Lua does */
-export function textOf(value: Value): string {
+export function requireString(value: Value): string {
   if (typeof value === 'string') return value
   if (typeof value === 'number') return formatNumber(value)
   throw new TypeError(`a template requires a string, got ${value === undefined ? 'nil' : value}`)
 }
 
 /** Lua's `tostring`. */
-export function describe(value: Value): string {
+export function luaToString(value: Value): string {
   return typeof value === 'number' ? formatNumber(value) : String(value ?? 'nil')
 }
 
-/** Clients choose the text, so patterns have to run in linear time. */
+/** Clients control the subject string, so patterns have to run in linear time. */
 function searchOf(pattern: Value): Search {
   if (typeof pattern !== 'string') throw new SyntaxError('a pattern must be a quoted string')
   const regex = regexOf(pattern)
@@ -86,12 +86,12 @@ function searchOf(pattern: Value): Search {
 
 function plainSearchOf(wanted: Value): Search {
   return (text, from) => {
-    const start = text.indexOf(textOf(wanted), from)
-    return start < 0 ? undefined : { start, end: start + textOf(wanted).length, captures: [] }
+    const start = text.indexOf(requireString(wanted), from)
+    return start < 0 ? undefined : { start, end: start + requireString(wanted).length, captures: [] }
   }
 }
 
-/** Without groups, the whole match is the only capture. */
+/** Without groups, the full match is the only capture. */
 function capturesOf(text: string, { start, end, captures }: Match): Value[] {
   return captures.length > 0 ? captures : [text.slice(start, end)]
 }
@@ -102,19 +102,20 @@ function replaceAll(text: string, search: Search, replacement: Value, countMax: 
     const found = search(text, from)
     if (!found) break
     const values = [text.slice(found.start, found.end), ...capturesOf(text, found)]
-    const expand = (_: string, char: string) => (/\d/.test(char) ? textOf(values[+char] ?? values[0]) : char)
-    result += text.slice(copied, found.start) + textOf(replacement).replace(/%(.)/gs, expand)
+    const expand = (_: string, char: string) =>
+      /\d/.test(char) ? requireString(values[+char] ?? values[0]) : char
+    result += text.slice(copied, found.start) + requireString(replacement).replace(/%(.)/gs, expand)
     copied = found.end
     from = Math.max(found.end, found.start + 1)
   }
   return [result + text.slice(copied), count]
 }
 
-function part(text: string, from: Value, to: number): string {
+function substring(text: string, from: Value, to: number): string {
   return text.slice(indexOf(text, from), to < 0 ? Math.max(text.length + to + 1, 0) : to)
 }
 
-/** Lua counts from 1, and from -1 at the end. LuaJIT moves a position beyond the text back to its end. */
+/** Lua counts from 1, and from -1 at the end. LuaJIT moves a position beyond the string back to its end. */
 function indexOf(text: string, position: Value): number {
   const from = Math.trunc(Number(position ?? 1))
   return Math.min(Math.max(from < 0 ? text.length + from : from - 1, 0), text.length)

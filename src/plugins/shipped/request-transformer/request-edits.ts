@@ -1,4 +1,4 @@
-// Edits of the parts of a request, for both models.
+// Edits the parts of a request. Shared by the plugin for routes and the plugin for legacy Kong 0.8 APIs.
 
 import { reserveToParse } from '../../../base/parsing/parse-memory.ts'
 import { bytesPerMatch, formCost } from '../../../base/parsing/text-cost.ts'
@@ -15,7 +15,7 @@ export function replacePath(request: PluginRequest, uri: string): void {
   if (query !== undefined) request.query = joinQueries(query, request.query)
 }
 
-/** Methods whose requests have no body get the parameters of a form in their query. */
+/** If the method takes no body, copies the parameters of a form body to the query. */
 export function copyFormToQuery(request: PluginRequest): undefined | Promise<undefined> {
   const { headers, method } = request
   const type = headers.get('content-type')?.trim().toLowerCase()
@@ -29,7 +29,7 @@ export function copyFormToQuery(request: PluginRequest): undefined | Promise<und
   })
 }
 
-/** At worst, each byte is encoded. Later steps parse the query again, and take it to be small. */
+/** At worst, each byte is encoded. Later steps parse the query again, and assume that it is small. */
 function queryCost(form: Buffer): number {
   return form.length * bytesPerMatch + formCost(form)
 }
@@ -67,9 +67,9 @@ export function editBody(request: PluginRequest, edits: Edits): undefined | Prom
 }
 
 async function changeBody(request: PluginRequest, read: BodyReader, edits: Edits): Promise<undefined> {
-  const given = await request.readBody()
-  if (given.length === 0 && bodiless.has(request.method)) return
-  read(given, (body) => {
+  const original = await request.readBody()
+  if (original.length === 0 && bodiless.has(request.method)) return
+  read(original, (body) => {
     // A body that does not match its type passes unchanged.
     if (!body) return
     edit(body, edits)
@@ -79,7 +79,7 @@ async function changeBody(request: PluginRequest, read: BodyReader, edits: Edits
 }
 
 /**
- * Requests with these methods get no body: it has no defined meaning, and some servers refuse it (RFC 9110,
+ * Requests with these methods get no body: it has no defined meaning, and some servers reject it (RFC 9110,
  * 9.3).
  */
 const bodiless: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])

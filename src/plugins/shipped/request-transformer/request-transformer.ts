@@ -1,5 +1,5 @@
 // Changes method, path, headers, query string and body of requests. Values can be templates, such as
-// `$(headers.host)`. Those of headers and query parameters can contain vault references.
+// `$(headers.host)`. Header and query parameter values can contain vault references.
 import { describeError } from '../../../base/errors.ts'
 import type { JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
@@ -29,14 +29,14 @@ import {
   type Template,
   type TemplateInput,
   templateReferences,
-  warnOfTemplate,
+  templateWarning,
 } from './template.ts'
 
-const template = { format: validateTemplate, warn: warnOfTemplate }
+const template = { format: validateTemplate, warn: templateWarning }
 const inQuery = { ...template, embeds: { referencesIn: templateReferences, value: text() } }
-const inHeader = { ...template, embeds: { ...inQuery.embeds, value: text({ format: fitsHeader }) } }
+const inHeader = { ...template, embeds: { ...inQuery.embeds, value: text({ format: validateHeaderSecret }) } }
 
-/** @param action  ends a sentence that begins with "Headers" */
+/** @param action  completes the field description that begins with "Headers" */
 function values(action: string) {
   const help = (subject: string) => `${subject} ${action}, each as \`name:value\`.`
   return {
@@ -62,7 +62,7 @@ export const requestTransformer = defineShippedPlugin({
       ...forAllProtocols,
       config: record({
         http_method: described(
-          text({ match: new LuaPattern('^%u+$'), format: method }),
+          text({ match: new LuaPattern('^%u+$'), format: validateMethod }),
           'The method to send to the service, in uppercase.',
         ),
         remove: record({
@@ -77,7 +77,7 @@ export const requestTransformer = defineShippedPlugin({
         }),
         replace: record({
           uri: described(
-            text({ format: path, warn: warnOfTemplate }),
+            text({ format: validatePath, warn: templateWarning }),
             'The path to send to the service. It can be a template, such as `/v2/$(uri_captures.id)`.',
           ),
           ...values('to replace if they exist'),
@@ -97,7 +97,7 @@ export const requestTransformer = defineShippedPlugin({
       return andThen(config.http_method === null ? undefined : copyFormToQuery(request), () => {
         editHeaders(request, headers)
         request.edits = changes
-        // A template can be empty for callers without credentials, and services refuse an empty field.
+        // A template can be empty for callers without credentials, and services reject an empty header.
         if (request.headers.get('authorization') === '') request.headers.remove('authorization')
         return andThen(editBody(request, body), () => {
           editQuery(request, querystring, true)
@@ -113,7 +113,7 @@ interface Changes {
   readonly headers: Edits
   readonly querystring: Edits
   readonly body: Edits
-  /** The spellings of the values that come from vaults. */
+  /** The values that come from vaults, in all their encodings, for redaction. */
   readonly secrets: readonly string[]
 }
 
@@ -130,7 +130,7 @@ const changesOf = memoize((config: JsonObject): ((request: PluginRequest, host: 
     const render = (template: Template) => template(input)
     return {
       uri: path?.(input),
-      // People put a blank after the colon.
+      // Users often put a space after the colon.
       headers: mapValues(headers, (template) => headerValue(template(input).trim())),
       querystring: mapValues(querystring, render),
       body: mapValues(body, render),
@@ -156,17 +156,17 @@ function validateTemplate(value: string): ReturnType<Format> {
   }
 }
 
-function fitsHeader(secret: string): ReturnType<Format> {
+function validateHeaderSecret(secret: string): ReturnType<Format> {
   return isFieldValue(secret) ? undefined : new Fault('plugin', 'must not contain control characters')
 }
 
-function path(uri: string): ReturnType<Format> {
+function validatePath(uri: string): ReturnType<Format> {
   if (/^\w+:\/\//.test(uri))
     return new Fault('plugin', `expected a path such as /v2/$(uri_captures.id), got '${uri}'`)
   return validateTemplate(uri)
 }
 
-function method(name: string): ReturnType<Format> {
+function validateMethod(name: string): ReturnType<Format> {
   return name === 'CONNECT'
     ? new Fault('plugin', 'CONNECT opens a tunnel, which services do not support')
     : undefined
@@ -183,7 +183,7 @@ function inputOf(request: PluginRequest, host: PluginHost): TemplateInput {
   return {
     host,
     request,
-    // Lua names have no hyphens, so nginx takes `user_agent` for `user-agent`.
+    // Lua names have no hyphens, so nginx treats `user_agent` as `user-agent`.
     headers: (name) => header(spellingIn(headers, name)),
     query_params: (name) => argumentPairs(query?.split('&') ?? []).find(([key]) => key === name)?.[1],
     uri_captures: (name) =>

@@ -1,4 +1,5 @@
-// Values with `$(expression)` in them. An expression beyond the subset of lua-expression.ts runs in Lua.
+// Templates: values that contain `$(expression)`. An expression outside the subset of lua-expression.ts runs
+// in the Lua runtime.
 
 import { referencesIn, splitAtReferences } from '../../../base/vault-reference.ts'
 import type { PluginHost } from '../../api/host.ts'
@@ -7,7 +8,7 @@ import type { PluginRequest } from '../../api/request.ts'
 import { compileLuaTemplate } from '../../lua/lua.ts'
 import { toText } from '../../lua/strings.ts'
 import { parseExpression, type Tables } from './lua-expression.ts'
-import { describe, isTrue, type Value } from './lua-functions.ts'
+import { isTrue, luaToString, type Value } from './lua-functions.ts'
 
 /** The expressions of lua-expression.ts read the `Tables`. The Lua runtime needs `host` and `request`. */
 export interface TemplateInput extends Tables {
@@ -16,7 +17,7 @@ export interface TemplateInput extends Tables {
 }
 
 /**
- * Returns the text for a request.
+ * Renders the template for a request.
  * @throws {TypeError | LuaError} for an expression that fails
  */
 export type Template = (input: TemplateInput) => string
@@ -30,7 +31,7 @@ interface ExpressionPart {
 }
 
 /**
- * Encodes what an expression gives.
+ * Encodes the value of an expression.
  * @param before  the fixed text of the template up to the expression
  */
 type Encode = (value: string, before: string) => string
@@ -42,8 +43,8 @@ interface TemplateOptions {
 }
 
 /**
- * Secrets are inserted after parsing, and only into the fixed text. So no secret is taken for a template, and
- * no text from a request for a reference.
+ * Secrets are inserted after parsing, and only into the fixed text. So a secret is never parsed as a
+ * template, and text from a request is never resolved as a vault reference.
  * @throws {SyntaxError}
  */
 export function parseTemplate(text: string, { encode = String, secrets }: TemplateOptions = {}): Template {
@@ -65,7 +66,7 @@ export function parseTemplate(text: string, { encode = String, secrets }: Templa
 }
 
 /** @param text  a valid template */
-export function warnOfTemplate(text: string): string | undefined {
+export function templateWarning(text: string): string | undefined {
   return partsOf(text).flatMap((part) => (typeof part === 'string' ? [] : (part.warn() ?? [])))[0]
 }
 
@@ -75,7 +76,8 @@ export function templateReferences(text: string): string[] {
   try {
     return partsOf(text).flatMap((part) => (typeof part === 'string' ? referencesIn(part) : []))
   } catch {
-    // SQL can store an invalid template. Its requests fail, but it must not break the check of other rows.
+    // An invalid template can be stored directly with SQL. Its requests fail, but it must not break the check
+    // of other rows.
     return []
   }
 }
@@ -122,12 +124,12 @@ function lengthWithinBrackets(text: string): number {
 }
 
 function textOf(value: Value): string {
-  return isTrue(value) ? toText(describe(value)) : ''
+  return isTrue(value) ? toText(luaToString(value)) : ''
 }
 
 /**
  * Encodes a value for `replace.uri`. In the path it must not start a query or leave its directory, and as the
- * value of a parameter it must not add another one.
+ * value of a parameter it must not add another parameter.
  * @throws {Refusal} for `..` between slashes
  */
 export function encodeForUri(value: string, before: string): string {

@@ -56,7 +56,7 @@ export const schema = {
   },
 }
 
-/** An empty list counts, because decK writes one for an operation without parameters. */
+/** An empty list is accepted, because decK writes one for an operation without parameters. */
 function requireSchema({ body_schema, parameter_schema }: JsonObject): Fault | undefined {
   return (body_schema ?? parameter_schema)
     ? undefined

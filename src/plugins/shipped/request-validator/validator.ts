@@ -6,7 +6,7 @@ import type { CompileResult } from '../../../model/entities/plugins.ts'
 import type { AccessTools } from '../../api/plugin.ts'
 import type { NodeHost, TypedRequest } from '../../api/shipped.ts'
 import {
-  checkRoomToCompile,
+  checkMemoryToCompile,
   compileField,
   parseJsonDocument,
   unusableDocument,
@@ -31,19 +31,19 @@ const bodies = new SharedResults<BodyRules>()
 const parameters = new SharedResults<Parameter | undefined>()
 
 export async function compile(config: ValidatorConfig, memory?: ParseMemory): Promise<CompileResult> {
-  const ofBody = await compileField('body_schema', async () => {
+  const bodyResult = await compileField('body_schema', async () => {
     if (config.body_schema === null) return []
     await bodyRulesOf(config, memory)
     const others = allowedTypesOf(config).filter(({ essence }) => !isJson(essence))
     return others.map(({ essence }) => `${essence} body`)
   })
-  const ofParameters = await compileField('parameter_schema', async () => {
+  const parametersResult = await compileField('parameter_schema', async () => {
     const unchecked: string[] = []
     for (const parameter of config.parameter_schema ?? [])
       if (!(await parameterOf(parameter, config, memory))) unchecked.push(subjectOf(parameter).label)
     return unchecked
   })
-  return [...ofBody, ...ofParameters]
+  return [...bodyResult, ...parametersResult]
 }
 
 export const prepare = compile
@@ -80,11 +80,11 @@ function plainMessage({ subject }: Violation): string {
 function bodyRulesOf(config: ValidatorConfig, memory: ParseMemory): Promise<BodyRules> {
   const inputs = () => ({ ...config, parameter_schema: null, verbose_response: null })
   return bodies.get(config, inputs, async () => {
-    const given = parseJsonDocument(config.body_schema as string, memory)
+    const bodySchema = parseJsonDocument(config.body_schema as string, memory)
     const isKong = config.version === 'kong'
     const content = {
       validate: await compileSchema(
-        isKong ? translateKongSchema(given) : given,
+        isKong ? translateKongSchema(bodySchema) : bodySchema,
         config,
         'draft202012',
         memory,
@@ -96,7 +96,7 @@ function bodyRulesOf(config: ValidatorConfig, memory: ParseMemory): Promise<Body
       (!config.content_type_parameter_validation || type.charset === undefined || type.charset === charset)
     return {
       // decK writes `{}` for an operation without a body.
-      isRequired: !isObject(given) || Object.keys(given).length > 0,
+      isRequired: !isObject(bodySchema) || Object.keys(bodySchema).length > 0,
       contentOf: (type) => (allowed.some((one) => allows(type, one)) ? content : undefined),
       typeRule: allowed.length > 0 ? `must be ${config.allowed_content_types?.join(' or ')}` : undefined,
     }
@@ -143,6 +143,6 @@ function compileSchema(
   return new SchemaCompiler(schema, {
     dialect,
     arrayLengthCompat,
-    onPause: () => checkRoomToCompile(memory),
+    onPause: () => checkMemoryToCompile(memory),
   }).compile(schema, '#')
 }

@@ -1,5 +1,5 @@
-// Limits what responses use up per calendar period, e.g. messages or minutes of video, as the upstream
-// reports it.
+// Limits the usage that the upstream reports in its responses, such as messages or minutes of video, per
+// calendar period.
 import type { JsonObject } from '../../../base/json.ts'
 import { withoutCloud } from '../../../model/edition-defaults.ts'
 import { Fault } from '../../../model/fault.ts'
@@ -8,20 +8,20 @@ import { Refusal } from '../../api/plugin.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { isFieldName } from '../../kit/header-field.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
-import { answerUsage, periodCounter } from '../../kit/limits/caller-usage.ts'
-import { addressOr, type Subject } from '../../kit/limits/limit-key.ts'
+import { periodCounter, reportUsage } from '../../kit/limits/caller-usage.ts'
+import { type Subject, subjectIdOrAddress } from '../../kit/limits/limit-key.ts'
 import {
   faultTolerant,
   hideClientHeaders,
-  orderFault,
   periodFields,
   policyField,
+  validateLimitOrder,
 } from '../../kit/limits/limits.ts'
 import { type PolicyConfig, PolicyCounters } from '../../kit/limits/policy-counters.ts'
-import { formerRedisFields, redis, redisChecks, usesRedis } from '../../kit/limits/redis-fields.ts'
+import { legacyRedisFields, redis, redisChecks, usesRedis } from '../../kit/limits/redis-fields.ts'
 import { fieldName, forHttp } from '../../kit/schema-fields.ts'
 import { metrics } from './metrics.ts'
-import { asksOf, limitUsage, setLimitHeaders, type UsageConfig } from './usage-limiter.ts'
+import { limitUsage, namedCountersOf, setLimitHeaders, type UsageConfig } from './usage-limiter.ts'
 
 interface Config extends UsageConfig, PolicyConfig {
   readonly limit_by: Subject | null
@@ -79,7 +79,7 @@ export const responseRatelimiting = defineShippedPlugin({
             'The limits, keyed by resource name, such as `{video: {minute: 5, day: 20}}`.',
           ),
         },
-        { shorthand_fields: formerRedisFields },
+        { shorthand_fields: legacyRedisFields },
       ),
     },
     entity_checks: redisChecks,
@@ -99,8 +99,8 @@ export const responseRatelimiting = defineShippedPlugin({
       spellingIn,
       countingOf: (config) => counters.of(config),
       subjectOf: (request, config, { plugin }) => ({
-        api: counters.placeOf(plugin, config),
-        identifier: addressOr(request, config.limit_by ?? 'consumer'),
+        api: counters.scopeOf(plugin, config),
+        identifier: subjectIdOrAddress(request, config.limit_by ?? 'consumer'),
       }),
       onFailure(_error, { fault_tolerant }) {
         if (!fault_tolerant) throw new Refusal(500, 'An unexpected error occurred')
@@ -108,7 +108,7 @@ export const responseRatelimiting = defineShippedPlugin({
       setHeaders(headers, quota, increment, { hide_client_headers }) {
         if (hide_client_headers) return
         setLimitHeaders(headers, quota, increment)
-        headers.set(`X-RateLimit-Remaining-${quota.name}`, String(Math.max(0, quota.leastLeft)))
+        headers.set(`X-RateLimit-Remaining-${quota.name}`, String(Math.max(0, quota.minRemaining)))
       },
       stop: () => counters.stop(),
     })
@@ -116,9 +116,15 @@ export const responseRatelimiting = defineShippedPlugin({
       ...phases,
       callerUsage({ caller, correction }, config, plugin) {
         const store = counters.exactOf(config)
-        const asks = asksOf(table, { api: counters.placeOf(plugin, config), identifier: caller }, config)
-        const limits = asks.map(({ name, ask }) => periodCounter(store, ask, host.clock, name))
-        return answerUsage(limits, correction)
+        const namedCounters = namedCountersOf(
+          table,
+          { api: counters.scopeOf(plugin, config), identifier: caller },
+          config,
+        )
+        const limits = namedCounters.map(({ name, counter }) =>
+          periodCounter(store, counter, host.clock, name),
+        )
+        return reportUsage(limits, correction)
       },
     }
   },
@@ -126,9 +132,10 @@ export const responseRatelimiting = defineShippedPlugin({
 
 /** Names become parts of header names. */
 function checkLimits(limits: JsonObject): Fault | undefined {
-  const wrong = Object.keys(limits).find((name) => !isFieldName(name))
-  if (wrong !== undefined) return new Fault('plugin', `'${wrong}' cannot be part of a header name`)
+  const invalidName = Object.keys(limits).find((name) => !isFieldName(name))
+  if (invalidName !== undefined)
+    return new Fault('plugin', `'${invalidName}' cannot be part of a header name`)
   return Object.values(limits)
-    .map((each) => orderFault(each as JsonObject, 'the'))
-    .find((fault) => fault !== undefined)
+    .map((each) => validateLimitOrder(each as JsonObject, 'the'))
+    .find((error) => error !== undefined)
 }

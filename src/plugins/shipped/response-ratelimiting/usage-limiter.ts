@@ -1,4 +1,5 @@
-// Limits what responses use up, by the usage that the upstream reports in them, for both models.
+// Limits the usage that the upstream reports in its responses. Shared by the plugin for routes and the plugin
+// for legacy Kong 0.8 APIs.
 import { type Period, type PerPeriod, periods } from '../../../base/calendar.ts'
 import { isObject, type JsonObject } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
@@ -11,22 +12,22 @@ import { isGrpcCall } from '../../kit/grpc-call.ts'
 import { limitsOf } from '../../kit/limits/limits.ts'
 import { PerRequest } from '../../kit/per-request.ts'
 
-/** Higher increments are cut to this value. */
+/** Higher increments are capped at this value. */
 const incrementMax = 2 ** 31
 
 export interface UsageConfig {
-  /** By name. */
+  /** The limits, by resource name. */
   readonly limits?: JsonObject | null
   readonly header_name: string | null
   readonly block_on_first_violation: boolean
 }
 
-/** Differences between the two models. */
+/** The parts in which the plugin for routes and the plugin for APIs differ. */
 export interface UsageRules<Config> {
   countingOf(config: Config): Counting
-  /** Of all limits together. */
+  /** Returns the scope and the caller that all limits are counted for. */
   subjectOf(request: PluginRequest, config: Config, tools: AccessTools): Pick<Ask, 'api' | 'identifier'>
-  /** Throws unless requests pass whose usage cannot be read. */
+  /** Called if the usage cannot be read. Throws to reject the request, or returns to allow it. */
   onFailure(error: unknown, config: Config): void
   /** Sets the headers of a limit; `increment` is what this response uses. */
   setHeaders(headers: PluginHeaders, quota: Quota, increment: number, config: Config): void
@@ -43,11 +44,13 @@ export function limitUsage<Config extends UsageConfig>(
   const quotasByRequest = new PerRequest<readonly Quota[]>()
   return {
     access(request, config, tools) {
-      const asks = asksOf(table, rules.subjectOf(request, config, tools), config)
+      const counters = namedCountersOf(table, rules.subjectOf(request, config, tools), config)
       const decide = (used: readonly PerPeriod<number>[]): undefined => {
-        const quotas = asks.map(({ name, ask }, i) => quotaOf(name, ask, used[i] as PerPeriod<number>))
+        const quotas = counters.map(({ name, counter }, i) =>
+          quotaOf(name, counter, used[i] as PerPeriod<number>),
+        )
         quotasByRequest.set(request, quotas)
-        tools.explain?.(quotas.map(({ name, leastLeft }) => `${leastLeft} of ${name} left`).join(', '))
+        tools.explain?.(quotas.map(({ name, minRemaining }) => `${minRemaining} of ${name} left`).join(', '))
         admit(request, config, quotas)
       }
       const fail = (error: unknown): undefined => {
@@ -55,7 +58,7 @@ export function limitUsage<Config extends UsageConfig>(
         if (!tools.explain) pluginCounters?.add('uncountedRequests')
       }
       const counting = rules.countingOf(config)
-      const reads = asks.map(({ ask }) => counting.read(ask))
+      const reads = counters.map(({ counter }) => counting.read(counter))
       const isReady = (read: (typeof reads)[number]) => !(read instanceof Promise)
       return reads.every(isReady)
         ? decide(reads as PerPeriod<number>[])
@@ -67,13 +70,15 @@ export function limitUsage<Config extends UsageConfig>(
       const increments = incrementsIn(response.headers.all(header))
       response.headers.remove(header)
       const quotas = quotasByRequest.get(request) ?? []
-      const isOver = quotas.some((quota) => quota.leastLeft <= 0 && (increments.get(quota.name) ?? 0) > 0)
+      const isOverLimit = quotas.some(
+        (quota) => quota.minRemaining <= 0 && (increments.get(quota.name) ?? 0) > 0,
+      )
       for (const quota of quotas) {
-        const increment = isOver ? 0 : (increments.get(quota.name) ?? 0)
+        const increment = isOverLimit ? 0 : (increments.get(quota.name) ?? 0)
         rules.setHeaders(response.headers, quota, increment, config)
-        if (increment > 0) rules.countingOf(config).add(quota.ask, increment)
+        if (increment > 0) rules.countingOf(config).add(quota.counter, increment)
       }
-      if (!isOver) return
+      if (!isOverLimit) return
       response.status = 429
       response.dropBody()
       const accept = request.incoming.headers.get('accept')
@@ -87,11 +92,11 @@ export function limitUsage<Config extends UsageConfig>(
 }
 
 /** Returns the counter of each named limit. */
-export function asksOf(
+export function namedCountersOf(
   table: string,
   { api, identifier }: Pick<Ask, 'api' | 'identifier'>,
   config: UsageConfig,
-): { name: string; ask: Ask }[] {
+): { name: string; counter: Ask }[] {
   // Names contain no space, so the combination is unique.
   return namedLimits(config.limits ?? {}).map(([name, limits]) => ({
     name,
@@ -106,27 +111,27 @@ const namedLimits = memoize((limits: JsonObject): readonly (readonly [name: stri
 /** Usage of one limit at the start of a request. */
 export interface Quota {
   readonly name: string
-  readonly ask: Ask
+  readonly counter: Ask
   /** Remaining amount per limited period; negative if exceeded. */
   readonly left: readonly (readonly [period: Period, limit: number, left: number])[]
-  readonly leastLeft: number
+  readonly minRemaining: number
 }
 
-function quotaOf(name: string, ask: Ask, used: PerPeriod<number>): Quota {
+function quotaOf(name: string, counter: Ask, used: PerPeriod<number>): Quota {
   const left = periods.flatMap((period) => {
-    const limit = ask.limits[period]
+    const limit = counter.limits[period]
     return limit === undefined ? [] : [[period, limit, limit - used[period]] as const]
   })
-  return { name, ask, left, leastLeft: Math.min(...left.map(([, , left]) => left)) }
+  return { name, counter, left, minRemaining: Math.min(...left.map(([, , left]) => left)) }
 }
 
 /** Reports remaining amounts to the upstream, so that it can do less work. */
 function admit({ headers }: PluginRequest, config: UsageConfig, quotas: readonly Quota[]): void {
   for (const quota of quotas) {
-    if (config.block_on_first_violation && quota.leastLeft <= 0) {
+    if (config.block_on_first_violation && quota.minRemaining <= 0) {
       throw new Refusal(429, `API rate limit exceeded for '${quota.name}'`)
     }
-    headers.set(`X-RateLimit-Remaining-${quota.name}`, String(quota.leastLeft))
+    headers.set(`X-RateLimit-Remaining-${quota.name}`, String(quota.minRemaining))
   }
 }
 

@@ -1,4 +1,5 @@
-// Edits of headers and JSON bodies of responses, for both models.
+// Edits the headers and JSON bodies of responses. Shared by the plugin for routes and the plugin for legacy
+// Kong 0.8 APIs.
 import type { JsonObject } from '../../../base/json.ts'
 import type { Phases } from '../../api/plugin.ts'
 import type { PluginHeaders } from '../../api/request.ts'
@@ -10,7 +11,7 @@ import { isJsonType } from '../../kit/editing/json-type.ts'
 interface ResponseEdits {
   readonly headers: Edits
   readonly json: Edits<Scalar>
-  /** True if the gateway's own `Server` counts as missing, so that `add` takes its place. */
+  /** True if the gateway's own `Server` counts as missing, so that `add` replaces it. */
   readonly addsServer?: boolean
   /** True if an empty body stays empty. Otherwise it counts as an object without members. */
   readonly keepsEmptyBody?: boolean
@@ -20,8 +21,8 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
   return {
     access({ headers, incoming }, config) {
       if (isEmpty(editsFor(config).json)) return undefined
-      askForWhole(headers)
-      if (incoming.method === 'GET' || incoming.method === 'HEAD') askForAnyVersion(headers)
+      requestEditableBody(headers)
+      if (incoming.method === 'GET' || incoming.method === 'HEAD') removeConditionalHeaders(headers)
       return undefined
     },
     headers(response, config, request) {
@@ -39,14 +40,15 @@ export function transformResponses(editsFor: (config: JsonObject) => ResponseEdi
           return members.bytes() ?? body
         })
       }
-      const { answerChanges }: NotedRequest = request
-      if (!answerChanges || response.source !== 'service') return response.changeBody(changeBy(edits.json))
-      // As in Kong, the edits apply to a model's answer. But the model must not see what they hide, since it
-      // could repeat that in any form.
+      const { completionChanges }: NotedRequest = request
+      if (!completionChanges || response.source !== 'service')
+        return response.changeBody(changeBy(edits.json))
+      // With ai-response-transformer, the edits apply to the model's output, as in Kong. But the model must
+      // not see the members that they hide, since it could repeat them in any form.
       response.changeBody(
         changeBy({ ...edits.json, rename: [], add: [], append: [], replace: hiddenBy(edits.json) }),
       )
-      answerChanges.push(changeBy(edits.json))
+      completionChanges.push(changeBy(edits.json))
     },
   }
 }
@@ -63,7 +65,7 @@ function hiddenBy({ rename, replace }: Edits<Scalar>): Edits<Scalar>['replace'] 
 const readable = /^\s*(?:gzip|deflate|br|zstd|identity)\s*(?:;|$)/i
 
 /** Partial bodies and unknown encodings can't be edited. */
-function askForWhole(headers: PluginHeaders): void {
+function requestEditableBody(headers: PluginHeaders): void {
   headers.remove('range')
   headers.remove('if-range')
   const codings = headers.all('accept-encoding').flatMap((value) => value.split(','))
@@ -75,8 +77,10 @@ function askForWhole(headers: PluginHeaders): void {
   )
 }
 
-/** The client's cached copy may predate this configuration, while the upstream would still answer 304. */
-function askForAnyVersion(headers: PluginHeaders): void {
+/**
+ * The client's cached copy may predate this configuration, while the upstream would still respond with 304.
+ */
+function removeConditionalHeaders(headers: PluginHeaders): void {
   headers.remove('if-none-match')
   headers.remove('if-modified-since')
 }

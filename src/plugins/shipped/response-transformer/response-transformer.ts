@@ -28,7 +28,7 @@ import { transformResponses } from './response-edits.ts'
 
 const types = ['boolean', 'number', 'string'] as const
 
-/** @param action  ends a sentence that begins with "Headers" */
+/** @param action  completes the field description that begins with "Headers" */
 function values(action: string) {
   const help = (subject: string) => `${subject} ${action}, each as \`name:value\`.`
   return record(
@@ -85,7 +85,7 @@ export const responseTransformer = defineShippedPlugin({
           rename: headers.rename.flatMap(inAllSpellings),
           // `content_length` is a valid name, but must not change the framing.
           replace: headers.replace.flatMap(inAllSpellings).filter(([name]) => !validateHeader(`${name}:`)),
-          // The last one of each name counts.
+          // If a name is repeated, its last value is used.
           add: [...new Map(headers.add.map((pair) => [pair[0].toLowerCase(), pair])).values()],
         },
         keepsEmptyBody: true,
@@ -108,7 +108,7 @@ function inAllSpellings([name, value]: Pair): Pair[] {
     .map((spelling) => [spelling, value])
 }
 
-/** Types belong to the values at the same place. */
+/** Converts each value in `json` to the type at the same index in `json_types`. */
 function typedPairs({ json = [], json_types = [] }: JsonObject): Pair<Scalar>[] {
   return (json as readonly string[]).map((text, i) => {
     const [name, value] = pairOf(text)

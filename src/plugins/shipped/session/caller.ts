@@ -1,4 +1,4 @@
-// Records who has logged in, and checks in later requests that they still could.
+// Records who has logged in, and checks in later requests that their credential is still valid.
 
 import { createHmac } from 'node:crypto'
 import type { Row } from '../../../base/json.ts'
@@ -16,7 +16,7 @@ const consumerById = lookupBy(consumers, 'id')
 
 /**
  * Returns undefined for a request that has not authenticated as a consumer.
- * @param secret  of the plugin
+ * @param secret  the plugin's `secret`
  */
 export function callerOf(request: TypedRequest, secret: string): Caller | undefined {
   const { consumer, credential, authenticatedGroups } = request
@@ -39,8 +39,8 @@ export function isSameCaller(one: Caller, other: Caller): boolean {
 }
 
 /**
- * Returns null if the consumer is gone, or no longer has the credential with which it logged in, as it was
- * then.
+ * Returns null if the consumer has been deleted, or if the credential with which it logged in has been
+ * deleted or changed.
  */
 export function consumerOf(
   caller: Caller,
@@ -73,20 +73,20 @@ function hasCredential(
 
 function isUnchanged({ fingerprint }: Caller, credential: Row, secret: string): boolean {
   if (fingerprint === undefined || fingerprint === fingerprintOf(credential, secret)) return true
-  // The login itself replaces Kong's SHA-1 of a password by a hash of that SHA-1.
+  // The login itself replaces Kong's SHA-1 of a password with a hash of that SHA-1.
   const { password } = credential
-  return fingerprint.startsWith(ofOldHash) && !isOldHash(password) && dependsOnConsumer(password)
+  return fingerprint.startsWith(oldHashPrefix) && !isOldHash(password) && dependsOnConsumer(password)
 }
 
-const ofOldHash = 'sha1:'
+const oldHashPrefix = 'sha1:'
 
 /**
- * The digest is keyed, since the Admin API shows stored sessions, and a plain one would let readers guess a
- * key.
+ * The digest is keyed, since the Admin API shows stored sessions, and an unkeyed digest would let readers
+ * guess a key.
  */
 function fingerprintOf({ password, key, secret, rsa_public_key }: Row, pluginSecret: string): string {
   const hmac = createHmac('sha256', pluginSecret).update(
     JSON.stringify([password, key, secret, rsa_public_key]),
   )
-  return (isOldHash(password) ? ofOldHash : '') + hmac.digest('base64url').slice(0, 22)
+  return (isOldHash(password) ? oldHashPrefix : '') + hmac.digest('base64url').slice(0, 22)
 }

@@ -1,12 +1,12 @@
 // Finds settings with which no browser would ever send the cookie back (RFC 6265bis, 4.1.1, 4.1.3 and 5.7).
 import type { JsonObject } from '../../../base/json.ts'
 
-export function warnOfAttribute(value: string): string | undefined {
+export function attributeWarning(value: string): string | undefined {
   if (/^[\x20-\x3a\x3c-\x7e]*$/.test(value)) return undefined
   return 'a cookie cannot hold this value, so logins fail: use printable ASCII without ";"'
 }
 
-export function warnOfCookies(config: JsonObject): string | undefined {
+export function cookieWarning(config: JsonObject): string | undefined {
   const names = config.remember ? [config.cookie_name, config.remember_cookie_name] : [config.cookie_name]
   const hasPrefix = (prefix: string) => names.some((name) => String(name).toLowerCase().startsWith(prefix))
   const isSecure = config.cookie_secure !== false

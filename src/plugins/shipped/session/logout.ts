@@ -1,4 +1,4 @@
-// Recognizes a request that asks for the end of its session.
+// Recognizes a request to end its session.
 import { Refusal } from '../../api/plugin.ts'
 import type { PluginRequest } from '../../api/request.ts'
 import { JsonMembers } from '../../kit/editing/json-members.ts'

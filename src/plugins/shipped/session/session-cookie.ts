@@ -1,4 +1,5 @@
-// The cookies of a session: `session` ends with the browser, `remember` may outlive it.
+// The cookies of a session: `session` ends with the browser, `remember` may outlive it. Each holds a ticket
+// (ticket.ts): the encrypted session id and its timestamps.
 import { cookieValues } from '../../../base/http/cookie.ts'
 import type { Random } from '../../../base/random.ts'
 import type { PluginHeaders } from '../../api/request.ts'
@@ -25,7 +26,7 @@ export interface CookieOptions {
 }
 
 /** The time of the last use is written at most this often, in seconds. */
-const usedEvery = 60
+const touchIntervalSeconds = 60
 
 /** Each cookie of the right name costs a decryption, and clients choose how many they send. */
 const triedMax = 8
@@ -66,24 +67,28 @@ export class SessionCookie {
   }
 
   endsAt(ticket: Ticket): number {
-    return Math.min(...Object.values(endsOf(ticket, this.timeouts)))
+    return Math.min(...Object.values(expiriesOf(ticket, this.timeouts)))
   }
 
-  /** True after three quarters of the ticket's time. Unless rounded down, a short ticket would end first. */
-  isToRenew({ renewedAt }: Ticket, now: number): boolean {
+  /**
+   * True after three quarters of the rolling timeout. That is rounded down, or a ticket with a short timeout
+   * would expire first.
+   */
+  needsRenewal({ renewedAt }: Ticket, now: number): boolean {
     const { rolling } = this.timeouts
     return Boolean(rolling) && now - renewedAt >= Math.max(1, Math.floor(Number(rolling) * 0.75))
   }
 
-  /** Returns the end of a ticket that is used all the time, but not renewed. */
+  /** Returns the expiry of a ticket that is used all the time, but not renewed. */
   lastsUntil(ticket: Ticket): number {
-    const { rolling, absolute } = endsOf(ticket, this.timeouts)
+    const { rolling, absolute } = expiriesOf(ticket, this.timeouts)
     return Math.min(rolling, absolute)
   }
 
-  isToTouch({ usedAt }: Ticket, now: number): boolean {
+  /** True if the ticket's time of last use should be updated, which postpones the idle timeout. */
+  needsTouch({ usedAt }: Ticket, now: number): boolean {
     const { idling } = this.timeouts
-    return Boolean(idling) && now - usedAt > Math.min(usedEvery, Number(idling) / 4)
+    return Boolean(idling) && now - usedAt > Math.min(touchIntervalSeconds, Number(idling) / 4)
   }
 
   set(headers: PluginHeaders, ticket: Ticket, now: number, random: Random): void {
@@ -103,7 +108,7 @@ export class SessionCookie {
 }
 
 /** The moments at which each timeout ends the session. */
-export function endsOf({ usedAt, renewedAt, madeAt }: Ticket, { idling, rolling, absolute }: Timeouts) {
+export function expiriesOf({ usedAt, renewedAt, madeAt }: Ticket, { idling, rolling, absolute }: Timeouts) {
   const end = (from: number, timeout: number | null) =>
     timeout ? Math.ceil(from + timeout) : Number.POSITIVE_INFINITY
   return { idling: end(usedAt, idling), rolling: end(renewedAt, rolling), absolute: end(madeAt, absolute) }

@@ -4,10 +4,10 @@ import { cookieName, withoutPartialReference } from '../../../model/checks/forma
 import { described, set, text } from '../../../model/fields.ts'
 import type { Alias } from '../../../model/schema.ts'
 import type { ValuesOf } from '../../../model/values.ts'
-import { warnOfAttribute } from './cookie-warning.ts'
+import { attributeWarning } from './cookie-warning.ts'
 
-const seconds = (usual: number) => ({ type: 'number', default: usual }) as const
-const switched = (usual: boolean) => ({ type: 'boolean', default: usual }) as const
+const seconds = (defaultValue: number) => ({ type: 'number', default: defaultValue }) as const
+const booleanField = (defaultValue: boolean) => ({ type: 'boolean', default: defaultValue }) as const
 
 const attributes = [
   ...(['id', 'audience', 'subject'] as const),
@@ -56,21 +56,21 @@ export const sessionFields = {
   ),
   cookie_name: described(text({ default: 'session', format: cookieName }), 'The name of the session cookie.'),
   cookie_path: described(
-    text({ default: '/', warn: warnOfAttribute }),
+    text({ default: '/', warn: attributeWarning }),
     'The path under which browsers send the cookie.',
   ),
   cookie_domain: described(
-    text({ warn: warnOfAttribute }),
+    text({ warn: attributeWarning }),
     'The domain that browsers send the cookie to. If not set, only the host that set the cookie receives it.',
   ),
   cookie_same_site: described(
     text({ one_of: ['Strict', 'Lax', 'None', 'Default'], default: 'Strict' }),
     "The cookie's `SameSite` attribute, which controls whether browsers send it with cross-site requests.",
   ),
-  cookie_http_only: described(switched(true), 'Hides the cookie from scripts.'),
-  cookie_secure: described(switched(true), 'Tells browsers to send the cookie only over HTTPS.'),
+  cookie_http_only: described(booleanField(true), 'Hides the cookie from scripts.'),
+  cookie_secure: described(booleanField(true), 'Tells browsers to send the cookie only over HTTPS.'),
   remember: described(
-    switched(false),
+    booleanField(false),
     'Sets a second cookie at login that restores the session after the browser has been closed.',
   ),
   remember_cookie_name: described(
@@ -94,7 +94,7 @@ export const sessionFields = {
     'The session details to send to the service, in headers such as `Session-Id`.',
   ),
   read_body_for_logout: described(
-    switched(false),
+    booleanField(false),
     'Looks for `logout_post_arg` in forms and JSON bodies of up to 1 MiB.',
   ),
   logout_methods: described(
@@ -118,7 +118,7 @@ const renamed = (type: 'number' | 'boolean', name: string): Alias => ({
   replace: (value) => (value === null ? {} : { [name]: value }),
 })
 
-export const formerSessionFields: Readonly<Record<string, Alias>> = {
+export const deprecatedSessionFields: Readonly<Record<string, Alias>> = {
   cookie_lifetime: renamed('number', 'rolling_timeout'),
   cookie_idletime: { type: 'number', replace: (value: Json) => ({ idling_timeout: value ?? 0 }) },
   cookie_samesite: {

@@ -1,7 +1,9 @@
-// Sessions that the datastore keeps, so that they can be ended there. Cookies then have no more than their
-// id. A session has one row, however often its cookies are replaced, so deleting the row ends them all.
+// Sessions that are stored in the datastore, so that they can be ended there. Their cookies then hold only
+// the session id. A session has one row, however often its cookies are replaced, so deleting the row
+// invalidates all of them.
 //
-// A missing row means that the session has ended, unless the ticket says that its row was still pending.
+// A missing row means that the session has ended, unless the ticket (the cookie's content) is marked as
+// issued while its row was still pending.
 
 import { waitAtMost } from '../../../base/clock.ts'
 import type { Row } from '../../../base/json.ts'
@@ -13,8 +15,8 @@ import { andThen } from '../../api/plugin.ts'
 import { hasExpired } from '../../kit/auth/authenticator.ts'
 import { sessionEntity } from '../../kit/auth/session-entity.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
-import { repeatedForMs, repeatWrite } from './repeated-write.ts'
 import type { Caller, Ticket } from './ticket.ts'
+import { retryLimitMs, retryWrite } from './write-retry.ts'
 
 export interface Session {
   readonly caller: Caller
@@ -26,9 +28,11 @@ export interface Session {
 
 /** Times are in seconds since 1970. */
 export interface Replacement {
-  /** Tickets with this `renewedAt` or an earlier one have a successor. */
+  /** Tickets with this `renewedAt` or earlier have been replaced. */
   readonly upTo: number
-  /** They pass until then, for requests that were sent at the same time as the renewal. */
+  /**
+   * Those tickets are still accepted until then, for requests that were sent at the same time as the renewal.
+   */
   readonly until: number
 }
 
@@ -43,25 +47,29 @@ const sessions = tableOf(sessionEntity)
 const bySessionId = lookupBy(sessions, 'session_id')
 
 /**
- * A node can lag behind the one that has stored a row, and nodes before 0.7.0 send a cookie ahead of its row.
- * A request that is faster than the row waits for it, up to this time in seconds after the cookie was made.
+ * A node can lag behind the node that has stored a row, and nodes before 0.7.0 send a cookie ahead of its
+ * row. A request that arrives before the row waits for it, for up to this many seconds after the cookie was
+ * issued.
  */
 const rowWaitSeconds = 2
-const lookAgainMs = 20
+const pollIntervalMs = 20
 
 /** A login waits this long for its row, and then gets a pending ticket. */
 const loginWaitMs = 1000
-/** The row of a pending ticket can come until this many seconds after the login. */
-const pendingSeconds = repeatedForMs / 1000 + 30
-/** Bounds the writes that a thread repeats, each every few seconds. Further logins get no session. */
+/** The row of a pending ticket can still arrive until this many seconds after the login. */
+const pendingSeconds = retryLimitMs / 1000 + 30
+/** Limits the writes that a thread is retrying, each every few seconds. Further logins get no session. */
 const delayedMax = 1000
-/** Each attempt of a renewal that fails means that another renewal has been stored. */
+/**
+ * Limits the compare-and-swap attempts of a renewal. Each failed attempt means that another renewal has been
+ * stored.
+ */
 const mergesMax = 10
 
 export class SessionRows {
   readonly #host: PluginHost
   readonly #failures: FailureLog
-  /** The writes that have failed once, and have not ended. */
+  /** The writes that have failed once and are still being retried. */
   #delayed = 0
   /** True while rows take longer than a login waits. Logins then do not wait at all. */
   #isSlow = false
@@ -76,8 +84,8 @@ export class SessionRows {
     return andThen(this.#find(ticket, catalog), (found) => found ?? this.#waitFor(ticket, catalog))
   }
 
-  /** True if the ticket's row, which `read` has not found, may still come. */
-  mayCome({ isPending = false, madeAt }: Ticket): boolean {
+  /** True if the ticket's row, which `read` has not found, may still arrive. */
+  mayStillArrive({ isPending = false, madeAt }: Ticket): boolean {
     return isPending && this.#host.clock.now() < (madeAt + pendingSeconds) * 1000
   }
 
@@ -129,12 +137,12 @@ export class SessionRows {
     const { clock } = this.#host
     if (clock.now() >= (ticket.renewedAt + rowWaitSeconds) * 1000) return undefined
     return clock
-      .sleep(lookAgainMs)
+      .sleep(pollIntervalMs)
       .then(() => this.#find(ticket, catalog))
       .then((found) => found ?? this.#waitFor(ticket, catalog))
   }
 
-  /** Resolves with false if the write was given up. */
+  /** Resolves with false if the write was abandoned. */
   async #store(write: () => Promise<unknown>): Promise<boolean> {
     let isDelayed = false
     const onDelayed = (error: unknown) => {
@@ -143,7 +151,7 @@ export class SessionRows {
       this.#delayed++
     }
     try {
-      await repeatWrite(this.#host, write, onDelayed)
+      await retryWrite(this.#host, write, onDelayed)
       return true
     } catch (error) {
       this.#failures.add(1, error)
@@ -157,12 +165,12 @@ export class SessionRows {
 /** Takes the later renewal of each cookie, and the later end. */
 function merged(stored: Session, renewed: Session): Session {
   const replaced = { ...stored.replaced }
-  for (const [name, own] of Object.entries(renewed.replaced))
-    if (own.upTo > (replaced[name]?.upTo ?? -Infinity)) replaced[name] = own
+  for (const [name, replacement] of Object.entries(renewed.replaced))
+    if (replacement.upTo > (replaced[name]?.upTo ?? -Infinity)) replaced[name] = replacement
   return { caller: stored.caller, replaced, endsAt: Math.max(stored.endsAt, renewed.endsAt) }
 }
 
-/** Nodes of 0.2.0 read `data` as the caller, so its members stand at the top. */
+/** 0.2.0 nodes read `data` as the caller, so the caller's members are at the top level. */
 function columnsOf({ caller, replaced, endsAt }: Session): Row {
   const expires = Number.isFinite(endsAt) ? endsAt : null
   return { data: JSON.stringify({ ...caller, replaced }), expires, expires_at: expires && expires * 1000 }

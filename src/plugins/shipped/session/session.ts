@@ -6,8 +6,8 @@ import { notForConsumers, record } from '../../../model/fields.ts'
 import { defineShippedPlugin } from '../../api/shipped.ts'
 import { sessionEntity } from '../../kit/auth/session-entity.ts'
 import { forAllProtocols } from '../../kit/schema-fields.ts'
-import { warnOfCookies } from './cookie-warning.ts'
-import { formerSessionFields, sessionFields } from './session-fields.ts'
+import { cookieWarning } from './cookie-warning.ts'
+import { deprecatedSessionFields, sessionFields } from './session-fields.ts'
 import { Sessions } from './sessions.ts'
 
 export const session = defineShippedPlugin({
@@ -45,7 +45,7 @@ export const session = defineShippedPlugin({
     fields: {
       ...forAllProtocols,
       ...notForConsumers,
-      config: record(sessionFields, { shorthand_fields: formerSessionFields, warn: warnOfCookies }),
+      config: record(sessionFields, { shorthand_fields: deprecatedSessionFields, warn: cookieWarning }),
     },
   },
   open(host) {

@@ -1,5 +1,5 @@
-// Follows sessions through requests: finds callers by their cookies, and gives cookies to callers that
-// authenticated otherwise.
+// The request phases of the session plugin. It identifies callers by their cookies, and issues cookies to
+// callers that authenticated in another way. A ticket is the decrypted content of a session cookie.
 import type { Row } from '../../../base/json.ts'
 import { memoize } from '../../../base/memoize.ts'
 import type { View } from '../../../catalog/catalog.ts'
@@ -16,19 +16,19 @@ import { callerOf, consumerOf, isSameCaller } from './caller.ts'
 import { isLogout } from './logout.ts'
 import {
   dueTickets,
-  lastEndOf,
+  latestExpiryOf,
   type PresentedTicket,
   type RequestSession,
   renewed,
   replacementOf,
 } from './renewal.ts'
-import { endsOf, SessionCookie } from './session-cookie.ts'
+import { expiriesOf, SessionCookie } from './session-cookie.ts'
 import type { SessionAttribute, SessionConfig } from './session-fields.ts'
 import { type Insertion, type Session, SessionRows } from './session-rows.ts'
 import type { Caller, Ticket } from './ticket.ts'
 
-/** A session that a request has begun. */
-interface Begun {
+/** A session that a request has started. */
+interface NewSession {
   readonly caller: Caller
   readonly ticket: Ticket
   /** Undefined if the cookies hold the session. */
@@ -38,15 +38,15 @@ interface Begun {
 export class Sessions {
   readonly #host: PluginHost
   readonly #rows: SessionRows
-  readonly #held = new PerRequest<RequestSession | 'ended'>()
-  readonly #begun = new PerRequest<Begun>()
+  readonly #existingSessions = new PerRequest<RequestSession | 'ended'>()
+  readonly #newSessions = new PerRequest<NewSession>()
 
   constructor(host: PluginHost) {
     this.#host = host
     this.#rows = new SessionRows(host)
   }
 
-  /** Identifies the request if it has a session, or ends the session if it asks for that. */
+  /** Identifies the request if it has a session, or ends the session if the request is a logout. */
   access(
     request: TypedRequest,
     config: SessionConfig,
@@ -54,24 +54,24 @@ export class Sessions {
   ): undefined | PluginAnswer | Promise<undefined | PluginAnswer> {
     // If `access` runs again after a logout, it no longer finds the session.
     const logout = once('logout', () => ({ isDone: false }))
-    if (logout.isDone) return this.#answerLogout(request)
+    if (logout.isDone) return this.#logoutResponse(request)
     for (const name of config.request_headers ?? []) request.headers.remove(headerOf(name))
     const now = this.#now()
-    const shown = cookiesOf(config).flatMap((cookie) =>
+    const presented = cookiesOf(config).flatMap((cookie) =>
       cookie.read(request, now).map((ticket) => ({ cookie, ticket })),
     )
-    return andThen(this.#find(shown, config, catalog), (held) => {
-      if (!held && config.storage === 'kong' && !explain) {
-        const login = once('login', (): { begun?: Begun } => ({}))
-        request.afterAccess = () => this.#afterAccess(request, config, shown, login)
+    return andThen(this.#find(presented, config, catalog), (existing) => {
+      if (!existing && config.storage === 'kong' && !explain) {
+        const login = once('login', (): { begun?: NewSession } => ({}))
+        request.afterAccess = () => this.#afterAccess(request, config, presented, login)
       }
-      if (!held) return undefined
+      if (!existing) return undefined
       return andThen(isLogout(request, config), (isLogout) => {
-        if (isLogout) return explain ? ended : this.#end(request, config, shown, logout)
+        if (isLogout) return explain ? loggedOutResponse : this.#logOut(request, config, presented, logout)
         return andThen(
-          consumerOf(held.session.caller, config.secret as string, catalog, this.#host),
+          consumerOf(existing.session.caller, config.secret as string, catalog, this.#host),
           (consumer) => {
-            if (consumer) this.#identify(request, config, consumer, held)
+            if (consumer) this.#identify(request, config, consumer, existing)
             return undefined
           },
         )
@@ -79,106 +79,106 @@ export class Sessions {
     })
   }
 
-  /** Sets the cookies that the client lacks, or that are due. */
+  /** Sets the cookies that the client lacks, or that are due for renewal. */
   headers({ headers }: PluginResponse, config: SessionConfig, request: TypedRequest): void {
-    const held = this.#held.get(request)
-    if (held === 'ended') {
+    const existing = this.#existingSessions.get(request)
+    if (existing === 'ended') {
       for (const cookie of cookiesOf(config)) cookie.clear(headers)
       return
     }
     const caller = callerOf(request, config.secret as string)
     if (!caller) return
-    const isSame = held && isSameCaller(held.session.caller, caller)
-    const begun = isSame ? undefined : this.#begin(this.#begun.get(request), caller, config)
-    // A new cookie states its whole lifetime, although a stored session has begun before the response.
+    const isSame = existing && isSameCaller(existing.session.caller, caller)
+    const begun = isSame ? undefined : this.#begin(this.#newSessions.get(request), caller, config)
+    // A new cookie states its full lifetime, although a stored session has started before the response.
     const now = begun?.ticket.madeAt ?? this.#now()
-    const issued = begun ? ticketsOf(begun, config) : this.#continue(held as RequestSession, config, now)
+    const issued = begun ? ticketsOf(begun, config) : this.#continue(existing as RequestSession, config, now)
     if (begun && issued.length === 0) return
     for (const { cookie, ticket } of issued) cookie.set(headers, ticket, now, this.#host.random)
-    const { ticket } = issued.find(({ cookie }) => !cookie.isPersistent) ?? (held as RequestSession).first
+    const { ticket } = issued.find(({ cookie }) => !cookie.isPersistent) ?? (existing as RequestSession).first
     setSessionHeaders(headers, config.response_headers, config, request.consumer as Row, ticket, now)
   }
 
   /**
    * Stores the session of a caller that has authenticated otherwise, before the response carries its cookie.
-   * @param login  outlasts a further run of `access`, which must not store a second session
-   * @throws {Refusal} if the request has nothing but a cookie whose row may still come
+   * @param login  outlasts a repeated run of `access`, which must not store a second session
+   * @throws {Refusal} if the request has nothing but a cookie whose row may still arrive
    */
   #afterAccess(
     request: TypedRequest,
     config: SessionConfig,
-    shown: readonly PresentedTicket[],
-    login: { begun?: Begun },
+    presented: readonly PresentedTicket[],
+    login: { begun?: NewSession },
   ): Promise<void> | undefined {
     const caller = callerOf(request, config.secret as string)
-    if (!caller && !request.credential && shown.some(({ ticket }) => this.#rows.mayCome(ticket)))
+    if (!caller && !request.credential && presented.some(({ ticket }) => this.#rows.mayStillArrive(ticket)))
       throw notStoredYet
     if (!caller) return undefined
     login.begun = this.#begin(login.begun, caller, config)
-    this.#begun.set(request, login.begun)
+    this.#newSessions.set(request, login.begun)
     return login.begun.row?.waited
   }
 
-  /** Returns the session of the first ticket that counts. */
+  /** Returns the session of the first valid ticket. */
   #find(
-    shown: readonly PresentedTicket[],
+    presented: readonly PresentedTicket[],
     config: SessionConfig,
     catalog: View,
   ): RequestSession | undefined | Promise<RequestSession | undefined> {
-    const [first, ...others] = shown
+    const [first, ...others] = presented
     if (!first) return undefined
     const { ticket } = first
     const found = config.storage === 'kong' ? this.#rows.read(ticket, catalog) : sessionIn(ticket)
     return andThen(found, (session) => {
-      const isOver = !session || (replacementOf(first, session)?.until ?? Infinity) <= this.#now()
-      if (isOver) return this.#find(others, config, catalog)
-      return { session, first, shown: shown.filter((each) => each.ticket.id === ticket.id) }
+      const hasEnded = !session || (replacementOf(first, session)?.until ?? Infinity) <= this.#now()
+      if (hasEnded) return this.#find(others, config, catalog)
+      return { session, first, presented: presented.filter((each) => each.ticket.id === ticket.id) }
     })
   }
 
-  async #end(
+  async #logOut(
     request: TypedRequest,
     { storage }: SessionConfig,
-    shown: readonly PresentedTicket[],
+    presented: readonly PresentedTicket[],
     logout: { isDone: boolean },
   ): Promise<PluginAnswer> {
-    const ids = new Set(shown.map(({ ticket }) => ticket.id))
+    const ids = new Set(presented.map(({ ticket }) => ticket.id))
     if (storage === 'kong') await Promise.all([...ids].map((id) => this.#rows.remove(id)))
     logout.isDone = true
-    return this.#answerLogout(request)
+    return this.#logoutResponse(request)
   }
 
-  #answerLogout(request: TypedRequest): PluginAnswer {
-    this.#held.set(request, 'ended')
-    return ended
+  #logoutResponse(request: TypedRequest): PluginAnswer {
+    this.#existingSessions.set(request, 'ended')
+    return loggedOutResponse
   }
 
   #identify(
     request: TypedRequest,
     config: SessionConfig,
     consumer: Unchecked<ConsumerRow>,
-    held: RequestSession,
+    existing: RequestSession,
   ): void {
-    const { credential, groups } = held.session.caller
-    this.#held.set(request, held)
+    const { credential, groups } = existing.session.caller
+    this.#existingSessions.set(request, existing)
     request.headers.remove('X-Anonymous-Consumer')
     identifyConsumer(request, consumer)
     request.credential = { id: credential, consumer: consumer.id as string }
     if (groups) request.authenticatedGroups = groups
     setIdentityHeader(request.headers, 'X-Authenticated-Groups', groups?.join(', '))
     setIdentityHeader(request.headers, 'X-Credential-Identifier', credential)
-    const { ticket } = held.first
+    const { ticket } = existing.first
     setSessionHeaders(request.headers, config.request_headers, config, consumer, ticket, this.#now())
   }
 
   /** Begins a session, unless the request has done so for this caller. */
-  #begin(begun: Begun | undefined, caller: Caller, config: SessionConfig): Begun {
+  #begin(begun: NewSession | undefined, caller: Caller, config: SessionConfig): NewSession {
     if (begun && isSameCaller(begun.caller, caller)) return begun
     const now = this.#now()
     const isStored = config.storage === 'kong'
     const id = this.#host.random.hex(24)
     const ticket = { id, madeAt: now, renewedAt: now, usedAt: now, caller: isStored ? null : caller }
-    const endsAt = lastEndOf(cookiesOf(config).map((cookie) => ({ cookie, ticket })))
+    const endsAt = latestExpiryOf(cookiesOf(config).map((cookie) => ({ cookie, ticket })))
     return {
       caller,
       ticket,
@@ -186,11 +186,11 @@ export class Sessions {
     }
   }
 
-  /** Returns the tickets that are due. */
-  #continue(held: RequestSession, config: SessionConfig, now: number): readonly PresentedTicket[] {
-    const issued = dueTickets(held, cookiesOf(config), now)
+  /** Returns the tickets that are due for renewal, and stores the renewal. */
+  #continue(existing: RequestSession, config: SessionConfig, now: number): readonly PresentedTicket[] {
+    const issued = dueTickets(existing, cookiesOf(config), now)
     if (config.storage === 'kong' && issued.some(({ ticket }) => ticket.renewedAt === now))
-      this.#rows.update(held.first.ticket.id, renewed(held, issued, now, config.stale_ttl ?? 0))
+      this.#rows.update(existing.first.ticket.id, renewed(existing, issued, now, config.stale_ttl ?? 0))
     return issued
   }
 
@@ -199,12 +199,12 @@ export class Sessions {
   }
 }
 
-const ended: PluginAnswer = { status: 200 }
+const loggedOutResponse: PluginAnswer = { status: 200 }
 
 const notStoredYet = new Refusal(503, 'The session is not stored yet', { 'Retry-After': '1' })
 
-/** A session whose row was given up gets no cookie. */
-function ticketsOf({ ticket, row }: Begun, config: SessionConfig): readonly PresentedTicket[] {
+/** A session whose row could not be stored gets no cookie. */
+function ticketsOf({ ticket, row }: NewSession, config: SessionConfig): readonly PresentedTicket[] {
   if (row?.state === 'failed') return []
   return cookiesOf(config).map((cookie) => ({
     cookie,
@@ -253,7 +253,7 @@ const cookiesOf = memoize((config: SessionConfig): readonly SessionCookie[] => {
   return [session, remember]
 })
 
-/** Sets the headers that a configuration names. Timeouts are the seconds that are left. */
+/** Sets the headers that the configuration lists. Timeouts are sent as the remaining seconds. */
 function setSessionHeaders(
   headers: PluginHeaders,
   names: readonly SessionAttribute[] | null,
@@ -264,7 +264,7 @@ function setSessionHeaders(
 ): void {
   if (!names || names.length === 0) return
   const { idling_timeout: idling, rolling_timeout: rolling, absolute_timeout: absolute } = config
-  const ends = endsOf(ticket, { idling, rolling, absolute })
+  const ends = expiriesOf(ticket, { idling, rolling, absolute })
   const left = (end: number) => (Number.isFinite(end) ? String(end - now) : null)
   const values = {
     id: ticket.id,

@@ -1,11 +1,12 @@
-// The content of a cookie: only nodes that have the same secret can read or make one.
+// A ticket is the encrypted content of a session cookie. Only nodes that have the same secret can read or
+// create it.
 import { hash } from 'node:crypto'
 import type { Random } from '../../../base/random.ts'
 import { sealJson, unsealJson } from '../../kit/auth/sealed-json.ts'
 
 /** Times are in seconds since 1970. */
 export interface Ticket {
-  /** The id of the session. All its cookies have the same id, also after a renewal. */
+  /** The id of the session. All its cookies have the same id, even after a renewal. */
   readonly id: string
   /** When the caller authenticated. */
   readonly madeAt: number
@@ -23,11 +24,11 @@ export interface Ticket {
 export interface Caller {
   readonly consumer: string
   readonly credential: string
-  /** Name of the table that has the credential. Custom plugins and nodes of 0.2.0 name none. */
+  /** Name of the table that has the credential. Custom plugins and 0.2.0 nodes do not set it. */
   readonly table?: string | undefined
-  /** Stands for the password or key of the credential at the login. Nodes before 0.4.0 set none. */
+  /** A digest of the credential's password or key at login. Nodes before 0.4.0 do not set it. */
   readonly fingerprint?: string | undefined
-  /** The consumer that has the credential, if Lua has given the caller another one. */
+  /** The consumer that owns the credential, if Lua has assigned another consumer to the caller. */
   readonly owner?: string
   readonly groups: readonly string[] | null
 }
@@ -45,13 +46,16 @@ export function keyOf(secret: string): Buffer {
   return hash('sha256', `session ${secret}`, 'buffer')
 }
 
-/** @param purpose  tells apart tickets of the same secret that must not stand for each other */
+/**
+ * Encrypts a ticket.
+ * @param purpose  separates tickets with the same secret that must not be interchangeable
+ */
 export function seal(ticket: Ticket, key: Buffer, purpose: string, random: Random): string {
   const { id, madeAt, renewedAt, usedAt, caller, isPending } = ticket
   return sealJson([id, madeAt, renewedAt, usedAt, caller, ...(isPending ? [true] : [])], key, purpose, random)
 }
 
-/** Returns undefined for anything that `seal` has not made. */
+/** Returns undefined for anything that `seal` has not produced. */
 export function unseal(text: string, key: Buffer, purpose: string): Ticket | undefined {
   const packed = unsealJson<Packed>(text, key, purpose)
   if (!packed) return undefined

@@ -42,7 +42,7 @@ export const standardWebhooks = defineShippedPlugin({
         request.headers.get(`webhook-${name}`),
       )
       const isFresh = Math.abs(clock.now() / 1000 - Number(timestamp)) <= config.tolerance_second
-      if (!id || !timestamp || !signatures || !isFresh) throw refusal
+      if (!id || !timestamp || !signatures || !isFresh) throw rejection
       // The sender has signed the body before request-transformer edited it.
       const body = await request.readIncomingBody()
       const text = `${id}.${timestamp}.${body.toString('latin1')}`
@@ -50,18 +50,18 @@ export const standardWebhooks = defineShippedPlugin({
       const verifiers = keysOf(config).map((key) => hmacVerifier('sha256', key, text))
       const isSigned = signatures.split(' ').some((signature) => {
         const [version, code = ''] = signature.split(',')
-        const given = Buffer.from(code, 'base64')
-        return version === 'v1' && verifiers.some((isRight) => isRight(given))
+        const signatureBytes = Buffer.from(code, 'base64')
+        return version === 'v1' && verifiers.some((isRight) => isRight(signatureBytes))
       })
-      if (!isSigned) throw refusal
+      if (!isSigned) throw rejection
       return undefined
     },
   }),
 })
 
-const refusal = new Refusal(400, 'Bad request')
+const rejection = new Refusal(400, 'Bad request')
 
-/** An empty variable in `whsec_$SECRET` leaves the prefix alone, with which anybody could sign. */
+/** An empty variable in `whsec_$SECRET` leaves only the prefix, with which anybody could sign. */
 function lacksKey(secret: string): boolean {
   return secret.trim() === prefix
 }
@@ -72,8 +72,8 @@ function checkSecret(secret: string): Fault | undefined {
 }
 
 /**
- * Kong signs with the text of the secret (kong/plugins/standard-webhooks/internal.lua), the standard with the
- * bytes that it has in base64.
+ * Kong signs with the secret's literal string (kong/plugins/standard-webhooks/internal.lua), and the standard
+ * with its base64-decoded bytes. Both keys are accepted.
  */
 const keysOf = memoize(({ secret_v1: secret }: { readonly secret_v1: string | null }) => {
   if (secret === null) throw new Error('no vault has the secret')
@@ -82,8 +82,8 @@ const keysOf = memoize(({ secret_v1: secret }: { readonly secret_v1: string | nu
 })
 
 /**
- * The prefix is optional. Other text than base64 is not decoded: the characters that remain would make a
- * short key.
+ * The prefix is optional. A string that is not base64 is not decoded: its valid characters alone would
+ * produce a short key.
  */
 function base64In(secret: string): string {
   if (secret.startsWith(prefix)) return secret.slice(prefix.length)

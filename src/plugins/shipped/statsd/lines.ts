@@ -38,7 +38,7 @@ const names = [
 
 const counter = { stat_type: 'counter', sample_rate: 1 }
 const timer = { stat_type: 'timer' }
-const usualMetrics = [
+const defaultMetrics = [
   { name: 'request_count', ...counter },
   { name: 'latency', ...timer },
   { name: 'request_size', ...counter },
@@ -93,7 +93,7 @@ export const statsdFields = {
   port: described(port({ default: 8125 }), 'The port of the StatsD server.'),
   prefix: described(text({ default: 'kong' }), 'The prefix for metric names.'),
   metrics: described(
-    list(metric, { default: usualMetrics }),
+    list(metric, { default: defaultMetrics }),
     'The metrics to send, each with a `name` and a `stat_type`. Counters and gauges require a `sample_rate`.',
   ),
   allow_status_codes: described(
@@ -151,8 +151,8 @@ export function metricsOf({ metrics }: StatsdConfig): readonly Metric[] {
 function isAllowed(status: number, ranges: readonly string[] | null): boolean {
   if (!ranges) return true
   return ranges.some((range) => {
-    const [least = 0, most = 0] = range.split('-').map(Number)
-    return status >= least && status <= most
+    const [min = 0, max = 0] = range.split('-').map(Number)
+    return status >= min && status <= max
   })
 }
 
@@ -169,10 +169,10 @@ function scopedLine(record: LogRecord, metric: Metric, config: StatsdConfig): st
     return `${scope}.workspace.${workspaceOf(metric, config)}.${status}`
   const consumer = consumerOf(record, metric.consumer_identifier ?? config.consumer_identifier_default)
   if (consumer === undefined) return undefined
-  const user = `user.${word(consumer)}`
+  const user = `user.${sanitizeName(consumer)}`
   switch (metric.name) {
     case 'unique_users':
-      return `${scope}.user.uniques:${word(consumer)}|s`
+      return `${scope}.user.uniques:${sanitizeName(consumer)}|s`
     case 'request_per_user':
       return `${scope}.${user}.request.count${count}`
     case 'status_count_per_user':
@@ -186,7 +186,7 @@ function scopedLine(record: LogRecord, metric: Metric, config: StatsdConfig): st
 
 function scopeOf(record: LogRecord, identifier: (typeof serviceIdentifiers)[number]): string {
   if (!recordMember(record, 'service')) return 'global.unmatched'
-  return `service.${word(serviceOf(record, identifier) ?? 'unnamed').replaceAll('.', '_')}`
+  return `service.${sanitizeName(serviceOf(record, identifier) ?? 'unnamed').replaceAll('.', '_')}`
 }
 
 function serviceOf(record: LogRecord, identifier: (typeof serviceIdentifiers)[number]): string | undefined {
@@ -201,8 +201,8 @@ function workspaceOf(metric: Metric, config: StatsdConfig): string {
 }
 
 /**
- * Tags name what scoped lines have in their names, so there are lines for measurements alone, and for
- * services alone.
+ * Tags carry the details that scoped lines have in their metric names. So tagged lines exist only for
+ * measurements, and only for requests that have a service.
  */
 function taggedLine(record: LogRecord, metric: Metric, config: StatsdConfig): string | undefined {
   const service = serviceOf(record, metric.service_identifier ?? config.service_identifier_default)
@@ -221,7 +221,7 @@ function taggedLine(record: LogRecord, metric: Metric, config: StatsdConfig): st
   const pairs = Object.entries(tags).flatMap(([name, value]) =>
     value == null ? [] : [[name, tagValue(value)]],
   )
-  return taggedForms[config.tag_style ?? 'dogstatsd'](pairs, {
+  return tagFormats[config.tag_style ?? 'dogstatsd'](pairs, {
     name: `${config.prefix ?? 'kong'}.${measured.stat}`,
     value: `:${measured.value}${lineEnd(metric)}`,
   })
@@ -232,7 +232,7 @@ interface TaggedLine {
   readonly value: string
 }
 
-const taggedForms: Readonly<
+const tagFormats: Readonly<
   Record<
     NonNullable<StatsdConfig['tag_style']>,
     (tags: readonly (readonly string[])[], line: TaggedLine) => string
@@ -253,7 +253,7 @@ function nodeName(): string {
 }
 
 /** Replaces characters that would end the name in a line. */
-function word(text: string): string {
+function sanitizeName(text: string): string {
   return text.replace(/[:|\n]/g, '_')
 }
 

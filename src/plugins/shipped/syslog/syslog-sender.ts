@@ -1,6 +1,5 @@
-// Writes messages to the syslog of the machine by the program `logger` of util-linux, since Node has no
-// sockets for datagrams to /dev/log. The program runs as long as there are messages; one process serves a
-// worker.
+// Writes messages to the local syslog through util-linux's `logger` program, since Node has no Unix datagram
+// sockets for /dev/log. The program keeps running while there are messages, with one process per worker.
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import type { Readable, Writable } from 'node:stream'
 import { describeError } from '../../../base/errors.ts'
@@ -9,7 +8,7 @@ import { program } from '../../kit/logging/syslog-message.ts'
 
 type Logger = ChildProcessByStdio<Writable, null, Readable>
 
-/** Without a size, messages are cut at 1 KB. */
+/** Without `--size`, messages are truncated at 1 KB. */
 const options = ['--prio-prefix', '--tag', program, '--size', '64KiB', '--socket-errors=on']
 
 export class SyslogSender implements RecordSender {
@@ -20,7 +19,7 @@ export class SyslogSender implements RecordSender {
   #logger: Logger | undefined
   /** Rejects the current send. */
   #cancel: ((error: Error) => void) | undefined
-  /** The program has ended since the last send. */
+  /** Set if the program has exited since the last send. */
   #failure: Error | undefined
   #closed = false
 
@@ -32,7 +31,7 @@ export class SyslogSender implements RecordSender {
     this.#logger ??= this.#start()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     this.#cancel = reject
-    // A write fails because the program ends, which tells the reason.
+    // A write error is ignored here: it means that the program has exited, and `#onEnd` reports the reason.
     this.#logger.stdin.write(`${records.join('\n')}\n`, (error) => error ?? resolve())
     try {
       await promise
@@ -41,7 +40,7 @@ export class SyslogSender implements RecordSender {
     }
   }
 
-  /** Lets the program send what it has got, unless it takes no more. */
+  /** Lets the program flush its input, or kills it if a write is still blocked. */
   close(): void {
     this.#closed = true
     if (this.#cancel) this.#logger?.kill()
@@ -50,16 +49,16 @@ export class SyslogSender implements RecordSender {
 
   #start(): Logger {
     const logger = spawn('logger', options, { stdio: ['pipe', 'ignore', 'pipe'] })
-    let text = ''
+    let stderrTail = ''
     logger.stderr.setEncoding('utf8').on('data', (chunk: string) => {
-      text = (text + chunk).slice(-1000)
+      stderrTail = (stderrTail + chunk).slice(-1000)
     })
     logger.stdin.on('error', () => {})
     logger.on('error', (error) =>
       this.#onEnd(logger, `the logger program cannot be started: ${describeError(error)}`),
     )
     logger.on('close', (code) =>
-      this.#onEnd(logger, text.trim() || `the logger program exited with code ${code}`),
+      this.#onEnd(logger, stderrTail.trim() || `the logger program exited with code ${code}`),
     )
     return logger
   }

@@ -8,7 +8,7 @@ import { headerType, propagationField, traceIdHeader } from '../../kit/tracing/p
 import { timeoutFields } from '../../kit/tracing/span-receiver.ts'
 import { formatNames } from '../../kit/tracing/trace-formats.ts'
 
-export const usualRatio = 0.001
+export const defaultSampleRatio = 0.001
 
 /** The plugin sets these tags itself. */
 export const reservedTags: readonly string[] = [
@@ -33,7 +33,7 @@ export const zipkinFields = {
     'The URL to send spans to, usually with the path `/api/v2/spans`. If not set, the plugin only propagates traces.',
   ),
   sample_ratio: described(
-    number(0, 1, { default: usualRatio }),
+    number(0, 1, { default: defaultSampleRatio }),
     "The fraction of requests to sample, unless the client's headers specify a sampling decision.",
   ),
   local_service_name: described(text({ ...required, default: 'kong' }), 'The name of the gateway in Zipkin.'),

@@ -1,4 +1,4 @@
-// The spans of one request or connection in Zipkin's JSON of version 2, with the names and tags that Kong
+// The spans of one request or connection in Zipkin's v2 JSON format, with the names and tags that Kong
 // gives them.
 import { isIP } from 'node:net'
 import type { RouteRow, ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
@@ -6,9 +6,9 @@ import type { LogRecord } from '../../api/request.ts'
 import type { TypedRequest } from '../../api/shipped.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { spellingIn } from '../../kit/header-spelling.ts'
-import { grpcStatusesOf, isServerFault } from '../../kit/tracing/grpc-call.ts'
+import { grpcStatusesOf, isServerError } from '../../kit/tracing/grpc-call.ts'
 import { clientCharsMax, shortened } from '../../kit/tracing/span-receiver.ts'
-import { brokenAttempt, type TimedAttempt, type Timeline } from '../../kit/tracing/timeline.ts'
+import { abortedAttempt, type TimedAttempt, type Timeline } from '../../kit/tracing/timeline.ts'
 import type { RandomIds, Trace } from '../../kit/tracing/tracer.ts'
 import { reservedTags, type ZipkinConfig } from './zipkin-fields.ts'
 
@@ -84,7 +84,7 @@ function requestTags(request: TypedRequest, { record, config, timeline }: Traced
   const { incoming, consumer, credential } = request
   const { host, path } = clientUrl(request)
   const { status } = record.response as { readonly status: number }
-  const grpcStatus = grpcStatusesOf(request, record).ofRequest
+  const grpcStatus = grpcStatusesOf(request, record).finalStatus
   return {
     ...clientTags(incoming.headers.all(spellingIn(incoming.headers, config.tags_header))),
     'http.method': incoming.method,
@@ -93,17 +93,20 @@ function requestTags(request: TypedRequest, { record, config, timeline }: Traced
     'http.protocol': `HTTP/${incoming.httpVersion}`,
     'http.status_code': status,
     'grpc.status_code': grpcStatus,
-    error: status >= 500 || isServerFault(grpcStatus) || brokenAttempt(timeline) !== undefined || undefined,
+    error: status >= 500 || isServerError(grpcStatus) || abortedAttempt(timeline) !== undefined || undefined,
     'kong.consumer': consumer?.id,
     'kong.credential': config.include_credential ? credential?.id : undefined,
   }
 }
 
-/** Takes the tags that end within the limit. A header has one character for each byte of UTF-8. */
+/**
+ * Parses the client's tags, up to the last tag that fits in `clientCharsMax`. A header has one character for
+ * each byte of UTF-8.
+ */
 function clientTags(values: readonly string[]): Tags {
   const all = `${values.join(';')};`
-  const whole = all.slice(0, all.lastIndexOf(';', clientCharsMax) + 1)
-  const pairs = Buffer.from(whole, 'latin1')
+  const complete = all.slice(0, all.lastIndexOf(';', clientCharsMax) + 1)
+  const pairs = Buffer.from(complete, 'latin1')
     .toString()
     .split(';')
     .map((pair) => pair.split('=').map((part) => part.trim()))
@@ -151,7 +154,7 @@ function attemptSpan(
 ): SpanParts {
   const { startUs, endUs, failure, status } = attempt
   const grpcStatus =
-    status === undefined ? undefined : grpcStatusesOf(traced.request, traced.record).ofService
+    status === undefined ? undefined : grpcStatusesOf(traced.request, traced.record).serviceStatus
   return {
     id,
     parentId: traced.trace.requestSpanId,
@@ -203,7 +206,7 @@ function spanOf({ trace, config }: Traced, { startUs, endUs, tags, phases, ...pa
     ...parts,
     debug: trace.isDebug || undefined,
     timestamp: startUs,
-    // Zipkin takes a duration of 0 for a span that has not ended.
+    // Zipkin treats a duration of 0 as a span that has not ended.
     duration: Math.max(endUs - startUs, 1),
     localEndpoint: { serviceName: config.local_service_name },
     tags: Object.fromEntries(

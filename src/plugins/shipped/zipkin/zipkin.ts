@@ -9,7 +9,7 @@ import { type Propagation, propagationOf } from '../../kit/tracing/propagation.t
 import { senderOptions } from '../../kit/tracing/span-receiver.ts'
 import { timelineOf } from '../../kit/tracing/timeline.ts'
 import { Tracer } from '../../kit/tracing/tracer.ts'
-import { usualRatio, type ZipkinConfig, zipkinFields } from './zipkin-fields.ts'
+import { defaultSampleRatio, type ZipkinConfig, zipkinFields } from './zipkin-fields.ts'
 import { zipkinSpans } from './zipkin-spans.ts'
 
 export const zipkin = defineShippedPlugin({
@@ -37,10 +37,10 @@ export const zipkin = defineShippedPlugin({
   schema: { fields: { ...forAllProtocols, config: record(zipkinFields) } },
   open(host) {
     const tracer = new Tracer(host.random, (config: ZipkinConfig) => ({
-      propagation: propagationWithFormerName(config),
+      propagation: propagationWithDeprecatedField(config),
       responseHeader: config.http_response_header_for_traceid,
       traceIdBytes: config.traceid_byte_count,
-      rate: config.sample_ratio ?? usualRatio,
+      rate: config.sample_ratio ?? defaultSampleRatio,
       obeysCaller: true,
       joinsB3Spans: true,
     }))
@@ -71,7 +71,7 @@ export const zipkin = defineShippedPlugin({
   },
 })
 
-function propagationWithFormerName(config: ZipkinConfig): Propagation {
+function propagationWithDeprecatedField(config: ZipkinConfig): Propagation {
   const { propagation, default_header_type: default_format } = config
   const { extract, clear, inject } = propagation
   if (extract || clear || inject || default_format === 'b3') return propagationOf(config)

@@ -76,7 +76,8 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
       for (const [name, value] of Object.entries(fields)) headers.set(name, value)
       const id = context.request?.id ?? headers.get('x-kong-request-id') ?? ids.next()
       // 502, 504 and cache hits count as responses of the upstream.
-      if (context.upstream || context.request?.standIn) addResponseHeaders(headers, context, response.status)
+      if (context.upstream || context.request?.substitute)
+        addResponseHeaders(headers, context, response.status)
       else if (sends.responseLatency)
         headers.set('X-Kong-Response-Latency', wholeMs(context.proxyMs + context.upstreamMs))
       addCharset(headers, response.status)

@@ -4,12 +4,12 @@ import type { PermitCluster } from '../../../../src/limits/concurrency/cluster-l
 import type { PermitBatch, PermitMessage } from '../../../../src/limits/concurrency/message.ts'
 import { NodePermits } from '../../../../src/limits/concurrency/node-permits.ts'
 import { View } from '../../../../src/limits/concurrency/view.ts'
-import type { PermitAsk, Permits } from '../../../../src/plugins/api/shipped.ts'
+import type { PermitOptions, Permits } from '../../../../src/plugins/api/shipped.ts'
 import { loneNode, singleThreadPermits } from '../../../../src/testing/single-thread-permits.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
 const key = [...'abcdefgh'].find((key) => new View('self', ['other']).ownerOf(key) === 'other') as string
-const ask: PermitAsk = { key, conn: 2, burst: 1, policy: 'cluster', waitMs: 500 }
+const ask: PermitOptions = { key, conn: 2, burst: 1, policy: 'cluster', waitMs: 500 }
 
 describe('the places of a node', () => {
   let clock: ManualClock

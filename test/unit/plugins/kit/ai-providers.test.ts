@@ -186,7 +186,7 @@ describe('the providers of models', () => {
       const bytes = Buffer.from(bodyWith('sk-sk-secret'))
       for (let cut = Math.max(0, bytes.length - 80); cut < bytes.length; cut++) {
         const chunks = [bytes.subarray(0, cut), bytes.subarray(cut)]
-        expect(await text(filter.cleanAnswer(Readable.from(chunks), type))).equal(bodyWith('REDACTED'))
+        expect(await text(filter.cleanCompletion(Readable.from(chunks), type))).equal(bodyWith('REDACTED'))
       }
     }
   })
@@ -203,7 +203,7 @@ describe('the providers of models', () => {
       const bytes = Buffer.from(bodyWith('sk-sk-secret'))
       for (let size = 1; size <= bytes.length; size++) {
         const chunks = Array.from(bytes, (_, i) => bytes.subarray(i * size, (i + 1) * size))
-        expect(await text(filter.cleanAnswer(Readable.from(chunks), type))).equal(bodyWith('REDACTED'))
+        expect(await text(filter.cleanCompletion(Readable.from(chunks), type))).equal(bodyWith('REDACTED'))
       }
     }
   })

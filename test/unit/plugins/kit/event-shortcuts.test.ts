@@ -69,14 +69,14 @@ function readingOf(chunks: Buffer[]): unknown[] {
   const reader = new UsageReader(true)
   for (const chunk of chunks) reader.write(chunk)
   reader.flush()
-  return [reader.promptTokens, reader.answerTokens, ...Object.values(reader)]
+  return [reader.promptTokens, reader.completionTokens, ...Object.values(reader)]
 }
 
 describe('the shortcuts for server-sent events', () => {
   itHolds('redact the same keys, wherever a chunk ends', 100, (numRuns) => {
     const filter = new KeyFilter([])
     filter.add([key])
-    return passesLikeSingleBytes((body) => filter.cleanAnswer(body, 'text/event-stream'), numRuns)
+    return passesLikeSingleBytes((body) => filter.cleanCompletion(body, 'text/event-stream'), numRuns)
   })
 
   it('redact a key in the event that follows a very long one', async () => {

@@ -2,8 +2,8 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
-import { answerLimitOf, withAnswerLimit } from '../../../../src/plugins/kit/ai/answer-limit.ts'
-import { AnswerMeter } from '../../../../src/plugins/kit/ai/answer-meter.ts'
+import { completionLimitOf, withCompletionLimit } from '../../../../src/plugins/kit/ai/completion-limit.ts'
+import { CompletionMeter } from '../../../../src/plugins/kit/ai/completion-meter.ts'
 import { endpointOf } from '../../../../src/plugins/kit/ai/endpoints.ts'
 import { estimatePrompt } from '../../../../src/plugins/kit/ai/token-estimates.ts'
 import { dropUsageEvent } from '../../../../src/plugins/kit/ai/usage-event.ts'
@@ -22,11 +22,11 @@ function measure(
   response: JsonObject | JsonObject[],
   chunkBytes = 1,
   prompt: JsonObject = chat,
-): AnswerMeter {
+): CompletionMeter {
   const runsInBackground = prompt.background === true
-  const meter = new AnswerMeter({
+  const meter = new CompletionMeter({
     promptTokens: estimatePrompt(prompt).tokens,
-    answerTokens: 100,
+    completionTokens: 100,
     choices: 2,
     runsInBackground,
   })
@@ -93,7 +93,7 @@ describe('the meter of tokens', () => {
   it('reads an event of several lines, after a byte order mark and with any line end', () => {
     const lines = JSON.stringify(ofChat, null, 1).replace(/^/gm, 'data:')
     for (const end of ['\n', '\r\n', '\r']) {
-      const meter = new AnswerMeter({ promptTokens: 0 })
+      const meter = new CompletionMeter({ promptTokens: 0 })
       meter.onHead(200, Headers.read(['Content-Type', 'text/event-stream']))
       for (const chunk of chunksOf(`\ufeff${lines}\n: ping\n\n`.replaceAll('\n', end), 1)) meter.onData(chunk)
       expect(meter.usage).deep.equal(exact)
@@ -209,10 +209,10 @@ describe('the meter of tokens', () => {
       ['/v1/threads/t/messages', { content: 'a' }, {}],
     ]
     for (const [path, prompt, added] of cases)
-      expect(withAnswerLimit(prompt, endpointOf({ host: '', path, apiVersion: null }, prompt), 9)).deep.equal(
-        { ...prompt, ...added },
-      )
-    expect(answerLimitOf({ prompt: ['a', 'b'], n: 2, best_of: 3 }, undefined)).deep.equal({
+      expect(
+        withCompletionLimit(prompt, endpointOf({ host: '', path, apiVersion: null }, prompt), 9),
+      ).deep.equal({ ...prompt, ...added })
+    expect(completionLimitOf({ prompt: ['a', 'b'], n: 2, best_of: 3 }, undefined)).deep.equal({
       tokens: undefined,
       choices: 6,
     })

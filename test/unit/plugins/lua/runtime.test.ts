@@ -40,7 +40,7 @@ describe('the Lua runtime', () => {
   before(() => {
     lua = new LuaBench({
       libraries: [host],
-      refusalOfModule: (name) =>
+      moduleRejectionReason: (name) =>
         name === 'resty.http' || name === 'resty.jwt-validators' ? 'not allowed' : undefined,
       findModule: (name) =>
         userModules[name] ? { source: userModules[name], chunk: `${name}.lua` } : undefined,

@@ -7,20 +7,20 @@ import type { JobFailure, JobRows, JobTools } from '../../../../src/plugins/api/
 import type { HttpCall } from '../../../../src/plugins/kit/http/http-client.ts'
 import { acme } from '../../../../src/plugins/shipped/acme/acme.ts'
 import type { AcmeConfig } from '../../../../src/plugins/shipped/acme/acme-fields.ts'
+import { CertificateManager } from '../../../../src/plugins/shipped/acme/certificate-manager.ts'
 import { IssuerRefusal } from '../../../../src/plugins/shipped/acme/errors.ts'
 import { wantedNames } from '../../../../src/plugins/shipped/acme/host-names.ts'
 import { Issuer } from '../../../../src/plugins/shipped/acme/issuer.ts'
-import { Keeper } from '../../../../src/plugins/shipped/acme/keeper.ts'
+import { basisOf } from '../../../../src/plugins/shipped/acme/order-lease.ts'
 import {
   backoffMs,
   certificateId,
   dayMs,
-  nextLookMs,
+  nextCheckMs,
   renewalTimeMs,
 } from '../../../../src/plugins/shipped/acme/schedule.ts'
-import { makeKey } from '../../../../src/plugins/shipped/acme/signing.ts'
+import { generateKey } from '../../../../src/plugins/shipped/acme/signing.ts'
 import { storeCertificate } from '../../../../src/plugins/shipped/acme/stored-certificates.ts'
-import { basisOf } from '../../../../src/plugins/shipped/acme/turn.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { certificate } from '../../../support/network/certificate.ts'
 import { pluginWarnings } from '../../../support/plugins/plugin-warnings.ts'
@@ -36,13 +36,14 @@ describe('the schedule of acme', () => {
 
   it("renews within the issuer's window, but before the last sixth", () => {
     const timeFor = (from: number, to: number) =>
-      renewalTimeMs(lasting(90), 14, { fromMs: from * dayMs, toMs: to * dayMs, askAgainMs: 0 }) / dayMs
+      renewalTimeMs(lasting(90), 14, { fromMs: from * dayMs, toMs: to * dayMs, recheckAfterMs: 0 }) / dayMs
     expect(timeFor(10, 12)).to.be.within(10, 12)
     expect(timeFor(100, 101)).to.equal(75)
   })
 
   it('asks for advice again when the issuer says, between a minute and a day', () => {
-    const next = (askAgainMs: number) => nextLookMs(0, 60 * dayMs, { fromMs: 0, toMs: 0, askAgainMs })
+    const next = (recheckAfterMs: number) =>
+      nextCheckMs(0, 60 * dayMs, { fromMs: 0, toMs: 0, recheckAfterMs })
     expect([1, 90 * minuteMs, 9 * dayMs].map(next)).to.deep.equal([minuteMs, 90 * minuteMs, dayMs])
   })
 
@@ -112,7 +113,10 @@ describe('the keeper of acme', () => {
         return {}
       },
     }
-    await new Keeper({ clock } as unknown as AdminHost, { ...tools, ...others } as unknown as JobTools).run()
+    await new CertificateManager(
+      { clock } as unknown as AdminHost,
+      { ...tools, ...others } as unknown as JobTools,
+    ).run()
     return taken
   }
 
@@ -198,7 +202,7 @@ describe('the client of acme', () => {
     const config = { api_uri: origin } as AcmeConfig
     const { signal } = new AbortController()
     const issuer = new Issuer({ config, client: { send }, clock: new ManualClock(), signal })
-    await issuer.signIn(createPrivateKey(await makeKey()))
+    await issuer.signIn(createPrivateKey(await generateKey()))
     return { issuer, payloads }
   }
 

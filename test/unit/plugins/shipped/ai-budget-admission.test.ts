@@ -33,8 +33,8 @@ function simulate(seed: number, startsAt: number, settings: object, faults: Faul
     clock,
     async reserve(tokens: number) {
       const { account, options } = workers[Math.floor(chance() * workers.length)] ?? expect.fail()
-      const reservation = new Reservation(account, { least: tokens, most: tokens }, options)
-      return { reservation, outcome: (await reservation.verdict)?.outcome }
+      const reservation = new Reservation(account, { minTokens: tokens, maxTokens: tokens }, options)
+      return { reservation, outcome: (await reservation.result)?.outcome }
     },
     async run<T>(work: Promise<T>): Promise<T> {
       let isDone = false

@@ -4,8 +4,8 @@ import { silentLogger } from '../../../../src/base/logs/logger.ts'
 import { LocalCounters, localCountersBuffer } from '../../../../src/limits/counters/local-counters.ts'
 import { PolicyCounters } from '../../../../src/plugins/kit/limits/policy-counters.ts'
 import { Account, redisKey } from '../../../../src/plugins/shipped/ai-budget/account.ts'
+import { budgetRejection } from '../../../../src/plugins/shipped/ai-budget/budget-responses.ts'
 import { Reservation } from '../../../../src/plugins/shipped/ai-budget/reservation.ts'
-import { refusalOf } from '../../../../src/plugins/shipped/ai-budget/verdict-messages.ts'
 import { WaitingRequests } from '../../../../src/plugins/shipped/ai-budget/waiting-requests.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 
@@ -31,15 +31,19 @@ describe('the reservations of ai-budget', () => {
   })
 
   async function reserve(
-    least: number,
-    { most = least, limits = { year: 1000 } as object, holder = clock } = {},
+    minTokens: number,
+    { most: maxTokens = minTokens, limits = { year: 1000 } as object, holder = clock } = {},
   ) {
     const config = configOf(limits)
     // A request whose client has left does not wait.
     const options = { clock: holder, waiting: new WaitingRequests(), signal: AbortSignal.abort() }
-    const reservation = new Reservation(new Account(counters, {}, config, 'team'), { least, most }, options)
-    const verdict = (await reservation.verdict) ?? expect.fail('no verdict')
-    const refusal = () => refusalOf(verdict, reservation, config).answer
+    const reservation = new Reservation(
+      new Account(counters, {}, config, 'team'),
+      { minTokens, maxTokens },
+      options,
+    )
+    const verdict = (await reservation.result) ?? expect.fail('no verdict')
+    const refusal = () => budgetRejection(verdict, reservation, config).answer
     return { reservation, outcome: verdict.outcome, reserved: verdict.balances[0]?.reserved, refusal }
   }
 
@@ -62,7 +66,7 @@ describe('the reservations of ai-budget', () => {
     async function send(caller: string, requests: number): Promise<void> {
       const account = new Account(counters, {}, configOf({ year: 1000 }), caller)
       for (let i = 0; i < requests; i++)
-        void new Reservation(account, { least: 900, most: 900 }, options).verdict.then((verdict) =>
+        void new Reservation(account, { minTokens: 900, maxTokens: 900 }, options).result.then((verdict) =>
           outcomes.push(verdict?.outcome),
         )
       await new Promise(setImmediate)

@@ -5,7 +5,7 @@ import type { Tally } from '../../../../src/plugins/api/host.ts'
 import { PluginCounters } from '../../../../src/plugins/api/plugin-counters.ts'
 import type { CountOutcome, CountRequest, CountResult } from '../../../../src/plugins/kit/limits/batch.ts'
 import { ClusterCounters } from '../../../../src/plugins/kit/limits/cluster-counters.ts'
-import { debtorsMax } from '../../../../src/plugins/kit/limits/debts.ts'
+import { pendingCountersMax } from '../../../../src/plugins/kit/limits/pending-counts.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { askFor } from '../../../support/limits/counting-suite.ts'
 import { collect } from '../../../support/proxy/gateway.ts'
@@ -189,7 +189,7 @@ describe('cluster counters', () => {
     counters.add(askFor({ minute: 30 }), 1)
     await settled()
     await datastore.fail()
-    for (let i = 0; i < debtorsMax + 1; i++)
+    for (let i = 0; i < pendingCountersMax + 1; i++)
       counters.add(askFor({ minute: 30 }, { identifier: `caller-${i}` }), 1)
     expect(pluginCounters.get('uncountedRequests')).equal(1 + 2)
   })

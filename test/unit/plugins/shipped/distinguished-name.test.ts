@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import {
   buildDn,
   isAttributeType,
-  isName,
+  isDistinguishedName,
 } from '../../../../src/plugins/shipped/ldap-auth/distinguished-name.ts'
 
 describe('isName and isAttributeType', () => {
@@ -17,9 +17,9 @@ describe('isName and isAttributeType', () => {
       'ou=a\\, b\\2c,dc=com',
       'ou=日本,dc=com',
     ])
-      expect(isName(good), good).equal(true)
+      expect(isDistinguishedName(good), good).equal(true)
     for (const bad of ['', 'people.ex', 'ou=people,,dc=com', 'dc=com,', 'o u=x', 'ou="a', 'ou=a\\', '=x'])
-      expect(isName(bad), bad).equal(false)
+      expect(isDistinguishedName(bad), bad).equal(false)
   })
 
   it('accept types that are one word or an OID', () => {

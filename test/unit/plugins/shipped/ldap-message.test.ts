@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { element, elementsOf, extentOf, integer, numberOf, text } from '../../../../src/base/net/der.ts'
 import {
   bindRequest,
-  parseAnswer,
+  parseResponse,
   startTlsRequest,
 } from '../../../../src/plugins/shipped/ldap-auth/message.ts'
 
@@ -16,7 +16,7 @@ describe('LDAP messages', () => {
 
   it('parse ID, result code and message of a response', () => {
     const bytes = Buffer.from('3010020107610b0a0131040004046e6f7065', 'hex')
-    expect(parseAnswer(bytes)).deep.equal({ messageId: 7, kind: 'bind', code: 49, diagnostic: 'nope' })
+    expect(parseResponse(bytes)).deep.equal({ messageId: 7, kind: 'bind', code: 49, diagnostic: 'nope' })
   })
 
   it('reject truncated and altered responses', () => {
@@ -32,7 +32,7 @@ describe('LDAP messages', () => {
         bytes[at] = to
         for (const wrong of [bytes, bytes.subarray(0, cut)]) {
           try {
-            expect(parseAnswer(wrong)).have.keys('messageId', 'kind', 'code', 'diagnostic')
+            expect(parseResponse(wrong)).have.keys('messageId', 'kind', 'code', 'diagnostic')
           } catch (error) {
             expect(error).instanceOf(RangeError)
           }

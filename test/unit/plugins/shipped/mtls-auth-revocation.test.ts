@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { element, integer, oid, sequence } from '../../../../src/base/net/der.ts'
-import { responderUrlsOf, saysRevoked } from '../../../../src/plugins/shipped/mtls-auth/ocsp.ts'
+import { isRevokedByResponse, responderUrlsOf } from '../../../../src/plugins/shipped/mtls-auth/ocsp.ts'
 import {
   isListed,
   listUrlsOf,
@@ -96,7 +96,9 @@ describe('revocation of a client certificate', () => {
 
   describe('by OCSP (RFC 6960)', () => {
     const read = (response: Buffer, afterMs = 0) =>
-      verdictOf(() => saysRevoked(response, [alice.certificate, root.certificate], builtAtMs + afterMs))
+      verdictOf(() =>
+        isRevokedByResponse(response, [alice.certificate, root.certificate], builtAtMs + afterMs),
+      )
     const respond = (...statements: Buffer[]) => buildResponse(root, statements)
 
     it("takes the address of the issuer's certificate for no responder", () => {

@@ -8,15 +8,18 @@ import {
   takeSecrets,
 } from '../../../../src/plugins/shipped/openid-connect/cookies.ts'
 import { redactReply, redactTokens } from '../../../../src/plugins/shipped/openid-connect/redaction.ts'
+import {
+  coversOptions,
+  requestedOptionsOf,
+} from '../../../../src/plugins/shipped/openid-connect/requested-options.ts'
 import type { Settings } from '../../../../src/plugins/shipped/openid-connect/settings.ts'
 import {
   callbackState,
   canShowPage,
-  hasOwnForm,
+  guessOriginalPage,
+  isGatewayState,
   landingOf,
-  pageNear,
 } from '../../../../src/plugins/shipped/openid-connect/sign-in.ts'
-import { covers, wishesOf } from '../../../../src/plugins/shipped/openid-connect/wishes.ts'
 import { pluginRequest } from '../../../support/plugins/socketless-plugin.ts'
 
 const settingsWith = (changes: Partial<Settings> = {}) =>
@@ -132,7 +135,7 @@ describe('a request to openid-connect', () => {
   it("has a state of the gateway's form only with 43 characters of base64url", () => {
     const own = 'a-_'.padEnd(43, '0')
     const states = [own, `${own}-again`, `${own}0`, own.slice(1), `.${own}`, 'CA-again']
-    expect(states.filter(hasOwnForm)).deep.equal([own, `${own}-again`])
+    expect(states.filter(isGatewayState)).deep.equal([own, `${own}-again`])
   })
 
   it('can show a page in a window or a frame, but not as an image', () => {
@@ -160,7 +163,9 @@ describe('a request to openid-connect', () => {
       [{ isCommunity: true }, '/app', '/app/'],
     ]
     for (const [changes, path, page] of cases)
-      expect(pageNear(pluginRequest({ target: `${path}?code=c` }), settingsWith(changes))).equal(page)
+      expect(guessOriginalPage(pluginRequest({ target: `${path}?code=c` }), settingsWith(changes))).equal(
+        page,
+      )
   })
 
   it('lands on login_redirect_uri only with the login_action redirect', () => {
@@ -187,15 +192,15 @@ describe('a request to openid-connect', () => {
     ]
     for (const [session, route, isEnough] of cases)
       expect(
-        covers(wishesOf(settingsWith(session)), wishesOf(settingsWith(route))),
+        coversOptions(requestedOptionsOf(settingsWith(session)), requestedOptionsOf(settingsWith(route))),
         JSON.stringify(route),
       ).equal(isEnough)
   })
 
   it('needs no further sign-in after an upgrade', () => {
-    const wishes = wishesOf(settingsWith({ audience: ['api'], search_user_info: true }))
-    expect(covers(['wqs9Xf', '3RIaq9', 'user-info'], wishes)).equal(true)
-    expect(covers(undefined, wishes), 'a session of 0.3.0').equal(true)
+    const wishes = requestedOptionsOf(settingsWith({ audience: ['api'], search_user_info: true }))
+    expect(coversOptions(['wqs9Xf', '3RIaq9', 'user-info'], wishes)).equal(true)
+    expect(coversOptions(undefined, wishes), 'a session of 0.3.0').equal(true)
   })
 })
 

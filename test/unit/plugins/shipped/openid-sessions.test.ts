@@ -8,9 +8,9 @@ import type { Grant } from '../../../../src/plugins/kit/openid/issuer-client.ts'
 import { Issuers } from '../../../../src/plugins/kit/openid/issuers.ts'
 import { Refresher } from '../../../../src/plugins/shipped/openid-connect/refresher.ts'
 import {
-  type Origin,
   SessionStore,
-  type Stored,
+  type SignInOrigin,
+  type StoredSession,
 } from '../../../../src/plugins/shipped/openid-connect/session-store.ts'
 import type { Settings } from '../../../../src/plugins/shipped/openid-connect/settings.ts'
 import { ScriptedIssuer } from '../../../support/plugins/scripted-issuer.ts'
@@ -46,11 +46,11 @@ describe('the sessions of openid-connect', () => {
 
   const find = async (secret: string, given = settings) =>
     store.findNewest([secret], given, host.catalog.view())
-  async function begin(grant: Partial<Grant> = {}, origin: Origin = {}): Promise<Stored> {
+  async function begin(grant: Partial<Grant> = {}, origin: SignInOrigin = {}): Promise<StoredSession> {
     const usual = { claims: { sub: 'ann', iat: 1000 }, accessToken: 'old', idToken: '', lifeSeconds: 300 }
     const secret = await store.insert({ ...usual, refreshToken: undefined, ...grant }, origin, settings)
     writes = 0
-    return (await find(secret)) as Stored
+    return (await find(secret)) as StoredSession
   }
   const rows = () => host.writer.rows(sessions)
   const leftMs = () => Number(rows()[0]?.expires_at) - host.clock.now()
@@ -131,7 +131,7 @@ describe('the sessions of openid-connect', () => {
     const { secret } = await begin()
     async function useAfter(ms: number): Promise<[writes: number, leftMs: number]> {
       host.clock.advance(ms)
-      const stored = (await find(secret)) as Stored
+      const stored = (await find(secret)) as StoredSession
       for (const _ of [1, 2]) store.extend(stored, settings)
       await setImmediate()
       return [writes, leftMs()]
@@ -155,7 +155,7 @@ describe('the sessions of openid-connect', () => {
     const old = await begin()
     host.clock.advance(1000)
     const [newer, twin] = [await begin({}, { earlier: [old.secret, 'ended'] }), await begin()]
-    const secretsOf = async (...shown: Stored[]) => {
+    const secretsOf = async (...shown: StoredSession[]) => {
       const found = await store.findAll(
         shown.map(({ secret }) => secret),
         settings,
@@ -210,15 +210,15 @@ describe('the sessions of openid-connect', () => {
       await issuer.stop()
     })
 
-    function beginRenewable(lifeSeconds = 300): Promise<Stored> {
+    function beginRenewable(lifeSeconds = 300): Promise<StoredSession> {
       issuer.refreshTokens.add('refresh')
       return begin({ idToken: issuer.sign(), refreshToken: 'refresh', lifeSeconds })
     }
     /** Returns the access token that a request gets, and whether it has begun a refresh. */
-    async function useAfter(ms: number, { secret }: Stored): Promise<[string | undefined, boolean]> {
+    async function useAfter(ms: number, { secret }: StoredSession): Promise<[string | undefined, boolean]> {
       host.clock.advance(ms)
       const before = writes
-      const current = await refresher.current((await find(secret)) as Stored, settings)
+      const current = await refresher.current((await find(secret)) as StoredSession, settings)
       await setImmediate()
       const hasRefreshed = writes > before
       // A refresh writes its lease and then its result.

@@ -8,10 +8,10 @@ import { WriteFailed } from '../../../../src/node/host/errors.ts'
 import type { TypedRequest } from '../../../../src/plugins/api/shipped.ts'
 import { noteAccepted } from '../../../../src/plugins/kit/auth/authenticator.ts'
 import { sessionEntity } from '../../../../src/plugins/kit/auth/session-entity.ts'
-import { repeatWrite } from '../../../../src/plugins/shipped/session/repeated-write.ts'
 import { session } from '../../../../src/plugins/shipped/session/session.ts'
 import { type Session, SessionRows } from '../../../../src/plugins/shipped/session/session-rows.ts'
 import type { Ticket } from '../../../../src/plugins/shipped/session/ticket.ts'
+import { retryWrite } from '../../../../src/plugins/shipped/session/write-retry.ts'
 import type { Headers } from '../../../../src/proxy/http/headers.ts'
 import {
   cookiesFrom,
@@ -394,9 +394,12 @@ describe('the rows of the session plugin', () => {
     await pass(20)
     expect(await isSettled(reading)).equal(true)
     await pass(297_999)
-    expect([rows.mayCome(ticket), rows.mayCome({ ...ticket, isPending: true })]).deep.equal([false, true])
+    expect([rows.mayStillArrive(ticket), rows.mayStillArrive({ ...ticket, isPending: true })]).deep.equal([
+      false,
+      true,
+    ])
     await pass(1)
-    expect(rows.mayCome({ ...ticket, isPending: true })).equal(false)
+    expect(rows.mayStillArrive({ ...ticket, isPending: true })).equal(false)
   })
 
   it('end at their time, or never', async () => {
@@ -467,7 +470,7 @@ describe('the rows of the session plugin', () => {
     for (const reason of ['datastore-away', 'datastore-error'] as const) {
       const counts = { writes: 0, delays: 0 }
       const write = () => Promise.reject(new WriteFailed(`write ${++counts.writes}`, reason))
-      const result = repeatWrite(host, write, () => counts.delays++).catch((error: Error) => error.message)
+      const result = retryWrite(host, write, () => counts.delays++).catch((error: Error) => error.message)
       for (const ms of [99, 101, 264_000]) await pass(ms)
       expect([counts, await isSettled(result)]).deep.equal([{ writes: 3, delays: 1 }, false])
       await pass(6000)

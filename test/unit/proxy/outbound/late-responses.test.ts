@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { JsonObject } from '../../../../src/base/json.ts'
 import { unlimitedMemory } from '../../../../src/base/threads/memory-budget.ts'
-import { AnswerMeter } from '../../../../src/plugins/kit/ai/answer-meter.ts'
+import { CompletionMeter } from '../../../../src/plugins/kit/ai/completion-meter.ts'
 import { Headers } from '../../../../src/proxy/http/headers.ts'
 import { LateResponses } from '../../../../src/proxy/outbound/late-responses.ts'
 import type { Outbound } from '../../../../src/proxy/outbound/outbound.ts'
@@ -37,7 +37,7 @@ describe('a late response', () => {
     return { abort() {} } as never
   }
 
-  function adopt(meter: AnswerMeter, rest?: Parameters<LateResponses['adopt']>[2]): void {
+  function adopt(meter: CompletionMeter, rest?: Parameters<LateResponses['adopt']>[2]): void {
     void meter.timedOut.then(() => events.push('timeout'))
     void meter.finalUsage.then(({ totalTokens }) => events.push(`${totalTokens} tokens`))
     const request = { target: '/v1/responses', headers: Headers.read([]) } as never
@@ -45,7 +45,7 @@ describe('a late response', () => {
   }
 
   function startInBackground(first: JsonObject = running): void {
-    const meter = new AnswerMeter({ promptTokens: 20, answerTokens: 1024, runsInBackground: true })
+    const meter = new CompletionMeter({ promptTokens: 20, completionTokens: 1024, runsInBackground: true })
     meter.onHead(200, Headers.read([]))
     meter.onData(bytesOf(first))
     meter.onEnd()
@@ -61,8 +61,8 @@ describe('a late response', () => {
   it('times out when it would have with a client, and is still read', async () => {
     const users: ConnectionUser[] = []
     const connection = { handOver: (user: ConnectionUser) => users.push(user), destroy() {} } as never
-    adopt(new AnswerMeter({ promptTokens: 20 }), { connection, readMs: 1000, waitedMs: 600 })
-    adopt(new AnswerMeter({ promptTokens: 20 }), { connection, readMs: 1000, waitedMs: 600 })
+    adopt(new CompletionMeter({ promptTokens: 20 }), { connection, readMs: 1000, waitedMs: 600 })
+    adopt(new CompletionMeter({ promptTokens: 20 }), { connection, readMs: 1000, waitedMs: 600 })
     const [silent = expect.fail(), slow = expect.fail()] = users
     expect(await eventsWithin(399)).deep.equal([])
     slow.onHead(200, 'OK', Headers.read([]))

@@ -1,5 +1,5 @@
 // Keywords for arrays, apart from a plain `items` and the length, which ajv checks.
-import { below, type Check, type Compile, type Evaluated, violation } from './check.ts'
+import { type Check, type Compile, type Evaluated, nestedViolation, violation } from './check.ts'
 import type { SchemaNode } from './schema-node.ts'
 
 export function arrayChecks(node: SchemaNode, compile: Compile) {
@@ -58,7 +58,7 @@ function eachItem(checkAt: (index: number, evaluated?: Evaluated) => Check | und
     for (let index = 0; index < value.length; index++) {
       const check = checkAt(index, evaluated)
       const found = check?.(value[index], steps)
-      if (found) return below(`/${index}`, found, '/*')
+      if (found) return nestedViolation(`/${index}`, found, '/*')
       if (check) evaluated?.add(index)
     }
     return undefined

@@ -13,7 +13,10 @@ export interface SchemaViolation {
   readonly rule: string
 }
 
-/** The property names or item indexes that passed a schema, for `unevaluatedProperties` and its twin. */
+/**
+ * The property names or item indexes that passed a schema, for `unevaluatedProperties` and
+ * `unevaluatedItems`.
+ */
 export type Evaluated = Set<string | number>
 
 /** Returns the first violation. If `evaluated` is given, the check adds the parts that it covers. */
@@ -30,7 +33,7 @@ export function violation(keyword: string, rule: string): SchemaViolation {
 }
 
 /** Returns the violation of a nested value as seen from its ancestor. */
-export function below(path: string, inner: SchemaViolation, generalPath = path): SchemaViolation {
+export function nestedViolation(path: string, inner: SchemaViolation, generalPath = path): SchemaViolation {
   const { location, generalLocation, keyword, rule } = inner
   return { location: path + location, generalLocation: generalPath + generalLocation, keyword, rule }
 }
@@ -54,9 +57,9 @@ export function sequence(checks: readonly Check[]): Check {
 /** Runs a check with its own set of evaluated parts, which joins `evaluated` only if the check passes. */
 export function attempt(check: Check, value: Json, steps: StepBudget, evaluated: Evaluated | undefined) {
   if (!evaluated) return check(value, steps)
-  const own: Evaluated = new Set()
-  const found = check(value, steps, own)
-  steps.spend(1 + own.size)
-  if (!found) for (const key of own) evaluated.add(key)
+  const local: Evaluated = new Set()
+  const found = check(value, steps, local)
+  steps.spend(1 + local.size)
+  if (!found) for (const key of local) evaluated.add(key)
   return found
 }

@@ -1,7 +1,7 @@
 // Has ajv generate code for the keywords that make up most of every schema. Nothing else reaches ajv.
 import { _, Ajv, type ErrorObject, type KeywordDefinition } from 'ajv'
 import { memoize } from '../../../../base/memoize.ts'
-import { below, type Check, quote, type SchemaViolation, violation } from './check.ts'
+import { type Check, nestedViolation, quote, type SchemaViolation, violation } from './check.ts'
 import { typeNames } from './keywords.ts'
 import type { SchemaNode } from './schema-node.ts'
 
@@ -19,7 +19,7 @@ export interface AjvSchema {
   required?: readonly string[]
   properties?: Record<string, AjvSchema>
   items?: AjvSchema
-  /** Spent before the other keywords run. */
+  /** The cost that is charged to the step budget before the other keywords run. */
   steps?: number
   /** Runs after the other keywords have passed. */
   check?: Check
@@ -69,7 +69,7 @@ const checkKeyword: KeywordDefinition = {
 }
 
 /**
- * Replaces ajv's version, which reads each property before it asks whether the object has it. Reading an
+ * Replaces ajv's version, which reads each property before it checks whether the object has it. Reading an
  * absent property is ten times slower if a client sends objects of many different shapes.
  */
 const propertiesKeyword: KeywordDefinition = {
@@ -144,7 +144,10 @@ export function typeAndLimits({ keywords }: SchemaNode, lengthLimitsArrays: bool
   return Object.fromEntries(Object.entries(schema).filter(([, value]) => value !== undefined))
 }
 
-/** `__proto__` is special in `AjvSchema`, and ajv's paths do not tell a numeric name from an array index. */
+/**
+ * `__proto__` is special in `AjvSchema`, and ajv's paths do not distinguish a numeric name from an array
+ * index.
+ */
 export function isPlainName(name: string): boolean {
   return name !== '__proto__' && !/^\d+$/.test(name)
 }
@@ -162,7 +165,7 @@ function exclusiveLimit(exclusive: number | boolean | undefined, limit: number |
 function toViolation({ keyword, params, instancePath }: ErrorObject): SchemaViolation {
   const found = params.found ?? violation(keyword, rules[keyword]?.(params) ?? 'must be valid')
   if (instancePath === '') return found
-  return below(instancePath, found, instancePath.replace(/\/\d+(?=\/|$)/g, '/*'))
+  return nestedViolation(instancePath, found, instancePath.replace(/\/\d+(?=\/|$)/g, '/*'))
 }
 
 function counted(count: number, noun: string): string {

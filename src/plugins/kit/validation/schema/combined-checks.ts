@@ -4,7 +4,10 @@ import { attempt, type Check, type Compile, sequence, violation } from './check.
 import type { SchemaNode } from './schema-node.ts'
 import { unionCheck } from './union-check.ts'
 
-/** @param compileTest  compiles `not` and `if`, whose schemas ask a question and require nothing */
+/**
+ * @param compileTest  compiles `not` and `if`, whose schemas are only conditions and require nothing
+ *   themselves
+ */
 export function combinedChecks(node: SchemaNode, compile: Compile, compileTest: Compile) {
   const dependent = [...node.entries('dependencies'), ...node.entries('dependentSchemas')]
   return [

@@ -1,4 +1,5 @@
-// The keywords that affect validation: which dialects have them, and what their values must look like.
+// The keywords that affect validation: which JSON Schema dialects have them, and what their values must look
+// like.
 import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
 import { UnsupportedSchema } from './errors.ts'
 import { childPointer } from './json-pointer.ts'

@@ -1,7 +1,7 @@
 // Keywords that go through the properties of an object. ajv's versions put the client's names into errors,
 // skip `__proto__`, and do not count their work.
 import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
-import { below, type Check, type Compile, quote, violation } from './check.ts'
+import { type Check, type Compile, nestedViolation, quote, violation } from './check.ts'
 import { ifPresent } from './combined-checks.ts'
 import { childPointer } from './json-pointer.ts'
 import type { SchemaNode } from './schema-node.ts'
@@ -73,7 +73,7 @@ function namedProperty(name: string, check: Check): Check {
   const path = childPointer('', name)
   return (value, steps) => {
     const found = check((value as JsonObject)[name] as Json, steps)
-    return found && below(path, found)
+    return found && nestedViolation(path, found)
   }
 }
 
@@ -81,7 +81,10 @@ function propertyNames(node: SchemaNode, compile: Compile): Check | undefined {
   const schema = node.child('propertyNames')
   if (!schema) return undefined
   const check = compile(schema)
-  const invalid = below('/*', violation('propertyNames', 'must have a name that matches propertyNames'))
+  const invalid = nestedViolation(
+    '/*',
+    violation('propertyNames', 'must have a name that matches propertyNames'),
+  )
   return eachProperty((name, _member, steps) => check(name, steps) && invalid)
 }
 
@@ -101,7 +104,7 @@ function otherProperties(node: SchemaNode, compile: Compile): Check | undefined 
       if (!matches(name, steps)) continue
       covered = true
       const found = check(member, steps)
-      if (found) return below('/*', found)
+      if (found) return nestedViolation('/*', found)
     }
     if (covered || additional) evaluated?.add(name)
     return covered ? undefined : additional?.(member, steps)
@@ -121,7 +124,7 @@ function remainderCheck(
   const check = compile(schema)
   return (member, steps) => {
     const found = check(member, steps)
-    return found && below('/*', found)
+    return found && nestedViolation('/*', found)
   }
 }
 

@@ -17,7 +17,7 @@ const nonSpaces =
   String.raw`\x00-\x08\x0e-\x1f!-\x9f\xa1-\x{167f}\x{1681}-\x{1fff}\x{200b}-\x{2027}\x{202a}-\x{202e}` +
   String.raw`\x{2030}-\x{205e}\x{2060}-\x{2fff}\x{3001}-\x{fefe}\x{ff00}-\x{10ffff}`
 
-/** RE2 knows general categories only by their short names. */
+/** RE2 accepts general categories only by their short names. */
 const categories = new Map(
   Object.entries({
     Letter: 'L',

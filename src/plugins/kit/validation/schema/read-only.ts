@@ -23,9 +23,9 @@ export function namesAffecting(target: SchemaNode, readOnly: readonly string[]):
 }
 
 const requiredAnywhere = memoize((node: SchemaNode) => {
-  const own = new Set(readOnlyNames(node, []))
+  const readOnlyHere = new Set(readOnlyNames(node, []))
   const required = withBranches(node).flatMap(({ keywords }) => keywords.required ?? [])
-  return new Set(required).difference(own)
+  return new Set(required).difference(readOnlyHere)
 })
 
 const declaredReadOnly = memoize((node: SchemaNode) =>

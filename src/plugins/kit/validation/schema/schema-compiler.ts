@@ -31,7 +31,7 @@ export interface CompilerOptions {
    * memory. The results must not be used on requests.
    */
   readonly isDryRun?: boolean
-  /** Called before each pause. It can end the compilation by throwing. */
+  /** Called before each pause. It can abort the compilation by throwing. */
   readonly onPause?: () => void
 }
 
@@ -43,7 +43,7 @@ interface Target {
 }
 
 /** How many more subschemas fit into the function that ajv is about to generate. */
-interface Room {
+interface InlineBudget {
   schemas: number
 }
 
@@ -66,7 +66,7 @@ export class SchemaCompiler {
   /** Targets move to `#compiled` only if the whole call succeeds, since they may refer to each other. */
   readonly #pending = new Map<string, Target>()
   #queue: Target[] = []
-  #stepRoom = 0
+  #schemasLeftInStep = 0
   #sliceEndMs = Number.NEGATIVE_INFINITY
   #idle: Promise<unknown> = Promise.resolve()
 
@@ -80,7 +80,7 @@ export class SchemaCompiler {
 
   /**
    * Compiles a schema, and the schemas that it can reach unless an earlier call compiled them. It pauses for
-   * the thread's other work, and concurrent calls take turns.
+   * the thread's other work, and concurrent calls run one at a time.
    *
    * @param pointer  the location of the schema in the document, for errors
    * @throws {UnsupportedSchema}
@@ -105,7 +105,7 @@ export class SchemaCompiler {
     this.#queue = [root]
     try {
       for (const target of this.#queue) {
-        this.#stepRoom = schemasPerStep
+        this.#schemasLeftInStep = schemasPerStep
         target.check = this.#check(target.node, target.readOnly)
         yield
       }
@@ -128,7 +128,7 @@ export class SchemaCompiler {
 
   /** @param inherited  the properties that an enclosing schema for the same value declares as read-only */
   #check(node: SchemaNode, inherited: readonly string[] = []): Check {
-    if (--this.#stepRoom < 0) return this.#later({ node, readOnly: inherited })
+    if (--this.#schemasLeftInStep < 0) return this.#defer({ node, readOnly: inherited })
     if (node.isFalse) return sequence([() => notAllowed])
     const { schema, checks } = this.#split(node, inherited, { schemas: schemasPerFunction })
     const generated = Object.keys(schema).length > 0 ? [this.#generator?.generate(schema)] : []
@@ -142,7 +142,11 @@ export class SchemaCompiler {
   readonly #nested: Compile = (node) => this.#check(node)
 
   /** Divides the keywords of a schema into those for ajv and the rest. */
-  #split(node: SchemaNode, inherited: readonly string[], room: Room): { schema: AjvSchema; checks: Check[] } {
+  #split(
+    node: SchemaNode,
+    inherited: readonly string[],
+    budget: InlineBudget,
+  ): { schema: AjvSchema; checks: Check[] } {
     const readOnly = readOnlyNames(node, inherited)
     const schema = typeAndLimits(node, this.#arrayLengthCompat)
     const required = requiredNames(node, readOnly)
@@ -151,12 +155,12 @@ export class SchemaCompiler {
     const inlined: Record<string, AjvSchema> = {}
     const named: [string, SchemaNode][] = []
     for (const [name, property] of node.entries('properties')) {
-      if (room.schemas > 0 && isPlainName(name)) inlined[name] = this.#inline(property, room)
+      if (budget.schemas > 0 && isPlainName(name)) inlined[name] = this.#inline(property, budget)
       else named.push([name, property])
     }
     if (Object.keys(inlined).length > 0) schema.properties = inlined
     const items = isTuple(node) ? undefined : node.child('items')
-    if (items) schema.items = this.#inline(items, room)
+    if (items) schema.items = this.#inline(items, budget)
 
     const checks = [
       this.#reference(node, readOnly),
@@ -169,13 +173,13 @@ export class SchemaCompiler {
   }
 
   /** Returns a subschema as a part of its parent's function. */
-  #inline(node: SchemaNode, room: Room): AjvSchema {
+  #inline(node: SchemaNode, budget: InlineBudget): AjvSchema {
     const { nullable, unevaluatedItems, unevaluatedProperties } = node.keywords
     const needsOwnCheck =
       node.isFalse || nullable || (unevaluatedItems ?? unevaluatedProperties) !== undefined
-    if (--room.schemas < 0 || needsOwnCheck) return { check: this.#check(node) }
-    this.#stepRoom--
-    const { schema, checks } = this.#split(node, [], room)
+    if (--budget.schemas < 0 || needsOwnCheck) return { check: this.#check(node) }
+    this.#schemasLeftInStep--
+    const { schema, checks } = this.#split(node, [], budget)
     if (checks.length > 0) schema.check = checks.length === 1 ? (checks[0] as Check) : sequence(checks)
     return withSteps(schema)
   }
@@ -193,10 +197,10 @@ export class SchemaCompiler {
     if (this.#pending.size > targetsMax) {
       throw new UnsupportedSchema(from.pointer, `more than ${targetsMax} schemas are referenced`)
     }
-    return this.#later(target)
+    return this.#defer(target)
   }
 
-  #later(target: Target): Check {
+  #defer(target: Target): Check {
     this.#queue.push(target)
     return checkOf(target)
   }
@@ -229,7 +233,10 @@ function acceptNull(steps: StepBudget): undefined {
   steps.spend(1 / 4)
 }
 
-/** A long chain of references at every level of a deep value can fill the stack before the budget ends. */
+/**
+ * A long chain of references at every level of a deep value can fill the stack before the step budget is
+ * exhausted.
+ */
 function withStackLimit(check: Check): Validate {
   return (value, steps) => {
     try {

@@ -1,4 +1,4 @@
-// A schema at its place in a document, with the ways to its subschemas and to the target of its `$ref`.
+// A schema at its location in a document, with accessors for its subschemas and for the target of its `$ref`.
 import { isObject, type Json, type JsonObject } from '../../../../base/json.ts'
 import { UnsupportedSchema } from './errors.ts'
 import { childAt, childPointer, referenceKeys, resolveReference } from './json-pointer.ts'
@@ -21,7 +21,7 @@ export class SchemaDocument {
     this.isOpenApi = dialect.startsWith('openapi')
   }
 
-  /** Returns the same node for all references to one place. */
+  /** Returns the same node for all references to one location. */
   resolve(ref: string, from: string): SchemaNode {
     const local = this.#withoutRootId(ref)
     const keys = referenceKeys(local, from)

@@ -2,7 +2,7 @@ import { StepsExceeded } from './errors.ts'
 
 /**
  * Limits the work for one request. Applying a simple schema to a value takes about one step. All work is
- * priced, often in fractions, so that a step takes at most about 0.3 µs.
+ * charged, often in fractions, so that a step takes at most about 0.3 µs.
  */
 export class StepBudget {
   #left: number

@@ -1,6 +1,14 @@
 // `anyOf` and `oneOf`. ajv's versions keep the errors of all branches, which takes quadratic time.
 import { isObject, type Json } from '../../../../base/json.ts'
-import { attempt, below, type Check, type Compile, quote, type SchemaViolation, violation } from './check.ts'
+import {
+  attempt,
+  type Check,
+  type Compile,
+  nestedViolation,
+  quote,
+  type SchemaViolation,
+  violation,
+} from './check.ts'
 import { type Discriminator, readDiscriminator, tagOf, type UnionKeyword } from './discriminator.ts'
 import { StepsExceeded } from './errors.ts'
 import { childPointer } from './json-pointer.ts'
@@ -49,7 +57,7 @@ function selectBranch(
 ): Check {
   const { property } = discriminator
   const missing = violation('discriminator', `must have the property ${quote(property)}`)
-  const unknown = below(
+  const unknown = nestedViolation(
     childPointer('', property),
     violation('discriminator', 'must be one of the allowed values'),
   )

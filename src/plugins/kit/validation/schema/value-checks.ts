@@ -24,8 +24,10 @@ export function valueChecks({ keywords, pointer, document }: SchemaNode): (Check
 function oneOfValues(allowed: readonly Json[], keyword: string, rule: string): Check {
   const unlimited = new StepBudget(Infinity)
   const scalars = new Set(allowed.filter(isScalar))
-  const prints = allowed.filter((value) => !isScalar(value)).map((value) => fingerprint(value, unlimited))
-  const others = prints.length > 0 ? new Set(prints) : undefined
+  const fingerprints = allowed
+    .filter((value) => !isScalar(value))
+    .map((value) => fingerprint(value, unlimited))
+  const others = fingerprints.length > 0 ? new Set(fingerprints) : undefined
   const different = violation(keyword, rule)
   return (value, steps) => {
     if (isScalar(value)) return scalars.has(value) ? undefined : different
@@ -47,7 +49,7 @@ const uniqueItems: Check = (value, steps) => {
   return distinct.size < value.length ? violation('uniqueItems', 'must not have duplicate items') : undefined
 }
 
-/** Returns a short text that is the same for two values only if they are equal as JSON. */
+/** Returns a short string that is the same for two values only if they are equal as JSON. */
 function fingerprint(value: Json, steps: StepBudget): string {
   const text = canonicalText(value, steps)
   steps.spend(2 + text.length / 24)

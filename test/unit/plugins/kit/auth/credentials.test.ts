@@ -16,7 +16,7 @@ import { afterOtherText, bearerTokens } from '../../../../../src/plugins/kit/aut
 import { aclTable } from '../../../../../src/plugins/kit/auth/caller-groups.ts'
 import {
   claimHeadersOf,
-  removeForgeries,
+  removeSpoofedHeaders,
   validateClaimHeaders,
 } from '../../../../../src/plugins/kit/auth/claim-headers.ts'
 import {
@@ -237,7 +237,7 @@ describe('the identity of a caller', () => {
 
   it("replaces the client's claim headers, except Authorization", () => {
     const { headers } = requestWith(['Authorization', 'a', 'X_User', 'b', 'XUser', 'c'])
-    removeForgeries(headers, ['AUTHORIZATION', 'X-User'])
+    removeSpoofedHeaders(headers, ['AUTHORIZATION', 'X-User'])
     expect(Object.keys(headers.toObject())).deep.equal(['authorization', 'xuser'])
   })
 })

@@ -1,18 +1,18 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
-import { Fetched } from '../../../../../src/plugins/kit/openid/fetched.ts'
+import { CachedDocument } from '../../../../../src/plugins/kit/openid/cached-document.ts'
 import { ManualClock } from '../../../../support/base/manual-clock.ts'
 
 describe('a fetched document of an issuer', () => {
   let clock: ManualClock
-  let fetched: Fetched<{ version: number }>
+  let fetched: CachedDocument<{ version: number }>
   let fetches: number
   let isUnreachable: boolean
 
   beforeEach(() => {
     clock = new ManualClock()
     clock.advance(1_000_000)
-    fetched = new Fetched(clock)
+    fetched = new CachedDocument(clock)
     fetches = 0
     isUnreachable = false
   })

@@ -1,5 +1,5 @@
-// Keeps all wanted names supplied with certificates. Each node runs a keeper, and takes the names that are
-// due, one at a time (turn.ts).
+// Orders and renews the certificates of all configured host names. Each node runs a manager, which leases the
+// names that are due, one at a time (order-lease.ts).
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { JsonObject } from '../../../base/json.ts'
@@ -11,7 +11,8 @@ import { HttpClient } from '../../kit/http/http-client.ts'
 import type { OrderRow } from './acme-entities.ts'
 import type { AcmeConfig } from './acme-fields.ts'
 import { TurnLost } from './errors.ts'
-import { idleWildcards, isAllowed, wantedNames, wildcardRemedy } from './host-names.ts'
+import { isAllowed, unmatchedWildcards, wantedNames, wildcardRemedy } from './host-names.ts'
+import { basisOf, challenges, dueImmediately, isDue, OrderLease, orderOf, orders } from './order-lease.ts'
 import { Renewal, type RenewalDeps } from './renewal.ts'
 import { dayMs } from './schedule.ts'
 import {
@@ -20,33 +21,32 @@ import {
   isManaged,
   parseCertificate,
 } from './stored-certificates.ts'
-import { atOnce, basisOf, challenges, isDue, orderOf, orders, Turn } from './turn.ts'
 
-/** The rows of orders create no events, so each node reads them this often. */
+/** Changes to order rows create no events, so each node polls them at this interval. */
 const pollMs = 10_000
-/** Separates two rounds, so that a stream of changes costs the node little. */
+/** The pause between two rounds, so that a stream of changes costs the node little. */
 const pauseMs = 250
-/** `POST /acme` answers before the minute after which many clients and load balancers give up. */
+/** `POST /acme` responds in under a minute, after which many clients and load balancers time out. */
 const requestLimitMs = 50_000
 
-export class Keeper {
+export class CertificateManager {
   readonly #host: AdminHost
   readonly #tools: JobTools
   readonly #deps: RenewalDeps
   #waking = new AbortController()
-  /** Turns the monotonic time into that of Postgres. Each round measures it before any time is compared. */
+  /** Converts monotonic time to Postgres time. Each round measures it before any time is compared. */
   #offsetMs: number
 
   constructor(host: AdminHost, tools: JobTools) {
-    const { clock: own, logger } = host
-    this.#offsetMs = own.now() - own.monotonic()
-    // With a wrong local clock, a node would take the leases of other nodes, or put a renewal off until it is
-    // too late.
+    const { clock: localClock, logger } = host
+    this.#offsetMs = localClock.now() - localClock.monotonic()
+    // With a wrong local clock, a node would take the leases of other nodes, or postpone a renewal until it
+    // is too late.
     const clock: Clock = {
-      now: () => Math.floor(own.monotonic() + this.#offsetMs),
-      monotonic: () => own.monotonic(),
-      after: (delayMs, call) => own.after(delayMs, call),
-      sleep: (delayMs, signal) => own.sleep(delayMs, signal),
+      now: () => Math.floor(localClock.monotonic() + this.#offsetMs),
+      monotonic: () => localClock.monotonic(),
+      after: (delayMs, call) => localClock.after(delayMs, call),
+      sleep: (delayMs, signal) => localClock.sleep(delayMs, signal),
     }
     const client = new HttpClient({ ...tools, clock }, tools.outgoingProxy)
     this.#host = host
@@ -73,7 +73,8 @@ export class Keeper {
   }
 
   /**
-   * Orders a certificate even if the name has one or waits after a failure. Returns false if that takes long.
+   * Orders a certificate even if the name already has one, or is backing off after a failure. Returns false
+   * if the order is still running after `requestLimitMs`.
    */
   async orderNow(host: string): Promise<boolean> {
     if (!isAllowed(this.#deps.config, host))
@@ -85,7 +86,7 @@ export class Keeper {
     return this.#outcomeOf(host)
   }
 
-  /** Ends all waits. Certificates are only renewed if their time has come. */
+  /** Makes every name due for a check now. Certificates are renewed only if their renewal time has come. */
   async checkNow(): Promise<void> {
     for (const { host } of await this.#tools.list(orders)) await this.#makeDue(String(host), {})
   }
@@ -106,7 +107,7 @@ export class Keeper {
     this.#offsetMs = (await tools.datastoreTime()) - clock.monotonic()
     const rows = (await tools.list(orders)) as readonly OrderRow[]
     const served = certificatesByName(tools)
-    const { managed = [], own = [] } = Object.groupBy(served, ([, row]) =>
+    const { managed = [], own: localClock = [] } = Object.groupBy(served, ([, row]) =>
       isManaged(row) ? 'managed' : 'own',
     )
     const names = wantedNames(config, {
@@ -115,33 +116,39 @@ export class Keeper {
         ...managed.map(([name]) => name),
         ...rows.filter((row) => row.is_requested).map(({ host }) => host),
       ],
-      own: new Set(own.map(([name]) => name)),
+      own: new Set(localClock.map(([name]) => name)),
     })
     const failed = rows.filter(({ host, error }) => error !== null && names.has(host))
-    const idle = idleWildcards(config, [...names, ...served.keys()])
-    tools.report([...failed.map(failureOf), ...idle.map(idleFailure)])
+    const unmatched = unmatchedWildcards(config, [...names, ...served.keys()])
+    tools.report([...failed.map(failureOf), ...unmatched.map(unmatchedWildcardFailure)])
     const byHost = new Map(rows.map((row) => [row.host, row]))
     const due = [...names].filter((name) =>
       isDue(byHost.get(name), basisOf(tools.plugin, served.get(name)?.cert), clock.now()),
     )
-    await this.#serveOne(due)
-    // The row of a name with a certificate stays, since it knows the issuer.
-    await this.#forget(rows.filter(({ host }) => !names.has(host) && !served.has(host)))
+    await this.#processOne(due)
+    // The row of a name with a certificate stays, since it records the issuer.
+    await this.#deleteUnwantedOrders(rows.filter(({ host }) => !names.has(host) && !served.has(host)))
   }
 
-  /** The next round follows at once, and reports the outcome. */
-  async #serveOne(due: readonly string[]): Promise<void> {
+  /**
+   * Processes the first due name that this node can lease. The next round starts immediately, and reports the
+   * outcome.
+   */
+  async #processOne(due: readonly string[]): Promise<void> {
     for (const name of due) {
       if (this.#tools.signal.aborted) return
-      const turn = await Turn.take(this.#tools, this.#deps.clock, name)
-      if (!turn) continue
-      await new Renewal(this.#deps, turn).run()
+      const lease = await OrderLease.take(this.#tools, this.#deps.clock, name)
+      if (!lease) continue
+      await new Renewal(this.#deps, lease).run()
       return this.#waking.abort()
     }
   }
 
-  /** A row outlasts its name by a day, so that removing and adding a name does not end its wait. */
-  async #forget(unwanted: readonly OrderRow[]): Promise<void> {
+  /**
+   * A row is kept for a day after its name is removed, so that removing and re-adding a name does not reset
+   * its backoff.
+   */
+  async #deleteUnwantedOrders(unwanted: readonly OrderRow[]): Promise<void> {
     for (const { host, due_at } of unwanted) {
       if (due_at > this.#deps.clock.now() - dayMs) continue
       await this.#tools.transact(host, (rows) => rows.remove(orders, { host, due_at: String(due_at) }))
@@ -151,13 +158,13 @@ export class Keeper {
   async #makeDue(host: string, values: Partial<OrderRow>): Promise<void> {
     await this.#tools.transact(host, async (rows) => {
       const order = await orderOf(rows, host)
-      const due_at = order.holder === null ? atOnce : order.due_at
+      const due_at = order.holder === null ? dueImmediately : order.due_at
       await rows.update(orders, { host }, () => ({ ...order, ...values, due_at }))
     })
     this.#waking.abort()
   }
 
-  /** Any node can take the turn, so the outcome is read from the name's row. */
+  /** Any node can take the lease, so the outcome is read from the name's row. */
   async #outcomeOf(host: string): Promise<boolean> {
     const { clock, writer } = this.#host
     const { signal } = this.#tools
@@ -165,7 +172,7 @@ export class Keeper {
     while (!signal.aborted && clock.monotonic() - startMs < requestLimitMs) {
       await clock.sleep(pauseMs, signal)
       const order = (await writer.read(orders, { host })) as OrderRow | null
-      if (!order || order.holder !== null || order.due_at === atOnce || order.is_requested) continue
+      if (!order || order.holder !== null || order.due_at === dueImmediately || order.is_requested) continue
       if (order.error !== null) throw new Refusal(502, `failed to update certificate: ${order.error}`)
       const isApplied =
         order.basis === basisOf(this.#tools.plugin, certificatesByName(this.#tools).get(host)?.cert)
@@ -175,20 +182,20 @@ export class Keeper {
   }
 
   #logFailure(error: unknown): void {
-    // The node reports an absent datastore itself, and the next round tries again.
+    // The node reports an unreachable datastore itself, and the next round tries again.
     const level = error instanceof TurnLost || codeOf(error) === 'datastore-away' ? 'debug' : 'error'
     this.#deps.logger[level]('the certificates could not be looked after', { error })
   }
 }
 
 /** No order has failed, so the count is 0. */
-function idleFailure(entry: string): JobFailure {
+function unmatchedWildcardFailure(entry: string): JobFailure {
   return { subject: entry, count: 0, reason: `${entry} does not cover any name: ${wildcardRemedy}` }
 }
 
 function failureOf({ host, error, failures, holder, due_at }: OrderRow): JobFailure {
   const time = new Date(due_at).toISOString().replace(/\.\d+/, '')
-  const isWaiting = holder === null && due_at !== atOnce
+  const isWaiting = holder === null && due_at !== dueImmediately
   const next = isWaiting
     ? `the next attempt is at ${time}, or immediately after PATCH /acme`
     : 'the next attempt is in progress'

@@ -1,46 +1,47 @@
-// One thread's connections and instances in one life of a plugin server. Most servers number their instances
-// from 0, so after a restart an old number could run the configuration of another route.
+// One thread's connections and plugin instances for one generation of a plugin server, which lasts from its
+// start to its exit. Most servers number their instances from 0, so after a restart an old number could run
+// the configuration of another route.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { PluginServer } from '../api/plugin-server.ts'
-import { ServerLink, socketStamp } from './server-link.ts'
+import { ServerLink, socketFileId } from './server-link.ts'
 import type { PdkCall } from './wire.ts'
 
 export interface Instance {
   readonly plugin: string
   /** The id of the plugin's row. */
   readonly row: string
-  /** JSON, which includes that id. */
+  /** The configuration as JSON, which includes the row id. */
   readonly config: string
 }
 
-interface Started {
+interface StartedInstance {
   readonly id: Promise<number>
   readonly row: string
   usedAt: number
 }
 
-/** A server in Python has a thread for each connection. */
+/** A Python server has a thread for each connection. */
 const idleLinksMax = 64
-/** Requests that are under way may still need an instance that has been replaced. */
+/** Requests in progress may still need an instance that has been replaced. */
 const replacedKeptMs = 60_000
-/** A worker does not have all rows, so it knows a deleted one only by the lack of requests. */
+/** A worker does not have all rows, so it can detect a deleted row only by the lack of requests. */
 const unusedKeptMs = 3_600_000
-const sweepsApartMs = 60_000
+const sweepIntervalMs = 60_000
 
-export class ServerLife {
-  readonly stamp: string | undefined
+export class ServerGeneration {
+  readonly socketId: string | undefined
   readonly #server: PluginServer
   readonly #clock: Clock
   readonly #idle: ServerLink[] = []
-  /** The key is the configuration's text, so a change is in force without a message to the server. */
-  readonly #instances = new Map<string, Started>()
+  /** The key is the configuration's JSON, so a change takes effect without a message to the server. */
+  readonly #instances = new Map<string, StartedInstance>()
   /** The configuration that each row has used last. */
   readonly #latest = new Map<string, string>()
   #sweep: Timer | undefined
   #isStopped = false
 
-  constructor(stamp: string | undefined, server: PluginServer, clock: Clock) {
-    this.stamp = stamp
+  constructor(socketId: string | undefined, server: PluginServer, clock: Clock) {
+    this.socketId = socketId
     this.#server = server
     this.#clock = clock
   }
@@ -53,10 +54,10 @@ export class ServerLife {
     }
   }
 
-  /** @throws if this life is over */
+  /** @throws if the server has restarted or exited since this generation began */
   async connect(): Promise<ServerLink> {
     const link = await ServerLink.open(this.#server, this.#clock)
-    if (this.stamp !== undefined && socketStamp(this.#server) === this.stamp) return link
+    if (this.socketId !== undefined && socketFileId(this.#server) === this.socketId) return link
     link.close()
     throw new Error('the server has restarted')
   }
@@ -78,7 +79,7 @@ export class ServerLife {
     started.usedAt = this.#clock.monotonic()
     this.#instances.set(config, started)
     this.#latest.set(row, config)
-    this.#planSweep()
+    this.#scheduleSweep()
     try {
       return await link.wire.begin(await started.id, phase)
     } catch (error) {
@@ -93,20 +94,20 @@ export class ServerLife {
     for (const link of this.#idle.splice(0)) link.close()
   }
 
-  #planSweep(): void {
-    this.#sweep ??= this.#clock.after(sweepsApartMs, async () => {
-      await this.#closeOutdated()
+  #scheduleSweep(): void {
+    this.#sweep ??= this.#clock.after(sweepIntervalMs, async () => {
+      await this.#closeStaleInstances()
       this.#sweep = undefined
-      if (this.#instances.size > 0) this.#planSweep()
+      if (this.#instances.size > 0) this.#scheduleSweep()
     })
   }
 
-  async #closeOutdated(): Promise<void> {
+  async #closeStaleInstances(): Promise<void> {
     for (const [config, { id, row, usedAt }] of this.#instances) {
       const isReplaced = this.#isStopped || this.#latest.get(row) !== config
       if (this.#clock.monotonic() - usedAt < (isReplaced ? replacedKeptMs : unusedKeptMs)) continue
       this.#forget(row, config)
-      // A server that refuses, or that has ended, has no such instance any more.
+      // Errors are ignored: a server that rejects the call, or has exited, no longer has the instance.
       await this.connect()
         .then((link) => link.useOnce(async (wire) => wire.close(await id)))
         .catch(() => {})

@@ -1,13 +1,14 @@
-// A stand-in serves a request in place of its service. Only shipped plugins have one.
+// A substitute (a cache hit, a cloud function or AI providers) serves a request in place of its service. Only
+// shipped plugins have one.
 //
 // Invariant: nothing is served in place of the service until every plugin's `access` has passed. So `access`
-// only sets `NotedRequest.standIn`. The gateway uses it where it would call the service, and removes it if
+// only sets `NotedRequest.substitute`. The gateway uses it where it would call the service, and removes it if
 // the request gets any other response.
 import type { JsonObject } from '../../base/json.ts'
 import type { Phases, Plugin } from './plugin.ts'
 import type { PluginAnswer, PluginHeaders } from './request.ts'
 
-export type StandIn = CacheHit | CloudFunction | Providers
+export type Substitute = CacheHit | CloudFunction | Providers
 
 /** A plugin with the configuration that applies to a request. */
 export interface AccessStep {
@@ -16,7 +17,7 @@ export interface AccessStep {
   readonly config: JsonObject
 }
 
-interface StandInBase {
+interface SubstituteBase {
   /** The name of the plugin that has set it. */
   readonly plugin: string
   /**
@@ -26,15 +27,18 @@ interface StandInBase {
   prepare?(steps: readonly AccessStep[], rewrites: readonly AccessStep[]): Promise<void>
 }
 
-/** The request does not count as sent, so it costs no tokens and no observer sees the response again. */
-interface CacheHit extends StandInBase {
+/**
+ * A response from the cache. The request does not count as sent, so it costs no tokens and no observer sees
+ * the response again.
+ */
+interface CacheHit extends SubstituteBase {
   readonly kind: 'cache'
   answer(): PluginAnswer
   /** Returns the stored response for Lua. Its strings are bytes. */
   show(): Readonly<Record<string, number | string | Uint8Array | Record<string, string>>>
 }
 
-export interface CloudFunction extends StandInBase {
+export interface CloudFunction extends SubstituteBase {
   readonly kind: 'function'
   /**
    * Called at most once for a request.
@@ -46,16 +50,17 @@ export interface CloudFunction extends StandInBase {
 
 export interface FunctionResponse {
   readonly status: number
-  /** Names and values in turn, without those that frame the body. */
+  /** Alternating names and values, without framing headers such as `Content-Length`. */
   readonly headers: readonly string[]
   readonly body: Buffer
 }
 
-export interface Providers extends StandInBase {
+export interface Providers extends SubstituteBase {
   readonly kind: 'providers'
   /**
-   * The next one is built and tried if one gives no response, answers 402, 429 or 5xx, or fails before the
-   * content of its stream. The gateway empties the list, and the plugin must have read the client's body.
+   * The next destination is built and tried if one gives no response, returns 402, 429 or 5xx, or fails
+   * before the content of its stream. The gateway empties the list, and the plugin must have read the
+   * client's body.
    */
   readonly destinations: (() => Destination)[]
   /** The size of the body that `destinations` keep in memory. */
@@ -67,7 +72,9 @@ export interface Providers extends StandInBase {
 /** Takes the next chunk of a stream. Once content has begun, it returns all bytes so far. */
 export type StreamStart = (chunk: Uint8Array) => Buffer | 'waiting' | 'failed'
 
-/** A whole request for another server than the service. It gets nothing of the client's but the method. */
+/**
+ * A complete request for a server other than the service. Only the method is taken from the client's request.
+ */
 export interface Destination {
   readonly url: URL
   readonly headers: Readonly<Record<string, string>>
@@ -75,6 +82,6 @@ export interface Destination {
 }
 
 /** True if a function or the cache will respond. No later plugin then chooses another source. */
-export function isSourceFinal({ standIn }: { readonly standIn?: StandIn | undefined }): boolean {
-  return standIn !== undefined && standIn.kind !== 'providers'
+export function isSourceFinal({ substitute }: { readonly substitute?: Substitute | undefined }): boolean {
+  return substitute !== undefined && substitute.kind !== 'providers'
 }

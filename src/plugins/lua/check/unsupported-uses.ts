@@ -1,22 +1,22 @@
-// Compares the names that Lua uses with the ones that Troop has.
+// Finds uses of Kong and nginx APIs in Lua code that Troop does not support.
 import { once } from '../../../base/packages.ts'
 import { luaLibraries } from '../libraries.ts'
 import { absentMembers } from '../pdk/absent-members.ts'
 import { kongDbLimit } from '../pdk/kong-db.ts'
-import { findEventLack } from '../pdk/kong-events.ts'
+import { describeUnsupportedEvent } from '../pdk/kong-events.ts'
 import { validateRegex } from '../pdk/ngx-re.ts'
 import { variableNames } from '../pdk/ngx-variables.ts'
-import { isLogMember, isSetMember } from '../pdk/request-tables.ts'
-import { refusedModules, standardLibraries } from '../runtime/standard-library.ts'
+import { isLogMember, isProvidedMember } from '../pdk/request-tables.ts'
+import { standardLibraries, unsupportedModules } from '../runtime/standard-library.ts'
 import { NameTree } from './name-tree.ts'
 import type { Use } from './uses.ts'
 
-export interface Lack {
+export interface UnsupportedUse {
   readonly line: number
   readonly message: string
 }
 
-export interface Surroundings {
+export interface CheckContext {
   /** The uses in all code that shares its globals with the checked code. Default: the checked uses. */
   readonly allUses?: readonly Use[]
   readonly hasModule?: (name: string) => boolean
@@ -24,7 +24,7 @@ export interface Surroundings {
   readonly isStrict?: boolean
 }
 
-/** Kong has these globals, so code that names one expects it. Any other unknown global is nil in Kong too. */
+/** Kong has these globals, so code that uses one expects it. Any other unknown global is nil in Kong too. */
 const globalsOfKong = new Set([
   'debug',
   'package',
@@ -40,9 +40,7 @@ const globalsOfKong = new Set([
   'setfenv',
 ])
 
-/**
- * Kong has these modules, so code that tries one with `pcall` works there, and does less here without a word.
- */
+/** Kong has these modules, so code that tries one with `pcall` works there, and silently does less here. */
 const modulesOfKong =
   /^(?:kong\.(?!plugins\.|enterprise)|resty\.|ngx\.|pl\.|socket\b|ssl\b|lfs$|lpeg$|lyaml$)/
 
@@ -60,7 +58,7 @@ const readByKong = /^ngx\.ctx\.(?:(?:buffered_proxying|delay(?:ed)?_response)$|(
  * Code for older versions of Kong has these names (kong/plugins and kong/pdk/log.lua lack them), and fails in
  * Kong 3 as well.
  */
-const goneFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
+const removedFromKong = new Set(['kong.plugins.base_plugin', 'kong.log.error'])
 
 const files = /^io\b/
 const credentials = /^kong\.db\.(?:acls|jwt_secrets|\w+auth_credentials|oauth2_(?:credentials|tokens))\b/
@@ -89,35 +87,36 @@ export function isReplaceable(module: string): boolean {
   return luaLibraries.some(({ name, replaceable }) => replaceable && name === module)
 }
 
-/** True for the modules that Troop has or refuses, even if the user has a file of that name. */
+/** True for the modules that Troop has or rejects, even if the user has a file of that name. */
 export function isReserved(module: string): boolean {
-  return treeOf(module) ? !isReplaceable(module) : Object.hasOwn(refusedModules, module)
+  return treeOf(module) ? !isReplaceable(module) : Object.hasOwn(unsupportedModules, module)
 }
 
 /** Reports each missing name once, at its first line. */
-export function findLacks(uses: readonly Use[], around: Surroundings = {}): Lack[] {
-  const writes = (around.allUses ?? uses).filter(({ kind }) => kind === 'write')
+export function findUnsupportedUses(uses: readonly Use[], context: CheckContext = {}): UnsupportedUse[] {
+  const writes = (context.allUses ?? uses).filter(({ kind }) => kind === 'write')
   const defined = new Set(writes.map(({ module, names }) => pathOf(module, names)))
   const lines = new Map<string, number>()
   for (const use of uses) {
-    const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, around) : undefined)
-    const fault = use.regex
-      ? validateRegex(use.regex.pattern, use.regex.options, !!around.hasModule)
+    const name = findUnsetMember(use) ?? (isNeeded(use) ? findMissing(use, context) : undefined)
+    const problem = use.regex
+      ? validateRegex(use.regex.pattern, use.regex.options, !!context.hasModule)
       : use.event
-        ? findEventLack(use.event.source, use.event.name)
+        ? describeUnsupportedEvent(use.event.source, use.event.name)
         : validateWrite(use)
     // Only plugins have modules of their own.
-    const refusal = around.hasModule ? undefined : findRefusal(use)
-    const message = refusal ?? (name === undefined || defined.has(name) ? fault : describeLack(name))
+    const forbidden = context.hasModule ? undefined : findForbiddenUse(use)
+    const message =
+      forbidden ?? (name === undefined || defined.has(name) ? problem : describeUnsupported(name))
     if (message !== undefined && !lines.has(message)) lines.set(message, use.line)
   }
   return [...lines].map(([message, line]) => ({ line, message }))
 }
 
-function findRefusal(use: Use): string | undefined {
-  for (const [pattern, what] of isNeeded(use) ? forPlugins : []) {
+function findForbiddenUse(use: Use): string | undefined {
+  for (const [pattern, resource] of isNeeded(use) ? forPlugins : []) {
     const [name] = pattern.exec(pathOf(use.module, use.names)) ?? []
-    if (name) return `Troop does not support ${name} here: only installed plugins can read ${what}`
+    if (name) return `Troop does not support ${name} here: only installed plugins can read ${resource}`
   }
   return undefined
 }
@@ -127,13 +126,13 @@ function validateWrite({ kind, module, names, writesFile }: Use): string | undef
   if (kind !== 'write' || module !== undefined) return undefined
   const path = names.join('.')
   if (readByKong.test(path)) return `Troop ignores an assignment to ${path}`
-  const isOfPdk = /^kong\.(?!ctx\b)\w+\./.test(path) && !declared().globals.findMissing(names)
-  return isOfPdk ? `Troop's built-in plugins do not call a replacement for ${path}` : undefined
+  const isPdkMember = /^kong\.(?!ctx\b)\w+\./.test(path) && !declared().globals.findMissing(names)
+  return isPdkMember ? `Troop's built-in plugins do not call a replacement for ${path}` : undefined
 }
 
 function findUnsetMember({ module, names }: Use): string | undefined {
   const [path] = setByKong.exec(pathOf(module, names)) ?? []
-  return path === undefined || isSetMember(path) ? undefined : path
+  return path === undefined || isProvidedMember(path) ? undefined : path
 }
 
 function isNeeded({ kind, module = '', names, isTested }: Use): boolean {
@@ -142,7 +141,7 @@ function isNeeded({ kind, module = '', names, isTested }: Use): boolean {
   return kind === 'read' || (kind === 'try' && modulesOfKong.test(module))
 }
 
-function findMissing({ module, names }: Use, { hasModule, isStrict }: Surroundings): string | undefined {
+function findMissing({ module, names }: Use, { hasModule, isStrict }: CheckContext): string | undefined {
   if (module !== undefined && hasModule?.(module) && !isReserved(module)) return undefined
   const tree = module === undefined ? declared().globals : treeOf(module)
   if (module !== undefined && !tree) return `the module ${module}`
@@ -163,12 +162,12 @@ function pathOf(module: string | undefined, names: readonly string[]): string {
   return (module === undefined ? names : [module, ...names]).join('.')
 }
 
-function describeLack(name: string): string {
+function describeUnsupported(name: string): string {
   const [reason] = Object.entries(absentMembers).find(([, names]) => names.includes(name)) ?? []
   if (reason) return `Troop does not support ${name}: ${reason}`
   if (isLogMember(name)) return `Troop does not support ${name} before the log phase`
   if (name.startsWith('kong.db.')) return `Troop does not support ${name}: ${kongDbLimit}`
   const module = name.replace('the module ', '')
-  if (goneFromKong.has(module)) return `Troop does not support ${name}, and neither does Kong 3`
-  return `Troop does not support ${name}${Object.hasOwn(refusedModules, module) ? `: ${refusedModules[module]}` : ''}`
+  if (removedFromKong.has(module)) return `Troop does not support ${name}, and neither does Kong 3`
+  return `Troop does not support ${name}${Object.hasOwn(unsupportedModules, module) ? `: ${unsupportedModules[module]}` : ''}`
 }

@@ -1,11 +1,14 @@
-// Logs why bearer tokens were refused. The client learns no reason, so the operator needs one.
+// Logs why bearer tokens were rejected. The client gets no reason, so the operator needs it in the log.
 import { Throttle } from '../../../base/throttle.ts'
 import type { PluginHost } from '../../api/host.ts'
 
-/** Strangers choose how many bad tokens they send, so each reason gets one line in this interval. */
+/**
+ * Unauthenticated clients control how many bad tokens they send, so each reason gets one line in this
+ * interval.
+ */
 const logIntervalMs = 10_000
 
-export class RefusalLog {
+export class RejectionLog {
   readonly #counts = new Map<string, { issuer: string; reason: string; requests: number }>()
   readonly #throttle: Throttle
 
@@ -16,7 +19,7 @@ export class RefusalLog {
     })
   }
 
-  /** @param reason  a constant text, without any part of the token */
+  /** @param reason  a constant string, without any part of the token */
   add(issuer: string, reason: string): void {
     const key = `${issuer} ${reason}`
     this.#counts.set(key, { issuer, reason, requests: (this.#counts.get(key)?.requests ?? 0) + 1 })

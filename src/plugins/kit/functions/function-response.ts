@@ -1,6 +1,6 @@
 // Turns the result of a cloud function into the response that the gateway relays.
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
-import type { FunctionResponse } from '../../api/stand-in.ts'
+import type { FunctionResponse } from '../../api/substitute.ts'
 import { hasOneValue } from '../header-field.ts'
 import type { HttpResult } from '../http/http-client.ts'
 
@@ -16,7 +16,7 @@ export function endToEndFields(headers: HttpResult['headers']): Field[] {
     .filter(([name, values]) => values.length > 0 && !framing.test(name) && !listed.includes(name))
 }
 
-export function answerOf({ status, headers, body }: HttpResult): FunctionResponse {
+export function toFunctionResponse({ status, headers, body }: HttpResult): FunctionResponse {
   if (status < 200) throw new Error(`a response cannot have the status ${status}`)
   const lines = endToEndFields(headers).flatMap(([name, values]) =>
     values.slice(hasOneValue('response', name) ? -1 : 0).flatMap((value) => [name, value]),

@@ -1,4 +1,4 @@
-// Counts the tokens of one attempt at a provider, from its response or else by estimate.
+// Counts the tokens of one attempt at an LLM provider, from its response or else by estimate.
 import type { LateReader } from '../../api/late-reader.ts'
 import type { PluginHeaders } from '../../api/request.ts'
 import { UsageReader } from './usage-reader.ts'
@@ -16,16 +16,18 @@ export const noUsage: Usage = { promptTokens: 0, completionTokens: 0, totalToken
 /** What is known before the response. */
 export interface ExpectedUsage {
   readonly promptTokens: number
-  /** The answer that ai-budget has reserved, for all choices together. */
-  readonly answerTokens?: number | undefined
+  /** The completion tokens that ai-budget has reserved, for all choices together. */
+  readonly completionTokens?: number | undefined
   readonly choices?: number | undefined
+  /** True if the provider bills nothing at this endpoint. */
   readonly isFree?: boolean
+  /** True if the response repeats stored text or usage, which was charged before. */
   readonly repeatsStored?: boolean | undefined
   readonly isStream?: boolean
   readonly runsInBackground?: boolean
 }
 
-export class AnswerMeter implements LateReader {
+export class CompletionMeter implements LateReader {
   /** The provider's status; undefined until it responds. */
   status: number | undefined
   /** True if the response consists of server-sent events. */
@@ -35,7 +37,7 @@ export class AnswerMeter implements LateReader {
   readonly #timeout = Promise.withResolvers<void>()
   #reader = new UsageReader(false)
   #isComplete = false
-  /** Set until the response to a poll is complete, since one that breaks off must not end the polling. */
+  /** Set until the response to a poll is complete, since one that is aborted must not end the polling. */
   #polledId: string | undefined
 
   constructor(expected: ExpectedUsage) {
@@ -52,7 +54,7 @@ export class AnswerMeter implements LateReader {
     return this.#timeout.promise
   }
 
-  /** The model that the response names. */
+  /** The model reported in the response. */
   get model(): string | undefined {
     return this.#reader.model
   }
@@ -64,7 +66,7 @@ export class AnswerMeter implements LateReader {
 
   /**
    * True if the usage can still come without making the provider generate more. A provider stops a stream
-   * that is cancelled, but may finish and bill any other answer.
+   * that is cancelled, but may finish and bill any other completion.
    */
   get needsRest(): boolean {
     if (this.#isComplete || (this.status ?? 0) >= 300) return false
@@ -76,25 +78,25 @@ export class AnswerMeter implements LateReader {
 
   /** An error of the provider has no usage. Before any response, the usage is the prompt's estimate. */
   get usage(): Usage {
-    const { promptTokens: prompt, answerTokens: answer, unreportedTokens } = this.#reader
-    const { promptTokens: estimate, answerTokens: reserved = 0, choices = 1 } = this.#expected
-    // A server that routes by a prefix can generate an answer at a path that looks free.
-    const hasAnswer = answer || this.#reader.textTokens > 0
-    const isFree = this.#expected.isFree && (!hasAnswer || this.#expected.repeatsStored)
+    const { promptTokens: prompt, completionTokens: completion, unreportedTokens } = this.#reader
+    const { promptTokens: estimate, completionTokens: reserved = 0, choices = 1 } = this.#expected
+    // A server that routes by a prefix can generate a completion at a path that looks free.
+    const hasCompletion = completion || this.#reader.textTokens > 0
+    const isFree = this.#expected.isFree && (!hasCompletion || this.#expected.repeatsStored)
     if (isFree || ((this.status ?? 0) >= 300 && prompt === undefined)) return noUsage
     const isPartial = this.#reader.coversOneChoice && choices > 1
     const promptTokens = prompt && !isPartial ? prompt : Math.max(prompt ?? 0, estimate)
     const completionTokens = isPartial
-      ? Math.max(answer ?? 0, this.#reader.textTokens || reserved)
-      : (answer ?? this.#unseenTokens) + unreportedTokens
-    const isEstimated = isPartial || !prompt || answer === undefined || unreportedTokens > 0
+      ? Math.max(completion ?? 0, this.#reader.textTokens || reserved)
+      : (completion ?? this.#unseenTokens) + unreportedTokens
+    const isEstimated = isPartial || !prompt || completion === undefined || unreportedTokens > 0
     return { promptTokens, completionTokens, totalTokens: promptTokens + completionTokens, isEstimated }
   }
 
-  /** An answer that the meter cannot see, such as a compressed one, costs its limit. */
+  /** A completion that the meter cannot see, such as a compressed one, costs its limit. */
   get #unseenTokens(): number {
     const { promptTokens, textTokens, hasError } = this.#reader
-    const { answerTokens: reserved = 0, runsInBackground } = this.#expected
+    const { completionTokens: reserved = 0, runsInBackground } = this.#expected
     if (this.status === undefined || hasError) return 0
     if (runsInBackground) return Math.max(0, reserved - textTokens)
     const isFinished = this.#isComplete || !this.isStream

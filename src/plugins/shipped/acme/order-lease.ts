@@ -1,6 +1,6 @@
-// One node's turn at a name. The node holds the name's row by moving its `due_at` ahead. If the node dies,
-// the row falls due and another node takes it. Each write checks the holder, so a node that was only slow
-// cannot write afterwards.
+// One node's lease on a host name's order. The node holds the name's row by moving its `due_at` ahead. If the
+// node dies, the row becomes due and another node takes it. Each write checks the holder, so a node that was
+// only slow cannot write after it has lost the lease.
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
@@ -15,16 +15,16 @@ import { isManaged, readCertificate } from './stored-certificates.ts'
 export const orders = tableOf(acmeOrders)
 export const challenges = tableOf(acmeChallenges)
 
-/** The `due_at` of a name that does not wait. */
-export const atOnce = 0
+/** The `due_at` of a name that is due immediately. */
+export const dueImmediately = 0
 
-/** A name waits this long for a node that has died. */
-const holdMs = 20_000
-const extensionMs = holdMs / 4
+/** The lease duration: if its holder dies, a name waits this long for another node. */
+const leaseMs = 20_000
+const extensionMs = leaseMs / 4
 
 /**
- * A change of the settings or the certificate ends any wait. Other names being added or removed is no such
- * change.
+ * Returns a digest of the settings and the certificate. When it changes, the name is due immediately. Adding
+ * or removing other names does not change it.
  */
 export function basisOf(plugin: Unchecked<PluginRow>, pem: unknown): string {
   const { domains: _, allow_any_domain: __, ...settings } = plugin.config as Row
@@ -35,12 +35,12 @@ export function basisOf(plugin: Unchecked<PluginRow>, pem: unknown): string {
 
 export function isDue(order: OrderRow | null | undefined, basis: string, nowMs: number): boolean {
   if (!order || order.due_at <= nowMs) return true
-  // A request can arrive during a turn that orders nothing.
+  // An Admin API request can arrive during a lease that orders nothing.
   return order.holder === null && (order.is_requested || order.basis !== basis)
 }
 
-export class Turn {
-  /** As it was at the start of the turn. */
+export class OrderLease {
+  /** The order's row at the start of the lease. */
   readonly order: OrderRow
   readonly certificate: Row | undefined
   readonly #tools: JobTools
@@ -52,14 +52,14 @@ export class Turn {
     this.#clock = clock
     this.order = order
     this.certificate = certificate
-    void this.#hold()
+    void this.#keepExtending()
   }
 
   /**
-   * Decides by the rows in Postgres, since this node's memory can lag. Returns undefined if the name is not
+   * Uses the rows in Postgres, since this node's memory can lag. Returns undefined if the name is not
    * due.
    */
-  static async take(tools: JobTools, clock: Clock, host: string): Promise<Turn | undefined> {
+  static async take(tools: JobTools, clock: Clock, host: string): Promise<OrderLease | undefined> {
     const { id, config } = tools.plugin as PluginRow
     const { value } = await tools.transact(host, async (rows) => {
       const plugin = (await rows.read(gatewayTables.plugins, { id })) as PluginRow | null
@@ -73,12 +73,12 @@ export class Turn {
         ...stored,
         ...(stored.basis !== basis && { basis, url: null, key: null, failures: 0, error: null }),
         holder: tools.random.uuid(),
-        due_at: clock.now() + holdMs,
+        due_at: clock.now() + leaseMs,
       }
       await rows.update(orders, { host }, () => order)
       return { order, certificate }
     })
-    return value && new Turn(tools, clock, value.order, value.certificate)
+    return value && new OrderLease(tools, clock, value.order, value.certificate)
   }
 
   /**
@@ -111,19 +111,19 @@ export class Turn {
     })
   }
 
-  /** Lets another node go on at once. The challenge stays, as the issuer may be checking it. */
+  /** Lets another node continue immediately. The challenge stays, as the issuer may be checking it. */
   async handOver(): Promise<void> {
     this.#ended.abort()
-    await this.save({ holder: null, due_at: atOnce })
+    await this.save({ holder: null, due_at: dueImmediately })
   }
 
-  async #hold(): Promise<void> {
+  async #keepExtending(): Promise<void> {
     const signal = AbortSignal.any([this.#ended.signal, this.#tools.signal])
     for (;;) {
       await this.#clock.sleep(extensionMs, signal)
       if (signal.aborted) return
-      // The next write of the turn finds out whether the name is lost.
-      await this.save({ due_at: this.#clock.now() + holdMs }).catch(() => undefined)
+      // A failure is ignored: the next write detects whether the lease is lost.
+      await this.save({ due_at: this.#clock.now() + leaseMs }).catch(() => undefined)
     }
   }
 }

@@ -1,14 +1,14 @@
-// The values of a plugin's schema.lua, and readers that say where one has the wrong type.
+// Typed access to the values in a plugin's schema.lua. A type error reports the path of the value.
 import type { Json } from '../../../base/json.ts'
 
 /**
  * Calls a function of the schema.
  * @throws {LuaError}
  */
-export type DeclaredFunction = (...args: readonly Json[]) => readonly (Json | undefined)[]
+export type SchemaFunction = (...args: readonly Json[]) => readonly (Json | undefined)[]
 
-/** A value with its place in the schema, such as `config.port.between`. */
-export class Declared {
+/** A value with its path in the schema, such as `config.port.between`. */
+export class SchemaValue {
   readonly value: unknown
   readonly path: string
 
@@ -22,28 +22,28 @@ export class Declared {
   }
 
   /** The member of a table, which may be unset. */
-  at(name: string): Declared {
+  at(name: string): SchemaValue {
     const table = this.#table()
     const value = Object.hasOwn(table, name) ? table[name] : undefined
-    return new Declared(value, this.path === '' ? name : `${this.path}.${name}`)
+    return new SchemaValue(value, this.path === '' ? name : `${this.path}.${name}`)
   }
 
-  entries(): [name: string, value: Declared][] {
+  entries(): [name: string, value: SchemaValue][] {
     return Object.keys(this.#table()).map((name) => [name, this.at(name)])
   }
 
   /** An unset value and an empty table are empty lists. */
-  list(): Declared[] {
-    if (Array.isArray(this.value)) return this.value.map((element) => new Declared(element, this.path))
+  list(): SchemaValue[] {
+    if (Array.isArray(this.value)) return this.value.map((element) => new SchemaValue(element, this.path))
     if (!this.isSet || this.entries().length === 0) return []
-    throw this.fault('must be a list')
+    throw this.error('must be a list')
   }
 
-  texts(): string[] {
-    return this.list().map((element) => element.text())
+  strings(): string[] {
+    return this.list().map((element) => element.string())
   }
 
-  text(): string {
+  string(): string {
     return this.#typed('string') as string
   }
 
@@ -55,25 +55,25 @@ export class Declared {
     return this.#typed('boolean') as boolean
   }
 
-  function(): DeclaredFunction {
-    return this.#typed('function') as DeclaredFunction
+  function(): SchemaFunction {
+    return this.#typed('function') as SchemaFunction
   }
 
   json(): Json {
     return JSON.parse(JSON.stringify(this.value) ?? 'null')
   }
 
-  fault(reason: string): TypeError {
+  error(reason: string): TypeError {
     return new TypeError(`schema.lua: ${this.path || 'its result'} ${reason}`)
   }
 
   #typed(type: string): unknown {
-    if (typeof this.value !== type) throw this.fault(`must be a ${type}`)
+    if (typeof this.value !== type) throw this.error(`must be a ${type}`)
     return this.value
   }
 
   #table(): Readonly<Record<string, unknown>> {
-    if (typeof this.value !== 'object' || this.value === null) throw this.fault('must be a table')
+    if (typeof this.value !== 'object' || this.value === null) throw this.error('must be a table')
     return this.value as Record<string, unknown>
   }
 }

@@ -1,8 +1,8 @@
-// The ways in which a copy of a Kong plugin does not do what its code says. The node and
-// `troop plugin check` both report them.
+// Detects where a Lua copy of a bundled Kong plugin behaves differently on Troop than its code suggests. The
+// node and `troop plugin check` both report these problems.
 import type { LuaFile, PluginSources } from './plugin-sources.ts'
 
-export function findReplacementFaults(
+export function findReplacementProblems(
   name: string,
   sources: PluginSources,
 ): { readonly file: LuaFile; readonly message: string }[] {

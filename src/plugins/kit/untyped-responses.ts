@@ -7,9 +7,9 @@ import { PerRequest } from './per-request.ts'
 const untyped = new PerRequest<true>()
 
 /** The plugin's phase `headers` has to call `removeType`. */
-export function withoutType(request: PluginRequest, answer: PluginAnswer): PluginAnswer {
+export function withoutType(request: PluginRequest, response: PluginAnswer): PluginAnswer {
   untyped.set(request, true)
-  return answer
+  return response
 }
 
 export function removeType({ headers }: PluginResponse, _config: unknown, request: PluginRequest): void {

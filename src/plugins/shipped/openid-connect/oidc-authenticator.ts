@@ -1,12 +1,14 @@
-// Classifies a request as a logout, the end of a sign-in, a caller with a session or a token, or an
-// unauthenticated caller.
+// The `access` phase of openid-connect. Classifies a request as a logout, a sign-in callback, a caller with a
+// session or a token, or an unauthenticated caller.
+//
+// A session's `wishes` are the scopes and options that its sign-in requested.
 import { memoize } from '../../../base/memoize.ts'
 import type { PluginHost } from '../../api/host.ts'
 import { type AccessTools, andThen, Refusal } from '../../api/plugin.ts'
 import type { PluginAnswer, PluginRequest } from '../../api/request.ts'
 import type { PluginResponse } from '../../api/response.ts'
 import { Authenticator, Denial } from '../../kit/auth/authenticator.ts'
-import { removeForgeries } from '../../kit/auth/claim-headers.ts'
+import { removeSpoofedHeaders } from '../../kit/auth/claim-headers.ts'
 import { clientUrl } from '../../kit/client-url.ts'
 import { FailureLog } from '../../kit/failure-log.ts'
 import { isGrpcCall } from '../../kit/grpc-call.ts'
@@ -20,21 +22,21 @@ import { type Reply, redirect, takeSecrets } from './cookies.ts'
 import { Logout } from './logout.ts'
 import { redactReply } from './redaction.ts'
 import { Refresher } from './refresher.ts'
-import { RefusalLog } from './refusal-log.ts'
-import { type Found, SessionStore, type Stored } from './session-store.ts'
+import { RejectionLog } from './rejection-log.ts'
+import { coversOptions, requestedOptionsOf } from './requested-options.ts'
+import { type SessionLookup, SessionStore, type StoredSession } from './session-store.ts'
 import { type Settings, uses } from './settings.ts'
 import {
   callbackState,
   canShowPage,
-  hasOwnForm,
+  guessOriginalPage,
   isAtRedirectUri,
+  isGatewayState,
   isRepeated,
   landingOf,
-  pageNear,
   returnedFrom,
   SignIn,
 } from './sign-in.ts'
-import { covers, wishesOf } from './wishes.ts'
 
 type Outcome = undefined | PluginAnswer | Promise<undefined | PluginAnswer>
 
@@ -46,18 +48,18 @@ interface Access {
 
 const noToken = new Denial({ message: 'Unauthorized' })
 const invalidToken = new Denial({ message: 'Unauthorized' }, 'error="invalid_token"')
-const strayCallback = 'This browser has not begun this sign-in, or it took too long'
+const unknownCallbackMessage = 'This browser has not begun this sign-in, or it took too long'
 
-const ownNamesOf = memoize(({ upstream_headers_names, headers }: Settings) => [
+const identityHeadersOf = memoize(({ upstream_headers_names, headers }: Settings) => [
   ...(upstream_headers_names ?? []),
   ...headers.map(([name]) => name),
 ])
 
-export class Guard {
+export class OidcAuthenticator {
   readonly #authenticator: Authenticator
   readonly #issuers: Issuers
   readonly #tokens: AccessTokens
-  readonly #refusals: RefusalLog
+  readonly #rejections: RejectionLog
   readonly #unknownGroups: FailureLog
   readonly #store: SessionStore
   readonly #refresher: Refresher
@@ -65,16 +67,16 @@ export class Guard {
   readonly #logout: Logout
   readonly #cookies = new PerRequest<readonly string[]>()
   /**
-   * The sessions that end with the response. If `access` removed them and ran again, it would redirect in
-   * place of the 403.
+   * The sessions to delete when the response is sent. If `access` removed them and ran again, it would
+   * redirect in place of the 403.
    */
-  readonly #forbidden = new PerRequest<readonly Stored[]>()
+  readonly #forbidden = new PerRequest<readonly StoredSession[]>()
 
   constructor(host: PluginHost) {
     this.#authenticator = new Authenticator({ ...host, scheme: 'Bearer', identifier: 'id' })
     this.#issuers = new Issuers(host)
     this.#tokens = new AccessTokens(this.#issuers, host.clock)
-    this.#refusals = new RefusalLog(host)
+    this.#rejections = new RejectionLog(host)
     this.#unknownGroups = new FailureLog(
       host,
       'callers were refused, since the issuer left their groups out of their tokens',
@@ -87,14 +89,14 @@ export class Guard {
   }
 
   access(request: PluginRequest, settings: Settings, tools: AccessTools): Outcome {
-    removeForgeries(request.headers, ownNamesOf(settings))
+    removeSpoofedHeaders(request.headers, identityHeadersOf(settings))
     const access = { request, settings, tools }
     const secrets = uses(settings, 'session') ? takeSecrets(request, settings) : undefined
     if (settings.skips(request)) return undefined
     const decide = () => (secrets ? this.#withSessions(access, secrets) : this.#withoutSession(access))
     const page = settings.unauthorized_redirect_uri?.[0]
     const outcome = page && !isGrpcCall(request) ? redirectingUnauthorized(page, decide) : decide()
-    return outcome instanceof Promise ? outcome.catch(refuseIfAway) : outcome
+    return outcome instanceof Promise ? outcome.catch(rejectIfUnreachable) : outcome
   }
 
   headers({ headers }: PluginResponse, request: PluginRequest): void {
@@ -105,7 +107,7 @@ export class Guard {
 
   stop(): void {
     this.#issuers.stop()
-    this.#refusals.stop()
+    this.#rejections.stop()
   }
 
   #withSessions(access: Access, secrets: readonly string[]): Outcome {
@@ -139,12 +141,15 @@ export class Guard {
     })
   }
 
-  /** Returns the browser's session that was made with the wishes of the route, or else its newest one. */
-  #choose({ settings, tools }: Access, newest: Stored): Found {
-    const fits = ({ session }: Stored) => covers(session.wishes, wishesOf(settings))
-    const use = (stored: Stored) => (tools.explain ? stored : this.#use(stored, settings))
+  /**
+   * Returns the browser's session that covers the scopes and options that the route requests, or else its
+   * newest session.
+   */
+  #choose({ settings, tools }: Access, newest: StoredSession): SessionLookup {
+    const fits = ({ session }: StoredSession) => coversOptions(session.wishes, requestedOptionsOf(settings))
+    const use = (stored: StoredSession) => (tools.explain ? stored : this.#use(stored, settings))
     if (fits(newest) || !newest.session.earlier?.length) return use(newest)
-    // Only the newest session leads to the others, so it must not end as idle.
+    // Only the newest session links to the earlier sessions, so it must not expire as idle.
     if (!tools.explain) this.#store.extend(newest, settings)
     return this.#store
       .withEarlier(newest, settings, tools.catalog)
@@ -152,15 +157,15 @@ export class Guard {
   }
 
   /**
-   * Only a page can be fetched again after a further sign-in. The claims of the session decide about other
-   * requests.
+   * Only a page navigation can be repeated after another sign-in. Other requests are authorized by the
+   * session's existing claims.
    */
-  #withSession(access: Access, { session }: Stored, findAll: () => Promise<Stored[]>): Outcome {
+  #withSession(access: Access, { session }: StoredSession, findAll: () => Promise<StoredSession[]>): Outcome {
     const { request, settings } = access
     const identify = () => this.#identify(access, session.grant)
     if (request.incoming.method !== 'GET' || !uses(settings, 'authorization_code') || !canShowPage(request))
       return identify()
-    if (!covers(session.wishes, wishesOf(settings))) return this.#beginSignIn(access)
+    if (!coversOptions(session.wishes, requestedOptionsOf(settings))) return this.#beginSignIn(access)
     if (!settings.forbidden_destroy_session || !isOpenedByUser(request) || access.tools.explain)
       return identify()
     return catching(identify, async (error) => {
@@ -169,20 +174,23 @@ export class Guard {
     })
   }
 
-  /** The Back button brings such a callback, and so does a page of the issuer that was left open. */
-  #withStaleCallback(access: Access, state: string, stored?: Stored): Outcome {
+  /**
+   * Handles a callback whose sign-in is no longer pending. The Back button causes this, and so does an issuer
+   * page that was left open.
+   */
+  #withStaleCallback(access: Access, state: string, stored?: StoredSession): Outcome {
     const { request, settings } = access
     if (stored) {
-      const page = landingOf(settings, stored.session.target ?? pageNear(request, settings))
+      const page = landingOf(settings, stored.session.target ?? guessOriginalPage(request, settings))
       return this.#reply(access, 302, 'the browser has signed in already', async () => redirect(page, []))
     }
-    if (isRepeated(state) || !canShowPage(request)) throw new Refusal(401, strayCallback)
+    if (isRepeated(state) || !canShowPage(request)) throw new Refusal(401, unknownCallbackMessage)
     return this.#reply(access, 302, 'it begins a stale sign-in again', () =>
       this.#signIn.repeat(request, settings),
     )
   }
 
-  #use(stored: Stored, settings: Settings): Found {
+  #use(stored: StoredSession, settings: Settings): SessionLookup {
     return andThen(this.#refresher.current(stored, settings), (current) => {
       if (current) this.#store.extend(current, settings)
       return current
@@ -195,14 +203,14 @@ export class Guard {
     return andThen(tokensOf(request, settings), ([token, other]): Outcome => {
       if (token === undefined) return this.#withoutToken(access)
       // The service might read another token than the verified one.
-      if (other !== undefined) return this.#refuseToken(access, 'the request has two different tokens')
+      if (other !== undefined) return this.#rejectToken(access, 'the request has two different tokens')
       if (tools.explain) {
-        const reason = this.#tokens.foresee(token, settings)
-        if (reason) return this.#refuseToken(access, reason)
+        const reason = this.#tokens.precheck(token, settings)
+        if (reason) return this.#rejectToken(access, reason)
         return void tools.explain(`the token is verified with ${settings.issuer}`, 'unknown')
       }
-      return andThen(this.#tokens.verify(token, settings, access.request), (verdict) =>
-        typeof verdict === 'string' ? this.#refuseToken(access, verdict) : this.#acceptToken(access, verdict),
+      return andThen(this.#tokens.verify(token, settings, access.request), (result) =>
+        typeof result === 'string' ? this.#rejectToken(access, result) : this.#acceptToken(access, result),
       )
     })
   }
@@ -213,10 +221,10 @@ export class Guard {
     return andThen(hideToken(request, settings), () => this.#identify(access, caller))
   }
 
-  #refuseToken(access: Access, reason: string): Outcome {
+  #rejectToken(access: Access, reason: string): Outcome {
     const { explain } = access.tools
     if (explain) explain(`the token is refused: ${reason}`)
-    else this.#refusals.add(access.settings.issuer, reason)
+    else this.#rejections.add(access.settings.issuer, reason)
     return this.#identify(access, invalidToken)
   }
 
@@ -224,7 +232,7 @@ export class Guard {
     const { request, settings } = access
     if (!uses(settings, 'authorization_code') || !canShowPage(request)) return this.#identify(access, noToken)
     const state = callbackState(request)
-    return state && hasOwnForm(state) ? this.#withStaleCallback(access, state) : this.#beginSignIn(access)
+    return state && isGatewayState(state) ? this.#withStaleCallback(access, state) : this.#beginSignIn(access)
   }
 
   #beginSignIn(access: Access): Outcome {
@@ -242,19 +250,19 @@ export class Guard {
     )
   }
 
-  /** `troop explain` gets the usual status and the reason, and nothing is sent or written for it. */
+  /** `troop explain` gets the expected status and the reason, and nothing is sent or written for it. */
   async #reply(
     { request, settings, tools }: Access,
     status: number,
     reason: string,
-    make: () => Promise<Reply>,
+    createReply: () => Promise<Reply>,
   ): Promise<PluginAnswer> {
     if (tools.explain) {
       tools.explain(reason)
       return { status }
     }
     // A code or a logout works only once.
-    const { answer, cookies } = await tools.once(`reply ${settings.issuer}`, make)
+    const { answer, cookies } = await tools.once(`reply ${settings.issuer}`, createReply)
     this.#cookies.set(request, cookies)
     redactReply(request)
     return answer
@@ -262,8 +270,9 @@ export class Guard {
 }
 
 /**
- * A forbidden frame or prefetched link must not end the session of the page around it, which would sign in
- * and load it again. A program that has borrowed the cookie could not sign in at all.
+ * True for a top-level navigation. A 403 for a frame or a prefetched link must not end the session of the
+ * surrounding page, which would sign in and load it again. A program that uses a copied cookie could not sign
+ * in at all.
  */
 function isOpenedByUser({ headers }: PluginRequest): boolean {
   const isWindow = (headers.get('sec-fetch-dest') ?? 'document') === 'document'
@@ -284,7 +293,7 @@ async function redirectingUnauthorized(
   return redirect(page, []).answer
 }
 
-/** Stays synchronous as long as `decide` is, and succeeds. */
+/** Stays synchronous as long as `decide` is synchronous and succeeds. */
 function catching(decide: () => Outcome, onError: (error: unknown) => Promise<never>): Outcome {
   try {
     const outcome = decide()
@@ -298,6 +307,6 @@ function isRefusal(error: unknown, status: number): boolean {
   return error instanceof Refusal && error.answer.status === status
 }
 
-function refuseIfAway(error: unknown): never {
+function rejectIfUnreachable(error: unknown): never {
   throw error instanceof IssuerAway ? new Refusal(503, 'The identity provider is unavailable') : error
 }

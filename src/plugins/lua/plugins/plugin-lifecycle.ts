@@ -1,6 +1,6 @@
-// Keeps a plugin running in one worker. It starts with the worker and with each new runtime, and `configure`
-// gets each change before the next phase or timer. While that has failed or is incomplete, a plugin that may
-// be a guard lets no request pass.
+// Keeps a Lua plugin running in one worker. The plugin starts with the worker and with each new runtime, and
+// `configure` receives each change before the next phase or timer. While startup or `configure` has failed or
+// is incomplete, a plugin that may enforce security rejects all requests.
 import { describeError } from '../../../base/errors.ts'
 import { yieldToEventLoop } from '../../../base/event-loop.ts'
 import type { JsonObject } from '../../../base/json.ts'
@@ -22,28 +22,28 @@ interface Instance {
   warmup?: Warmup
   /** Undefined until `init_worker` has succeeded. */
   plugin?: RunningPlugin
-  /** The list of the last update, whether that has failed or not. */
+  /** The configurations passed to the last update, whether or not it succeeded. */
   list?: ConfigList
   failure?: { readonly error: unknown; readonly atMs: number } | undefined
 }
 
-/** A failure is retried this often, and an idle worker follows a burst of changes at this pace. */
-const updateGapMs = 1000
+/** A failure is retried this often, and an idle worker applies a burst of changes at this interval. */
+const updateIntervalMs = 1000
 
 const noConfigs: ConfigList = { configs: [], unusable: undefined }
 
-export class PluginLife {
+export class PluginLifecycle {
   readonly #host: NodeHost
   readonly #owner: LuaOwner
   readonly #description: PluginDescription
-  readonly #mayGuard: boolean
-  readonly #guardsResponses: boolean
+  readonly #mayEnforceSecurity: boolean
+  readonly #filtersResponses: boolean
   readonly #instanceIn = memoize((_runtime: LuaRuntime<PdkContext>): Instance => ({}))
   readonly #throttle: Throttle
   #source: ConfigSource | undefined
   #current: Instance | undefined
-  #reported: string | undefined
-  #waking: Promise<void> | undefined
+  #lastReport: string | undefined
+  #scheduledUpdate: Promise<void> | undefined
   #isRetired = false
 
   constructor(host: NodeHost, owner: LuaOwner, description: PluginDescription) {
@@ -51,9 +51,9 @@ export class PluginLife {
     this.#owner = owner
     this.#description = description
     const has = (phase: string) => description.phases.includes(phase)
-    this.#guardsResponses = ['response', 'header_filter', 'body_filter'].some(has)
-    this.#mayGuard = this.#guardsResponses || has('rewrite') || has('access')
-    this.#throttle = new Throttle(host.clock, updateGapMs, () => {
+    this.#filtersResponses = ['response', 'header_filter', 'body_filter'].some(has)
+    this.#mayEnforceSecurity = this.#filtersResponses || has('rewrite') || has('access')
+    this.#throttle = new Throttle(host.clock, updateIntervalMs, () => {
       if (!this.#isRetired) this.update(threadOf(host).runtime)
     })
     void host.retired?.then(() => {
@@ -68,33 +68,33 @@ export class PluginLife {
     if (this.#description.phases.includes('configure')) this.#source = source
     this.#source?.watch(() => this.wake())
     const { warmup } = this.update(threadOf(this.#host).runtime)
-    if (this.#mayGuard) await warmup?.wait()
+    if (this.#mayEnforceSecurity) await warmup?.wait()
   }
 
-  /** Updates the plugin soon. The caller can be in the middle of a change, or of a call of Lua. */
+  /** Updates the plugin soon. The caller can be in the middle of a change, or of a Lua call. */
   wake(): void {
-    this.#waking ??= yieldToEventLoop().then(() => {
-      this.#waking = undefined
+    this.#scheduledUpdate ??= yieldToEventLoop().then(() => {
+      this.#scheduledUpdate = undefined
       this.#throttle.call()
     })
   }
 
   /**
-   * Returns a promise if the request must wait, and then ask again.
-   * @throws {Refusal} if the plugin cannot judge the request
+   * Returns a promise if the request must wait and then call this method again.
+   * @throws {Refusal} if the plugin is not ready to check the request
    */
   admit({ runtime, state }: PdkContext, config: JsonObject, tools: AccessTools): Promise<void> | undefined {
-    if (!this.#mayGuard) return undefined
+    if (!this.#mayEnforceSecurity) return undefined
     const { plugin, warmup, failure } = this.update(runtime, true)
     const waiting = failure ? undefined : warmup?.wait()
     if (waiting) return waiting
     // The configuration has changed since the request was routed, so the plugin may have dropped its state.
-    const isOutdated = this.#source !== undefined && !plugin?.isConfiguredWith(config)
-    if (isOutdated) attemptOf(tools).resume()
-    if ((failure || isOutdated || !warmup?.isOver) && config.fault_tolerant !== true)
+    const isStale = this.#source !== undefined && !plugin?.isConfiguredWith(config)
+    if (isStale) attemptOf(tools).resume()
+    if ((failure || isStale || !warmup?.isOver) && config.fault_tolerant !== true)
       throw new Refusal(503, 'A plugin is not available', { 'Retry-After': '1' })
     // The later phases must not run in a newer runtime, whose warmup they cannot wait for.
-    if (this.#guardsResponses) state?.tablesIn(runtime)
+    if (this.#filtersResponses) state?.tablesIn(runtime)
     return undefined
   }
 
@@ -106,7 +106,8 @@ export class PluginLife {
     const instance = this.#instanceIn(runtime)
     const list = this.#source?.read() ?? noConfigs
     const { clock } = this.#host
-    const retries = mayRetry && instance.failure && clock.monotonic() - instance.failure.atMs >= updateGapMs
+    const retries =
+      mayRetry && instance.failure && clock.monotonic() - instance.failure.atMs >= updateIntervalMs
     if (list === instance.list && !retries) return instance
     if (!runtime.exhausted) this.#current = instance
     instance.list = list
@@ -134,10 +135,10 @@ export class PluginLife {
     }
     const { name, schema } = this.#description
     instance.plugin ??= new RunningPlugin(name, schema.fields.config as Field, contextOf('init_worker'))
-    // A list without that row could lack a ban.
+    // A configuration could not be read. Continuing without it could drop a rule that blocks clients.
     if (unusable) throw unusable
     instance.plugin.configure(configs, contextOf('configure'))
-    // Such a runtime refuses timers.
+    // A runtime that is out of memory rejects new timers.
     if (runtime.exhausted) throw new Error('Lua needs more memory than lua.memory_max')
   }
 
@@ -149,9 +150,11 @@ export class PluginLife {
     this.#report()
   }
 
-  /** As in Kong, requests go on: only the plugin knows whether the timer has loaded what they need. */
+  /**
+   * As in Kong, requests continue: only the plugin can determine whether the timer has loaded what they need.
+   */
   #logEarlyEnd(how: EarlyEnd): void {
-    if (!this.#mayGuard) return
+    if (!this.#mayEnforceSecurity) return
     const { logger } = this.#host
     if (how === 'failure')
       logger.error('a startup timer failed, so the plugin may check requests without its data')
@@ -161,20 +164,21 @@ export class PluginLife {
 
   #report(): void {
     const { plugin, warmup, failure, list } = (!this.#isRetired && this.#current) || {}
-    const isLate = warmup && !warmup.isOver && this.#mayGuard && warmup.remainingMs <= 0
+    const isLate = warmup && !warmup.isOver && this.#mayEnforceSecurity && warmup.remainingMs <= 0
     const reason = failure
       ? `${plugin ? 'configure' : 'init_worker'} failed${describeFailure(failure.error)}`
       : (isLate && `its startup timers have run for more than ${warmupMs / 1000} s`) || undefined
-    const closes = this.#mayGuard && !(this.#source && list?.configs.length === 0 && !list.unusable)
-    const report = reason && `${closes} ${reason}`
-    if (report === this.#reported) return
-    this.#reported = report
+    const failsClosed =
+      this.#mayEnforceSecurity && !(this.#source && list?.configs.length === 0 && !list.unusable)
+    const report = reason && `${failsClosed} ${reason}`
+    if (report === this.#lastReport) return
+    this.#lastReport = report
     if (reason) this.#host.logger.error('a Lua plugin is not ready', { reason, error: failure?.error })
-    this.#host.reportFault?.(this.#owner.name, reason ? { reason, closes } : undefined)
+    this.#host.reportFault?.(this.#owner.name, reason ? { reason, closes: failsClosed } : undefined)
   }
 }
 
-/** Read tokens see the result, and a message of Lua can contain a secret. */
+/** Omits the Lua error message: it can contain a secret, and holders of read-only tokens see the result. */
 function describeFailure(error: unknown): string {
   if (!(error instanceof LuaError)) return `: ${describeError(error)}`
   return error.place ? ` at ${error.place.chunk}:${error.place.line}` : ''

@@ -1,28 +1,28 @@
-// A document of the issuer that is renewed in the background, and kept while the issuer is away.
+// A document of the issuer that is renewed in the background, and kept while the issuer is unreachable.
 import type { Clock } from '../../../base/clock.ts'
 
 /** A key that the issuer has withdrawn is trusted for this long. */
 const freshMs = 300_000
 /** After a failure, requests get its error for this long and cause no further fetch. */
 const failedPauseMs = 2000
-/** Clients choose the key ids of their tokens, so fetches that do not bring the wanted key must be rare. */
-const fruitlessPauseMs = 10_000
+/** Clients choose the key ids of their tokens, so fetches that do not find the wanted key must be rare. */
+const keyMissingPauseMs = 10_000
 
-export class Fetched<Value extends object> {
+export class CachedDocument<Value extends object> {
   readonly #clock: Clock
   #value: Value | undefined
   #error: unknown
   #fetchedAt = 0
   #pausedUntil = Number.NEGATIVE_INFINITY
-  #flight: Promise<void> | undefined
+  #inFlight: Promise<void> | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
   /**
-   * Returns the document. If it is missing or does not fit, it is fetched first, unless there is a pause.
-   * @throws the error of the last fetch, if that failed and the known document does not fit
+   * Returns the document. If it is missing or fails `fits`, it is fetched first, unless there is a pause.
+   * @throws the error of the last fetch, if that failed and the known document fails `fits`
    */
   get(fetch: () => Promise<Value>, fits: (value: Value) => boolean = () => true): Value | Promise<Value> {
     const value = this.#value
@@ -32,9 +32,9 @@ export class Fetched<Value extends object> {
   }
 
   async #renewed(fetch: () => Promise<Value>, fits: (value: Value) => boolean): Promise<Value> {
-    // A fetch that is under way may have begun before the issuer published the wanted key.
-    if (this.#flight) {
-      await this.#flight
+    // A fetch that is in flight may have begun before the issuer published the wanted key.
+    if (this.#inFlight) {
+      await this.#inFlight
       if (this.#value && fits(this.#value)) return this.#value
     }
     await this.#start(fetch, fits)
@@ -44,10 +44,10 @@ export class Fetched<Value extends object> {
 
   #start(fetch: () => Promise<Value>, fits: (value: Value) => boolean): Promise<void> | undefined {
     if (this.#clock.monotonic() < this.#pausedUntil) return undefined
-    this.#flight ??= this.#run(fetch, fits).finally(() => {
-      this.#flight = undefined
+    this.#inFlight ??= this.#run(fetch, fits).finally(() => {
+      this.#inFlight = undefined
     })
-    return this.#flight
+    return this.#inFlight
   }
 
   async #run(fetch: () => Promise<Value>, fits: (value: Value) => boolean): Promise<void> {
@@ -55,7 +55,7 @@ export class Fetched<Value extends object> {
       this.#value = await fetch()
       this.#error = undefined
       this.#fetchedAt = this.#clock.monotonic()
-      if (!fits(this.#value)) this.#pausedUntil = this.#fetchedAt + fruitlessPauseMs
+      if (!fits(this.#value)) this.#pausedUntil = this.#fetchedAt + keyMissingPauseMs
     } catch (error) {
       this.#error = error
       this.#pausedUntil = this.#clock.monotonic() + failedPauseMs

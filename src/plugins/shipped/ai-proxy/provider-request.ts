@@ -1,5 +1,5 @@
-// Decides which parts of a client's request a provider gets. A client's credential can have any name, so the
-// lists here name the headers and parameters that are harmless.
+// Decides which parts of a client's request a provider gets. A client's credential can have any name, so this
+// file has allowlists of the headers and parameters that are harmless.
 import { connectionHeadersAnd } from '../../../base/http/connection-headers.ts'
 import { encodePath } from '../../../base/http/request-path.ts'
 import { type Json, mapObject } from '../../../base/json.ts'
@@ -18,7 +18,7 @@ const passedHeaders =
 const accountHeaders = /^openai-(?:organization|project)$/
 
 /** These describe the connection or the body, and each attempt has its own. */
-const framing = connectionHeadersAnd('content-.*', 'expect', 'host', 'te', 'trailer')
+const framingHeaders = connectionHeadersAnd('content-.*', 'expect', 'host', 'te', 'trailer')
 
 /** These choose a version or the form of a stream, or page through a list. */
 const passedParameters =
@@ -29,7 +29,7 @@ const keyNames = /^(?:authorization|(?:x-(?:goog-)?)?api-key|key)$/
 
 /** The part of a request that only the first provider gets. */
 interface FirstCall {
-  readonly question: ProviderRequest
+  readonly providerRequest: ProviderRequest
   /** The configured object, unless the request brings its own key. */
   readonly auth: Provider['auth']
   /** The keys that do not come from `auth`. */
@@ -44,14 +44,15 @@ export function clientPath({ matchedPath = '/' }: TypedRequest): string {
 }
 
 /** @throws {Refusal} with 400 */
-export async function readQuestion(
+export async function readProviderRequest(
   request: TypedRequest,
   { auth, route_type: routeType }: ProxyConfig,
   credentials: GatewayCredentials,
 ): Promise<ProviderRequest> {
   const key = apiKeyOf(request)
   const prompt = await readPrompt(request)
-  // Each attempt writes the prompt. One that can never fit is rejected here, as the client's fault.
+  // Each attempt serializes the prompt. A prompt that can never fit in memory is rejected here, as a client
+  // error.
   reserveForPrompt(request)?.[Symbol.dispose]()
   const isKey = (value: Json, name: string) =>
     name === 'access_token' ||
@@ -99,23 +100,25 @@ function hasCredentialPart(
   return named || (key !== undefined && upload.includes(`\r\n\r\n${key}\r\n`))
 }
 
-/** Adds the headers and parameters that no fallback gets, since they can name an account or hold a key. */
+/**
+ * Adds the headers and parameters that no fallback gets, since they can identify an account or hold a key.
+ */
 export async function forFirstProvider(
   request: TypedRequest,
   { auth }: Provider,
-  question: ProviderRequest,
+  providerRequest: ProviderRequest,
   credentials: GatewayCredentials,
 ): Promise<FirstCall> {
   const isKey = (name: string) => takesKeyIn(name, auth)
   // A client can send its gateway key under the wrong name, so an authenticated route needs `allow_override`.
   const takesOwnKey = !credentials.hasCustomCode && (auth?.allow_override || !credentials.hasAuthentication)
   const isOwnKey = (pair: Pair) => takesOwnKey && isKey(pair[0]) && credentials.isClientsOwn(pair)
-  const namesAccount = (pair: Pair) =>
+  const identifiesAccount = (pair: Pair) =>
     accountHeaders.test(pair[0]) &&
     !credentials.isCredential(pair) &&
     !isRenamedCredential(request, pair, credentials)
   const headers = [
-    ...headersOf(request).filter(namesAccount),
+    ...headersOf(request).filter(identifiesAccount),
     ...headersOf(request).filter(isOwnKey),
     ...transformedHeaders(request, credentials),
     ...credentials.setByCustomCode(headersOf, isKey).filter(([name]) => isKey(name)),
@@ -132,13 +135,13 @@ export async function forFirstProvider(
   const keys = [...headers, ...query, ...fields.filter((pair) => !credentials.isCredential(pair))].filter(
     ([name]) => isKey(name),
   )
-  // A key that overrides `auth` goes where `providerCall` puts the configured one.
+  // A key that overrides `auth` goes where `providerCall` puts the configured key.
   const staysInPlace = ([name]: Pair) => !hasKey(auth) || !isKey(name)
   return {
-    question: {
-      ...question,
-      headers: { ...question.headers, ...Object.fromEntries(headers.filter(staysInPlace)) },
-      query: [...(question.query ?? []), ...query.filter(staysInPlace)],
+    providerRequest: {
+      ...providerRequest,
+      headers: { ...providerRequest.headers, ...Object.fromEntries(headers.filter(staysInPlace)) },
+      query: [...(providerRequest.query ?? []), ...query.filter(staysInPlace)],
     },
     auth: keys.some((pair) => hasKey(auth) || isOwnKey(pair)) ? withKeys(auth, new Map(keys)) : auth,
     keys: keys.map(([, value]) => value),
@@ -180,7 +183,7 @@ function transformedHeaders(request: TypedRequest, credentials: GatewayCredentia
     name.toLowerCase(),
   )
   return [...written]
-    .filter(([name]) => request.headers.has(name) && !passedHeaders.test(name) && !framing.test(name))
+    .filter(([name]) => request.headers.has(name) && !passedHeaders.test(name) && !framingHeaders.test(name))
     .map(([name, pairs]) => [name, [...new Set(pairs.map(([, value]) => value))].join(', ')])
 }
 
@@ -206,7 +209,10 @@ function renamedHeaders(
   )
 }
 
-/** Returns the values of request-transformer, except those into which a template has copied a credential. */
+/**
+ * Returns the values that request-transformer sets, except those into which a template has copied a
+ * credential.
+ */
 function transformed(
   edits: WrittenPairs | undefined,
   credentials: GatewayCredentials,

@@ -57,7 +57,7 @@ function captureGroups(captures: PluginRequest['captures'] = {}) {
   }
 }
 
-/** Returns undefined for other types than forms and JSON. */
+/** Returns undefined unless the body is a form or JSON. */
 function parseBody(text: string, type: string | undefined, memory: ParseMemory): Json | undefined {
   if (!isForm(type)) return parseExactBody(text, memory)
   using _reservation = reserveToParse(memory, text, formCost)

@@ -4,22 +4,22 @@ import { described, text } from '../../../model/fields.ts'
 import type { ValuesOf } from '../../../model/values.ts'
 import { Refusal } from '../../api/plugin.ts'
 
-const usualCode = 429
-const usualMessage = 'API rate limit exceeded'
+const defaultCode = 429
+const defaultMessage = 'API rate limit exceeded'
 
-export const refusalFields = {
+export const rejectionFields = {
   error_code: described(
-    { type: 'number', default: usualCode, gt: 0, check: checkStatus },
+    { type: 'number', default: defaultCode, gt: 0, check: checkStatus },
     'The status code returned for rejected requests.',
   ),
-  error_message: described(text({ default: usualMessage }), 'The message returned for rejected requests.'),
+  error_message: described(text({ default: defaultMessage }), 'The message returned for rejected requests.'),
 } as const
 
-export function limitRefusal({ error_code, error_message }: ValuesOf<typeof refusalFields>): Refusal {
-  return new Refusal(error_code ?? usualCode, error_message ?? usualMessage)
+export function limitRejection({ error_code, error_message }: ValuesOf<typeof rejectionFields>): Refusal {
+  return new Refusal(error_code ?? defaultCode, error_message ?? defaultMessage)
 }
 
-/** Kong takes any number, and fails when it is to send it. */
+/** Kong accepts any number, and fails when it has to send it as a status. */
 function checkStatus(status: number): Fault | undefined {
   return Number.isInteger(status) && status >= 200 && status <= 599
     ? undefined
