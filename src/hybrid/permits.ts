@@ -8,7 +8,7 @@ import { batcher } from '../limits/concurrency/batcher.ts'
 import { ClusterLink, type PermitCluster } from '../limits/concurrency/cluster-link.ts'
 import type { NodePermits, OnOutcome, PermitDecider } from '../limits/concurrency/node-permits.ts'
 import type { PermitOrder } from '../limits/concurrency/permit-client.ts'
-import type { ClaimAsk } from '../limits/concurrency/permit-state.ts'
+import type { ClaimRequest } from '../limits/concurrency/permit-state.ts'
 import { linkMethods } from './link.ts'
 import type { Uplink } from './uplink.ts'
 
@@ -56,7 +56,7 @@ export function carryPermits(permits: Pick<NodePermits, 'connect'>, link: Notifi
 type Desk = Pick<PermitDecider, 'claim' | 'expire' | 'release'>
 
 interface OpenClaim {
-  readonly ask: ClaimAsk
+  readonly ask: ClaimRequest
   /** The end of its time to wait, on the monotonic clock. */
   readonly endMs: number
   isHeld: boolean
@@ -87,7 +87,7 @@ export class UplinkPermits implements PermitDecider {
     })
   }
 
-  claim(id: number, ask: ClaimAsk): void {
+  claim(id: number, ask: ClaimRequest): void {
     if (ask.policy === 'cluster')
       this.#claims.set(id, { ask, endMs: this.#clock.monotonic() + ask.waitMs, isHeld: false })
     this.#deskOf(id).claim(id, ask)

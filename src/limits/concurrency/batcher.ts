@@ -1,4 +1,4 @@
-// Collects the items of one turn of the event loop, so that they cost one message between threads.
+// Collects the items of one event loop iteration, so that they cost one message between threads.
 import { yieldToEventLoop } from '../../base/event-loop.ts'
 
 export function batcher<Item>(send: (items: readonly Item[]) => void): (item: Item) => void {

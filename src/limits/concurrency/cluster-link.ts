@@ -1,10 +1,11 @@
-// Connects a `PermitState` to the members and the connections of the cluster.
+// Connects a `PermitState`, which decides the cluster-wide permits (concurrency slots) of limit-conn, to the
+// cluster's members and connections. A claim is a request for a permit.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { isInMesh, type Member } from '../../cluster/membership/member.ts'
 import type { Peer } from '../../cluster/transport/transport.ts'
 import { type PermitBatch, type PermitMessage, permitsMethod } from './message.ts'
 import { PeerOutbox } from './peer-outbox.ts'
-import { type ClaimAsk, type PermitEffects, PermitState } from './permit-state.ts'
+import { type ClaimRequest, type PermitEffects, PermitState } from './permit-state.ts'
 import { View } from './view.ts'
 
 export interface PermitCluster {
@@ -16,12 +17,12 @@ export interface PermitCluster {
 }
 
 /**
- * A failed call leads to shares, so this is longer than failure detection takes for a node that hangs.
- * Failure detection cannot end the wait for a connection that has gone silent, as long as other members reach
- * the node.
+ * After a failed call, each node falls back to its fixed share of the limit. So this is longer than failure
+ * detection takes for a node that hangs. Failure detection cannot end the wait for a connection that has gone
+ * silent, as long as other members reach the node.
  */
 const callLimitMs = 5000
-/** A quarter of the time after which nodes count as apart. */
+/** A quarter of the time after which nodes count as separated (separation.ts). */
 const tickMs = 250
 
 export class ClusterLink {
@@ -29,23 +30,26 @@ export class ClusterLink {
   readonly #cluster: PermitCluster
   readonly #clock: Clock
   readonly #watches: readonly { end(): void }[]
-  /** These two last as long as the connection to their node. */
+  /** The entries of these two maps last as long as the connection to their node. */
   readonly #outboxes = new Map<string, PeerOutbox>()
   readonly #lastReceived = new Map<string, number>()
   #lastSent = 0
   #timer: Timer | undefined
 
-  constructor(cluster: PermitCluster, clock: Clock, onVerdict: PermitEffects['onVerdict']) {
+  constructor(cluster: PermitCluster, clock: Clock, onDecision: PermitEffects['onDecision']) {
     this.#cluster = cluster
     this.#clock = clock
-    this.#state = new PermitState(this.#view(), { send: (to, message) => this.#send(to, message), onVerdict })
+    this.#state = new PermitState(this.#view(), {
+      send: (to, message) => this.#send(to, message),
+      onDecision,
+    })
     this.#watches = [
       cluster.watchMembers(() => this.#update()),
       cluster.watchPeers((name) => this.#onPeerChanged(name)),
     ]
   }
 
-  claim(id: number, ask: ClaimAsk): void {
+  claim(id: number, ask: ClaimRequest): void {
     this.#state.claim(id, ask)
     if (this.#state.dependsOnOthers) this.#tickSoon()
   }
@@ -92,7 +96,7 @@ export class ClusterLink {
 
   /** Without a connection the message is dropped, since the next connection begins new sessions. */
   #send(to: string, message: PermitMessage): void {
-    // Every session ends with one of these messages.
+    // Each of these messages means that a session has ended, so ticks are needed until there is a new one.
     if (message.kind === 'hello' || message.kind === 'ask' || message.kind === 'differs') this.#tickSoon()
     this.#outboxTo(to)?.send(message)
   }

@@ -1,8 +1,9 @@
-// The held permits and the queue of each key.
+// Tracks the held permits (concurrency slots of limit-conn) and the queue of waiting requests for each key. A
+// claim is a request for a permit. `conn` is the number of permits, and `burst` the length of the queue.
 import type { PermitLimits } from '../../plugins/api/shipped.ts'
 
-/** `timeout` is for a claim that has waited, `full` for one that the queue had no room for. */
-export type Verdict = 'granted' | 'full' | 'timeout'
+/** `timeout` is for a claim that has waited, `full` for one that did not fit into the queue. */
+export type Decision = 'granted' | 'full' | 'timeout'
 
 export interface Claim extends PermitLimits {
   /** Unique on the node that holds it. */
@@ -10,7 +11,8 @@ export interface Claim extends PermitLimits {
   readonly key: string
   isHeld: boolean
   /**
-   * True once its time to wait is over. It can still get a permit that is free when it is first looked at.
+   * True once its wait has timed out. It can still get a permit that is free when the claim is first
+   * processed.
    */
   isLate: boolean
 }
@@ -18,109 +20,109 @@ export interface Claim extends PermitLimits {
 export interface LedgerRules<C extends Claim> {
   /** Returns the limits that apply to the claim; undefined while nothing can be decided. */
   limitsOf(claim: C): PermitLimits | undefined
-  /** The ledger has set `isHeld` of a granted claim, and has removed a refused one. */
-  onVerdict(claim: C, verdict: Verdict): void
+  /** The ledger has set `isHeld` of a granted claim, and has removed a rejected one. */
+  onDecision(claim: C, decision: Decision): void
 }
 
-interface Line<C> {
+interface KeyState<C> {
   readonly held: Set<C>
   /** In the order of arrival. */
   readonly waiting: Set<C>
   /**
-   * The last claim that came to wait. Its `conn` applies to the whole queue, since the configuration can
-   * change.
+   * The most recent claim that had to wait. Its `conn` applies to the whole queue, since the configuration
+   * can change.
    */
   newest: C
 }
 
 export class Ledger<C extends Claim> {
   readonly #rules: LedgerRules<C>
-  /** A key without claims has no line. */
-  readonly #lines = new Map<string, Line<C>>()
+  /** A key without claims has no entry. */
+  readonly #keys = new Map<string, KeyState<C>>()
 
   constructor(rules: LedgerRules<C>) {
     this.#rules = rules
   }
 
   get keyCount(): number {
-    return this.#lines.size
+    return this.#keys.size
   }
 
-  /** Grants, queues or refuses the claim. */
+  /** Grants, queues or rejects the claim. */
   add(claim: C): void {
-    const line = this.#enter(claim)
-    this.#grant(claim.key, line)
-    if (line.waiting.has(claim)) this.#refuseIfOver(claim, line.waiting.size)
+    const state = this.#enter(claim)
+    this.#grant(claim.key, state)
+    if (state.waiting.has(claim)) this.#rejectIfOverLimit(claim, state.waiting.size)
   }
 
-  /** Adds claims of which some may be held already, and decides about all that wait. */
+  /** Adds claims of which some may be held already, and decides all waiting claims. */
   restore(claims: Iterable<C>): void {
     for (const claim of claims) this.#enter(claim)
-    for (const [key, line] of this.#lines) {
-      this.#grant(key, line)
+    for (const [key, state] of this.#keys) {
+      this.#grant(key, state)
       let queued = 0
-      for (const claim of line.waiting) if (!this.#refuseIfOver(claim, queued + 1)) queued++
+      for (const claim of state.waiting) if (!this.#rejectIfOverLimit(claim, queued + 1)) queued++
     }
   }
 
   /** Ends the wait of a claim, unless it is held. */
   expire(claim: C): void {
     claim.isLate = true
-    if (this.#lines.get(claim.key)?.waiting.has(claim)) this.#refuseIfOver(claim, 0)
+    if (this.#keys.get(claim.key)?.waiting.has(claim)) this.#rejectIfOverLimit(claim, 0)
   }
 
-  /** Gives a held permit to the next claim. */
+  /** Removes a claim. If it held a permit, that goes to the next waiting claim. */
   remove(claim: C): void {
-    const line = this.#lines.get(claim.key)
-    if (line?.held.delete(claim) || line?.waiting.delete(claim)) this.#grant(claim.key, line)
+    const state = this.#keys.get(claim.key)
+    if (state?.held.delete(claim) || state?.waiting.delete(claim)) this.#grant(claim.key, state)
   }
 
   /** Removes claims without passing their permits on. */
   forget(claims: Iterable<C>): void {
     for (const claim of claims) {
-      const line = this.#lines.get(claim.key)
-      if (line?.held.delete(claim) || line?.waiting.delete(claim)) this.#dropIfEmpty(claim.key, line)
+      const state = this.#keys.get(claim.key)
+      if (state?.held.delete(claim) || state?.waiting.delete(claim)) this.#dropIfEmpty(claim.key, state)
     }
   }
 
   clear(): void {
-    this.#lines.clear()
+    this.#keys.clear()
   }
 
-  #enter(claim: C): Line<C> {
-    const line = this.#lines.get(claim.key) ?? { held: new Set(), waiting: new Set(), newest: claim }
-    this.#lines.set(claim.key, line)
-    if (!claim.isHeld) line.newest = claim
-    line[claim.isHeld ? 'held' : 'waiting'].add(claim)
-    return line
+  #enter(claim: C): KeyState<C> {
+    const state = this.#keys.get(claim.key) ?? { held: new Set(), waiting: new Set(), newest: claim }
+    this.#keys.set(claim.key, state)
+    if (!claim.isHeld) state.newest = claim
+    state[claim.isHeld ? 'held' : 'waiting'].add(claim)
+    return state
   }
 
-  #grant(key: string, line: Line<C>): void {
-    for (const claim of line.waiting) {
-      if (line.held.size >= (this.#rules.limitsOf(line.newest)?.conn ?? 0)) break
-      line.waiting.delete(claim)
-      line.held.add(claim)
+  #grant(key: string, state: KeyState<C>): void {
+    for (const claim of state.waiting) {
+      if (state.held.size >= (this.#rules.limitsOf(state.newest)?.conn ?? 0)) break
+      state.waiting.delete(claim)
+      state.held.add(claim)
       claim.isHeld = true
-      this.#rules.onVerdict(claim, 'granted')
+      this.#rules.onDecision(claim, 'granted')
     }
-    this.#dropIfEmpty(key, line)
+    this.#dropIfEmpty(key, state)
   }
 
   /**
-   * Returns true if it has refused the claim.
+   * Returns true if it has rejected the claim, because the queue is full or its wait has timed out.
    * @param position  in the queue, from 1
    */
-  #refuseIfOver(claim: C, position: number): boolean {
+  #rejectIfOverLimit(claim: C, position: number): boolean {
     const limits = this.#rules.limitsOf(claim)
     if (!limits) return false
     const isFull = position > limits.burst
     if (!isFull && !claim.isLate) return false
     this.forget([claim])
-    this.#rules.onVerdict(claim, isFull ? 'full' : 'timeout')
+    this.#rules.onDecision(claim, isFull ? 'full' : 'timeout')
     return true
   }
 
-  #dropIfEmpty(key: string, { held, waiting }: Line<C>): void {
-    if (held.size === 0 && waiting.size === 0) this.#lines.delete(key)
+  #dropIfEmpty(key: string, { held, waiting }: KeyState<C>): void {
+    if (held.size === 0 && waiting.size === 0) this.#keys.delete(key)
   }
 }

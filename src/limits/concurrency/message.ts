@@ -1,5 +1,8 @@
-// The messages between the holders and the owners of permits. Wire format: kinds and fields may only be
-// added.
+// The messages about the permits (concurrency slots) of limit-conn. Each key has one owner node, which
+// decides its permits. A holder is a node that sends claims, which are requests for permits. A view is a
+// node's list of cluster members. A session is the exchange between one holder and one owner under one view.
+//
+// Wire format: kinds and fields may only be added.
 import { z } from 'zod'
 
 const session = z.int()
@@ -17,7 +20,7 @@ const claim = z.object({
 const toOwner = z.discriminatedUnion('kind', [
   /** The holder needs a new session. */
   z.object({ kind: z.literal('hello') }),
-  /** The holder has another view, and will report once it has the owner's. */
+  /** The holder has a different view, and will report its claims once it has the owner's. */
   z.object({ kind: z.literal('differs'), session }),
   z.object({ kind: z.literal('claim'), session, claim }),
   /** The claims of this session so far are all that the holder has. */
@@ -40,7 +43,9 @@ export const permitsMethod = 'places'
 
 export const permitBatch = z.object({
   from: z.string().max(255),
-  /** Rises with each call. A call that has failed for its sender can still arrive after the next one. */
+  /**
+   * Incremented with each call. A call that has failed for its sender can still arrive after the next one.
+   */
   number: z.int(),
   messages: z.array(z.discriminatedUnion('kind', [...toOwner.options, ...toHolder.options])),
 })

@@ -1,5 +1,5 @@
-// The permits of limit-conn in the agent: takes the claims of all workers, bounds their waits, and counts
-// them.
+// The permits (concurrency slots) of limit-conn in the main thread (the agent). It receives the claims
+// (permit requests) of all workers, bounds their waits, and counts them.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { replyLimits } from '../../cluster/reply-limits.ts'
 import type { PermitOutcome } from '../../plugins/api/shipped.ts'
@@ -7,22 +7,28 @@ import { batcher } from './batcher.ts'
 import { ClusterLink, type PermitCluster } from './cluster-link.ts'
 import { permitBatch } from './message.ts'
 import type { PermitOrder, PermitReply } from './permit-client.ts'
-import type { ClaimAsk } from './permit-state.ts'
+import type { ClaimRequest } from './permit-state.ts'
 
-type RefusalReason = Exclude<PermitOutcome, 'granted' | 'withdrawn'>
+type RejectionReason = Exclude<PermitOutcome, 'granted' | 'withdrawn'>
 
-/** Decides about the claims of a node: the mesh, or the carrier of a data plane (hybrid/permits.ts). */
+/**
+ * Decides the claims of a node: through the mesh, or through a data plane's control plane
+ * (hybrid/permits.ts).
+ */
 export type PermitDecider = Pick<ClusterLink, 'claim' | 'expire' | 'release' | 'receive' | 'stop'>
 
-/** @param isAlone  true if this node has decided without the others */
-export type OnOutcome = (id: number, outcome: 'granted' | RefusalReason, isAlone: boolean) => void
+/** @param isAlone  true if this node has decided without the other nodes */
+export type OnOutcome = (id: number, outcome: 'granted' | RejectionReason, isAlone: boolean) => void
 
 export interface PermitCounts {
   held: number
   waiting: number
-  /** Permits that this node has granted from its share. */
+  /**
+   * Permits that this node has granted from its own share of the limit, because the deciding node was
+   * unreachable.
+   */
   fallbacks: number
-  readonly refused: Record<RefusalReason, number>
+  readonly refused: Record<RejectionReason, number>
 }
 
 /** The agent's end of a `PermitClient`. */
@@ -30,7 +36,7 @@ export interface WorkerPermits {
   /** The number of open claims. */
   readonly size: number
   order(orders: readonly PermitOrder[]): void
-  /** Releases all claims of a worker that has ended. */
+  /** Releases all claims of a worker that has exited. */
   close(): void
 }
 
@@ -54,22 +60,22 @@ export class NodePermits {
     fallbacks: 0,
     refused: { full: 0, timeout: 0, unanswered: 0 },
   }
-  readonly #makeDecider: (onOutcome: OnOutcome) => PermitDecider
+  readonly #createDecider: (onOutcome: OnOutcome) => PermitDecider
   readonly #clock: Clock
   readonly #ackTimeoutMs: () => number
   readonly #claims = new Map<number, OpenClaim>()
   /** Undefined until the first claim or message. */
-  #madeDecider: PermitDecider | undefined
+  #createdDecider: PermitDecider | undefined
   #lastId = 0
 
-  /** @param ackTimeoutMs  returns `cluster.ack_timeout`; without it, a verdict gets the shortest time */
+  /** @param ackTimeoutMs  returns `cluster.ack_timeout`; without it, a decision has the shortest timeout */
   constructor(
     cluster: PermitCluster,
     clock: Clock,
     ackTimeoutMs = () => 0,
-    makeDecider = (onOutcome: OnOutcome): PermitDecider => new ClusterLink(cluster, clock, onOutcome),
+    createDecider = (onOutcome: OnOutcome): PermitDecider => new ClusterLink(cluster, clock, onOutcome),
   ) {
-    this.#makeDecider = makeDecider
+    this.#createDecider = createDecider
     this.#clock = clock
     this.#ackTimeoutMs = ackTimeoutMs
   }
@@ -104,38 +110,38 @@ export class NodePermits {
   }
 
   stop(): void {
-    this.#madeDecider?.stop()
+    this.#createdDecider?.stop()
   }
 
   get #decider(): PermitDecider {
-    this.#madeDecider ??= this.#makeDecider((id, outcome, isAlone) => {
+    this.#createdDecider ??= this.#createDecider((id, outcome, isAlone) => {
       if (isAlone && outcome === 'granted') this.counts.fallbacks++
-      this.#conclude(id, outcome)
+      this.#handleOutcome(id, outcome)
     })
-    return this.#madeDecider
+    return this.#createdDecider
   }
 
-  #claim(worker: WorkerEnd, workerId: number, ask: ClaimAsk): void {
+  #claim(worker: WorkerEnd, workerId: number, ask: ClaimRequest): void {
     const id = ++this.#lastId
     const claim: OpenClaim = { worker, workerId, isHeld: false, timer: undefined }
     this.#claims.set(id, claim)
     worker.ids.set(workerId, id)
     this.counts.waiting++
     this.#decider.claim(id, ask)
-    if (ask.isHeld) this.#conclude(id, 'granted')
+    if (ask.isHeld) this.#handleOutcome(id, 'granted')
     if (!claim.isHeld && this.#claims.has(id))
       claim.timer = this.#clock.after(ask.waitMs, () => this.#expire(id, claim))
   }
 
   #expire(id: number, claim: OpenClaim): void {
     claim.timer = this.#clock.after(replyLimits(this.#ackTimeoutMs()).decisionMs, () => {
-      this.#conclude(id, 'unanswered')
+      this.#handleOutcome(id, 'unanswered')
       this.#decider.release(id)
     })
     this.#decider.expire(id)
   }
 
-  #conclude(id: number, outcome: 'granted' | RefusalReason): void {
+  #handleOutcome(id: number, outcome: 'granted' | RejectionReason): void {
     const claim = this.#claims.get(id)
     if (!claim) return
     claim.worker.reply({ id: claim.workerId, outcome })
@@ -150,7 +156,7 @@ export class NodePermits {
     }
   }
 
-  /** @param id  undefined for a claim that was refused */
+  /** @param id  undefined for a claim that was rejected */
   #release(id: number | undefined): void {
     if (id === undefined) return
     this.#forget(id, this.#claims.get(id) as OpenClaim)

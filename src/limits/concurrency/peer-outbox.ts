@@ -1,27 +1,27 @@
-// Sends the messages for one node in order: in batches, one call at a time.
+// Sends the permit messages (message.ts) for one node in order: in batches, one call at a time.
 import type { Clock } from '../../base/clock.ts'
 import { yieldToEventLoop } from '../../base/event-loop.ts'
 import type { PermitMessage } from './message.ts'
 
 export interface PeerOutboxDeps {
   readonly call: (messages: PermitMessage[]) => Promise<unknown>
-  /** Messages were lost. The outbox is empty, and takes new ones. */
+  /** Called when messages were lost. The outbox is then empty, and accepts new ones. */
   readonly onFailure: () => void
   readonly clock: Clock
 }
 
 /** A message has up to 200 bytes, so a batch stays far below the limit of a frame. */
 const batchMessagesMax = 1000
-/** Keeps a node that refuses every call from being asked without pause. */
+/** Keeps a node that rejects every call from being called in a tight loop. */
 const retryMs = 250
-/** Lower finds a silent connection sooner, and costs more empty calls. */
+/** A lower value finds a silent connection sooner, and costs more empty calls. */
 const probeIntervalMs = 1000
 
 export class PeerOutbox {
   readonly #deps: PeerOutboxDeps
   /** In the order of sending. */
   readonly #messages = new Set<PermitMessage>()
-  /** By its id, the messages about each claim that the other node has not been sent yet. */
+  /** By claim id, the messages about each claim (permit request) that has not been sent yet. */
   readonly #unsentClaims = new Map<number, PermitMessage[]>()
   #calledAtMs = Number.NEGATIVE_INFINITY
   #isSending = false
@@ -56,8 +56,8 @@ export class PeerOutbox {
   }
 
   /**
-   * Returns true if it has dropped the claim unsent. So clients that come and go faster than calls do leave
-   * no backlog.
+   * Drops a claim that has not been sent yet, and returns true if there was one. So clients that come and go
+   * faster than the calls complete leave no backlog.
    */
   #withdraw(id: number): boolean {
     for (const message of this.#unsentClaims.get(id) ?? []) this.#messages.delete(message)

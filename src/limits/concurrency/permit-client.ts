@@ -1,12 +1,16 @@
-// The permits of limit-conn as a worker asks the agent for them.
+// The worker's side of limit-conn: requests permits (concurrency slots) from the main thread. A claim is one
+// such request.
 import type { PermitOptions, PermitOutcome, Permits, RequestPermit } from '../../plugins/api/shipped.ts'
 import { batcher } from './batcher.ts'
-import type { ClaimAsk } from './permit-state.ts'
+import type { ClaimRequest } from './permit-state.ts'
 
-/** Without `ask`, it releases the claim. The id is the worker's own. */
+/**
+ * A message to the main thread. With `ask` it requests a permit, and without it releases the claim. The id is
+ * local to the worker.
+ */
 export interface PermitOrder {
   readonly id: number
-  readonly ask?: ClaimAsk
+  readonly ask?: ClaimRequest
 }
 
 export interface PermitReply {

@@ -1,15 +1,17 @@
-// Takes the claims of this node to the owners of their keys, and grants its share while an owner is apart.
-import { type Claim, Ledger, type Verdict } from './ledger.ts'
+// Sends this node's claims (requests for limit-conn permits) to the nodes that own their keys. While an owner
+// is unreachable, or has a different view (member list), this node grants permits from its own fixed share of
+// the limit instead.
+import { type Claim, type Decision, Ledger } from './ledger.ts'
 import type { ToHolder, ToOwner } from './message.ts'
 import { Separation } from './separation.ts'
 import type { View } from './view.ts'
 
 export interface PermitHolderDeps {
   send(to: string, message: ToOwner): void
-  onVerdict(claim: Claim, verdict: Verdict, isFromShare: boolean): void
+  onDecision(claim: Claim, decision: Decision, isFromShare: boolean): void
 }
 
-/** This node's standing with one owner. */
+/** This node's session state with one owner. */
 interface Link {
   readonly owner: string
   readonly claims: Map<number, Claim>
@@ -21,13 +23,16 @@ interface Link {
 export class PermitHolder {
   readonly #deps: PermitHolderDeps
   readonly #links = new Map<string, Link>()
-  /** Has the claims of the links that have been apart for too long. */
+  /**
+   * Decides the claims for owners that have been separated from this node for too long, within this node's
+   * share.
+   */
   readonly #shares = new Ledger<Claim>({
     limitsOf: ({ key, conn, burst }) => ({
       conn: this.#shareOf(key, conn),
       burst: this.#shareOf(key, burst),
     }),
-    onVerdict: (claim, verdict) => this.#conclude(this.#linkOf(claim), claim, verdict, true),
+    onDecision: (claim, decision) => this.#handleDecision(this.#linkOf(claim), claim, decision, true),
   })
   #view: View
 
@@ -50,14 +55,14 @@ export class PermitHolder {
 
   expire(claim: Claim): void {
     this.#shares.expire(claim)
-    this.#tell(this.#linkOf(claim), 'expire', claim)
+    this.#notifyOwner(this.#linkOf(claim), 'expire', claim)
   }
 
   remove(claim: Claim): void {
     const link = this.#linkOf(claim)
     link.claims.delete(claim.id)
     this.#shares.remove(claim)
-    this.#tell(link, 'release', claim)
+    this.#notifyOwner(link, 'release', claim)
   }
 
   setView(view: View): void {
@@ -74,10 +79,10 @@ export class PermitHolder {
       else if (wasOpen.has(link)) this.reset(link.owner)
     }
     for (const claim of claims) this.#linkOf(claim).claims.set(claim.id, claim)
-    for (const link of this.#links.values()) this.#answerOffer(link)
+    for (const link of this.#links.values()) this.#replyToOffer(link)
   }
 
-  /** Ends the session with an owner, and asks for a new one. */
+  /** Ends the session with an owner, and requests a new one. */
   reset(owner: string): void {
     const link = this.#links.get(owner)
     if (!link) return
@@ -90,13 +95,13 @@ export class PermitHolder {
     if (message.kind === 'ask') {
       const link = this.#links.get(from) ?? this.#addLink(from)
       link.offer = message
-      this.#answerOffer(link)
+      this.#replyToOffer(link)
       return
     }
     const link = this.#links.get(from)
     const claim = link?.claims.get(message.id)
     if (link && claim && this.#sessionOf(link) === message.session)
-      this.#conclude(link, claim, message.verdict, false)
+      this.#handleDecision(link, claim, message.verdict, false)
   }
 
   tick(now: number, isConnected: (member: string) => boolean): void {
@@ -109,7 +114,7 @@ export class PermitHolder {
     }
   }
 
-  #answerOffer(link: Link): void {
+  #replyToOffer(link: Link): void {
     if (!link.offer) return
     const { session, view } = link.offer
     const isOpen = view === this.#view.id
@@ -121,18 +126,18 @@ export class PermitHolder {
     this.#deps.send(link.owner, { kind: isOpen ? 'reported' : 'differs', session })
   }
 
-  #conclude(link: Link, claim: Claim, verdict: Verdict, isFromShare: boolean): void {
-    if (verdict === 'granted') claim.isHeld = true
+  #handleDecision(link: Link, claim: Claim, decision: Decision, isFromShare: boolean): void {
+    if (decision === 'granted') claim.isHeld = true
     else link.claims.delete(claim.id)
-    this.#deps.onVerdict(claim, verdict, isFromShare)
+    this.#deps.onDecision(claim, decision, isFromShare)
   }
 
   #sendClaim({ owner }: Link, session: number, { id, key, conn, burst, isHeld, isLate }: Claim): void {
     this.#deps.send(owner, { kind: 'claim', session, claim: { id, key, conn, burst, isHeld, isLate } })
   }
 
-  /** Without a session, the next report tells the owner. */
-  #tell(link: Link, kind: 'expire' | 'release', { id }: Claim): void {
+  /** Without a session, nothing is sent: the next report of all claims updates the owner. */
+  #notifyOwner(link: Link, kind: 'expire' | 'release', { id }: Claim): void {
     const session = this.#sessionOf(link)
     if (session !== undefined) this.#deps.send(link.owner, { kind, session, id })
   }

@@ -1,4 +1,6 @@
-// Decides about the claims of all nodes for the keys that this node owns.
+// Decides the claims (requests for limit-conn permits) of all nodes, for the keys that this node owns. It has
+// a session with each holder (a node that sends claims), which begins with the holder reporting all of its
+// claims. A view is a node's list of cluster members.
 import type { PermitLimits } from '../../plugins/api/shipped.ts'
 import { type Claim, Ledger } from './ledger.ts'
 import type { ToHolder, ToOwner } from './message.ts'
@@ -20,14 +22,14 @@ interface SessionClaim extends Claim {
 
 export class PermitOwner {
   readonly #send: (to: string, message: ToHolder) => void
-  /** By holder. Empty until a holder has said hello; from then on, every member has one. */
+  /** By holder. Empty until a holder has sent `hello`; from then on, every member has one. */
   readonly #sessions = new Map<string, HolderSession>()
   readonly #unreported = new Set<HolderSession>()
   readonly #ledger = new Ledger<SessionClaim>({
     limitsOf: (claim) => this.#limitsOf(claim),
-    onVerdict: ({ session, id }, verdict) => {
-      if (verdict !== 'granted') session.claims.delete(id)
-      this.#send(session.holder, { kind: 'verdict', session: session.id, id, verdict })
+    onDecision: ({ session, id }, decision) => {
+      if (decision !== 'granted') session.claims.delete(id)
+      this.#send(session.holder, { kind: 'verdict', session: session.id, id, verdict: decision })
     },
   })
   #view: View
@@ -48,12 +50,12 @@ export class PermitOwner {
 
   setView(view: View): void {
     this.#view = view
-    if (this.#sessions.size > 0) this.#askAll()
+    if (this.#sessions.size > 0) this.#startAllSessions()
   }
 
-  /** Asks the member again, since messages from or to it may be lost. */
+  /** Starts a new session with the member, since messages from or to it may be lost. */
   reset(member: string): void {
-    if (this.#sessions.has(member)) this.#ask(member)
+    if (this.#sessions.has(member)) this.#startSession(member)
   }
 
   receive(from: string, message: ToOwner): void {
@@ -70,9 +72,9 @@ export class PermitOwner {
   }
 
   #onHello(from: string): void {
-    if (this.#sessions.size === 0) this.#askAll()
+    if (this.#sessions.size === 0) this.#startAllSessions()
     else this.reset(from)
-    // A node that is no member here learns that the views differ.
+    // A node that is not a member here gets this node's view id, so that it detects that the views differ.
     if (!this.#sessions.has(from)) this.#send(from, { kind: 'ask', session: 0, view: this.#view.id })
   }
 
@@ -100,14 +102,14 @@ export class PermitOwner {
     }
   }
 
-  #askAll(): void {
+  #startAllSessions(): void {
     this.#sessions.clear()
     this.#unreported.clear()
     this.#ledger.clear()
-    for (const member of this.#view.members) this.#ask(member)
+    for (const member of this.#view.members) this.#startSession(member)
   }
 
-  #ask(holder: string): void {
+  #startSession(holder: string): void {
     const before = this.#sessions.get(holder)
     if (before) this.#ledger.forget(before.claims.values())
     // A series of failed sessions is one separation.
@@ -118,7 +120,10 @@ export class PermitOwner {
     this.#send(holder, { kind: 'ask', session: session.id, view: this.#view.id })
   }
 
-  /** Sets aside the shares of the members that are apart. */
+  /**
+   * Subtracts the shares of the members that have been separated for too long. Returns undefined while
+   * another member's report is still expected.
+   */
   #limitsOf({ key, conn, burst }: Claim): PermitLimits | undefined {
     const limits = { conn, burst }
     for (const { holder, separation } of this.#unreported) {

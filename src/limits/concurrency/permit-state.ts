@@ -1,21 +1,23 @@
-// All decisions of one node about permits, without sockets and timers. DESIGN.md has the invariant.
+// The state machine for one node's decisions about limit-conn permits (concurrency slots), without sockets
+// and timers. A claim is a request for a permit. Each node is both a holder, which sends claims, and the
+// owner of some keys, whose claims it decides. DESIGN.md has the invariant.
 import type { PermitOptions } from '../../plugins/api/shipped.ts'
-import { type Claim, Ledger, type Verdict } from './ledger.ts'
+import { type Claim, type Decision, Ledger } from './ledger.ts'
 import type { PermitMessage } from './message.ts'
 import { PermitHolder } from './permit-holder.ts'
 import { PermitOwner } from './permit-owner.ts'
 import type { View } from './view.ts'
 
-/** Neither function may call the state back. */
+/** Neither function may call back into `PermitState`. */
 export interface PermitEffects {
   /** Messages to one node must arrive in order. If one may be lost, the caller must call `reset`. */
   send(to: string, message: PermitMessage): void
   /** Called at most once for a claim. */
-  onVerdict(id: number, verdict: Verdict, isFromShare: boolean): void
+  onDecision(id: number, decision: Decision, isFromShare: boolean): void
 }
 
-export interface ClaimAsk extends PermitOptions {
-  /** True for a permit that a data plane holds already. The claim takes no turn, and gets no verdict. */
+export interface ClaimRequest extends PermitOptions {
+  /** True for a permit that a data plane holds already. The claim does not queue, and gets no decision. */
   readonly isHeld?: boolean
 }
 
@@ -25,21 +27,21 @@ export class PermitState {
   readonly #holder: PermitHolder
   readonly #owner: PermitOwner
   /** Messages between the two roles of this node. They wait until the sender has finished its step. */
-  #ownMessages: PermitMessage[] = []
+  #messagesToSelf: PermitMessage[] = []
   #view: View
 
   constructor(view: View, effects: PermitEffects) {
     this.#view = view
     const send = (to: string, message: PermitMessage) => {
-      if (to === this.#view.self) this.#ownMessages.push(message)
+      if (to === this.#view.self) this.#messagesToSelf.push(message)
       else effects.send(to, message)
     }
-    const onVerdict = ({ id }: Claim, verdict: Verdict, isFromShare = false) => {
-      if (verdict !== 'granted') this.#claims.delete(id)
-      effects.onVerdict(id, verdict, isFromShare)
+    const onDecision = ({ id }: Claim, decision: Decision, isFromShare = false) => {
+      if (decision !== 'granted') this.#claims.delete(id)
+      effects.onDecision(id, decision, isFromShare)
     }
-    this.#local = new Ledger({ limitsOf: (claim) => claim, onVerdict })
-    this.#holder = new PermitHolder(view, { send, onVerdict })
+    this.#local = new Ledger({ limitsOf: (claim) => claim, onDecision })
+    this.#holder = new PermitHolder(view, { send, onDecision })
     this.#owner = new PermitOwner(view, send)
   }
 
@@ -62,21 +64,21 @@ export class PermitState {
     return this.#view.members.filter((name) => name !== this.#view.self)
   }
 
-  /** @param id  higher than all before */
-  claim(id: number, { key, conn, burst, policy, isHeld = false }: Omit<ClaimAsk, 'waitMs'>): void {
+  /** @param id  higher than all earlier ids */
+  claim(id: number, { key, conn, burst, policy, isHeld = false }: Omit<ClaimRequest, 'waitMs'>): void {
     const claim = { id, key, conn, burst, isHeld, isLate: false, isLocal: policy === 'local' }
     this.#claims.set(id, claim)
-    this.#pass(id, 'add')
+    this.#forward(id, 'add')
   }
 
-  /** Ends the wait of a claim in its queue. The verdict follows. */
+  /** Ends the wait of a claim in its queue. The decision follows. */
   expire(id: number): void {
-    this.#pass(id, 'expire')
+    this.#forward(id, 'expire')
   }
 
   /** Gives a permit back, or withdraws a claim. */
   release(id: number): void {
-    this.#pass(id, 'remove')
+    this.#forward(id, 'remove')
     this.#claims.delete(id)
   }
 
@@ -85,7 +87,7 @@ export class PermitState {
     this.#view = view
     this.#holder.setView(view)
     this.#owner.setView(view)
-    this.#deliverOwn()
+    this.#deliverToSelf()
   }
 
   /** Begins new sessions with a node, after its connection has changed or a call has failed. */
@@ -96,21 +98,21 @@ export class PermitState {
 
   receive(from: string, message: PermitMessage): void {
     this.#dispatch(from, message)
-    this.#deliverOwn()
+    this.#deliverToSelf()
   }
 
   tick(now: number, isConnected: (member: string) => boolean): void {
     this.#holder.tick(now, isConnected)
     this.#owner.tick(now, isConnected)
-    this.#deliverOwn()
+    this.#deliverToSelf()
   }
 
-  #pass(id: number, act: 'add' | 'expire' | 'remove'): void {
+  #forward(id: number, act: 'add' | 'expire' | 'remove'): void {
     const claim = this.#claims.get(id)
     if (!claim) return
-    const keeper = claim.isLocal ? this.#local : this.#holder
-    keeper[act](claim)
-    this.#deliverOwn()
+    const handler = claim.isLocal ? this.#local : this.#holder
+    handler[act](claim)
+    this.#deliverToSelf()
   }
 
   #dispatch(from: string, message: PermitMessage): void {
@@ -118,9 +120,9 @@ export class PermitState {
     else this.#owner.receive(from, message)
   }
 
-  #deliverOwn(): void {
+  #deliverToSelf(): void {
     // The loop also visits the messages that it causes.
-    for (const message of this.#ownMessages) this.#dispatch(this.#view.self, message)
-    this.#ownMessages = []
+    for (const message of this.#messagesToSelf) this.#dispatch(this.#view.self, message)
+    this.#messagesToSelf = []
   }
 }

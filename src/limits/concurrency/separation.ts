@@ -1,25 +1,29 @@
-// Measures how long this node and a member have been apart: without a connection, or with different views.
+// Measures how long this node and another member have been separated: without a connection, or with different
+// views (member lists).
 
 /**
- * Longer than a redial, the verdict on a killed node, or the spread of a new view. Higher makes requests wait
- * longer in a partition.
+ * Longer than a reconnect, the detection of a killed node, or the propagation of a new view. A higher value
+ * makes requests wait longer in a partition.
  */
-const apartLimitMs = 1000
+const separationLimitMs = 1000
 
 export class Separation {
   #sinceMs: number | undefined
   #isLasting = false
 
-  /** True if the holder's share applies. */
+  /**
+   * True once the separation has lasted so long that the node which requests limit-conn permits falls back to
+   * its fixed share of the limit.
+   */
   get isLasting(): boolean {
     return this.#isLasting
   }
 
   /** Returns true if `isLasting` has changed. */
-  observe(isApart: boolean, now: number): boolean {
+  observe(isSeparated: boolean, now: number): boolean {
     const before = this.#isLasting
-    this.#sinceMs = isApart ? (this.#sinceMs ?? now) : undefined
-    this.#isLasting = now - (this.#sinceMs ?? now) >= apartLimitMs
+    this.#sinceMs = isSeparated ? (this.#sinceMs ?? now) : undefined
+    this.#isLasting = now - (this.#sinceMs ?? now) >= separationLimitMs
     return this.#isLasting !== before
   }
 }

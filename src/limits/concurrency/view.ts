@@ -1,5 +1,5 @@
-// The members that share the permits, and how keys are spread over them: by rendezvous hashing (Thaler and
-// Ravishankar, 1998). All versions must compute the same owners and ids.
+// The members that share the permits of limit-conn, and how keys are spread over them: by rendezvous hashing
+// (Thaler and Ravishankar, 1998). All versions must compute the same owners and ids.
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { mixBits } from '../../base/mix-bits.ts'
@@ -8,7 +8,7 @@ export class View {
   readonly self: string
   /** Sorted, with `self`. */
   readonly members: readonly string[]
-  /** Equal on two nodes if they know the same members. */
+  /** Equal on two nodes if they have the same members. */
   readonly id: string
   readonly #seeds: readonly number[]
 

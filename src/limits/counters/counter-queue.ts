@@ -1,12 +1,12 @@
-// Counts the batches of all workers in the datastore. The queue runs one statement at a time and collects
-// further batches for the next one.
+// Writes the rate limit counts of all workers to the datastore, in batches. The queue runs one statement at a
+// time and collects further batches for the next one.
 import type { Clock } from '../../base/clock.ts'
 import { DatastoreAway, DatastoreError, NoFreeConnection } from '../../datastore/postgres/errors.ts'
 import type { CountRequest, CountResult } from '../../plugins/kit/limits/batch.ts'
 
 /**
- * Maximum wait for a statement. Longer tolerates a slow datastore, and delays more calls before an outage is
- * noticed.
+ * Maximum wait for a statement. A longer one tolerates a slow datastore, and delays more calls before an
+ * outage is noticed.
  */
 const statementMs = 2000
 
@@ -106,8 +106,8 @@ interface Batch {
 }
 
 /**
- * True if `error` shows that nothing was counted, for a reason that passes. A missing table or right
- * (SQLSTATE class 42) would fail every batch that the requests join.
+ * True if `error` shows that nothing was counted, for a temporary reason. A missing table or privilege
+ * (SQLSTATE class 42) would fail every batch that the requests are retried in.
  */
 export function isRepeatable(error: unknown): boolean {
   if (error instanceof DatastoreAway || error instanceof NoFreeConnection) return true

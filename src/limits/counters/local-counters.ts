@@ -1,5 +1,5 @@
-// Counts calls in memory that all threads of a node share: a hash table of fixed size with a lock per bucket.
-// Checking and counting are one step for all periods, which takes about a microsecond.
+// Rate limit counters in memory that all threads of a node share: a hash table of fixed size with a lock per
+// bucket. Checking and counting are one step for all periods, which takes about a microsecond.
 import { hash } from 'node:crypto'
 import QuickLRU from 'quick-lru'
 import { type PerPeriod, periods, windowEndsAt, windowsAt } from '../../base/calendar.ts'
@@ -27,8 +27,8 @@ import type {
 import { CountersAway } from '../../plugins/kit/limits/errors.ts'
 
 /**
- * Clients that can be counted at once, in 8.5 MB and as much for annexes. The system allocates memory when it
- * is first used.
+ * Clients that can be counted at once, in 8.5 MB and as much again for the entries' overflow areas. The
+ * system allocates memory when it is first used.
  */
 const identifiersMax = 2 ** 17
 
@@ -36,8 +36,9 @@ const identifiersMax = 2 ** 17
 const bucketEntries = 8
 
 /**
- * The buffer has all locks, all entries, an annex for each entry, and the number of threads that have ended.
- * Each entry fills one CPU cache line. Only a `KnownRecord` uses its annex.
+ * The buffer has all locks, all entries, an overflow area for each entry, and the number of threads that have
+ * exited. Each entry fills one CPU cache line. Only a `KnownRecord` (this node's record of a counter that all
+ * nodes share) uses its overflow area.
  */
 const lockBytes = Int32Array.BYTES_PER_ELEMENT
 const entryWords = 16
@@ -47,13 +48,13 @@ const bucketBytes = lockBytes + 2 * bucketEntries * entryWords * Uint32Array.BYT
  * Layout of an entry in 32-bit words. `key`: 64 bits of a hash, 0 if the entry is free. `expires`: end of its
  * longest window, in seconds since 1970. `windows` and `counts`: one word per period.
  */
-const word = { key: 0, expires: 2, windows: 4, counts: 4 + periods.length } as const
+const entryLayout = { key: 0, expires: 2, windows: 4, counts: 4 + periods.length } as const
 
 /**
- * An entry for one window size has these words after `expires`. Evictions read `sum` in place of the count of
- * the year.
+ * The layout of an entry for one window size, after `expires`. `number` is the index of the window, and
+ * `marks` has the counts of its parts (buckets). Evictions read `sum` instead of the count of the year.
  */
-const sized = {
+const windowLayout = {
   number: 3,
   part: 4,
   current: 5,
@@ -64,9 +65,9 @@ const sized = {
 
 /**
  * An entry for a `KnownRecord` has these words; the times and the epoch take two each. Its counts fill the
- * annex and continue at `counts`, and its weight is in `sized.sum`.
+ * overflow area and continue at `counts`, and its weight is in `windowLayout.sum`.
  */
-const known = { ended: 3, at: 4, correctedAt: 6, epoch: 8, counts: 10 } as const
+const knownLayout = { ended: 3, at: 4, correctedAt: 6, epoch: 8, counts: 10 } as const
 const knownCounts = 3 * periods.length
 
 /** Counts stop here, so a higher limit is never reached. */
@@ -76,11 +77,11 @@ const countMax = 2 ** 32 - 1
 const keysMax = 5000
 
 const free = 0
-/** About 100 µs. A lock is only held longer by a thread that was preempted or has ended. */
+/** About 100 µs. A lock is only held longer by a thread that was preempted or has exited. */
 const triesMax = 5000
 const waitMs = 1
 /**
- * After 2 s the lock's owner counts as blocked. Locks of ended threads are freed sooner by `releaseLocks`.
+ * After 2 s the lock's owner counts as blocked. Locks of exited threads are freed sooner by `releaseLocks`.
  */
 const waitsMax = 2000
 
@@ -88,7 +89,7 @@ export function localCountersBuffer(identifiers = identifiersMax): SharedArrayBu
   return new SharedArrayBuffer(Math.ceil(identifiers / bucketEntries) * bucketBytes + lockBytes)
 }
 
-/** Frees the locks of a thread that has ended, and notes that its debts are lost. */
+/** Frees the locks of a thread that has exited, and records that its unsent counts are lost. */
 export function releaseLocks(buffer: SharedArrayBuffer, owner: number): void {
   const { locks, words } = viewsOf(buffer)
   Atomics.add(words, words.length - 1, 1)
@@ -151,8 +152,8 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
   }
 
   /**
-   * Each size has an entry and a lock of its own. So the call is counted in one after the other, and taken
-   * back if a later one refuses it. No limit is ever exceeded.
+   * Each window size has an entry and a lock of its own. So the call is counted in one after the other, and
+   * rolled back if a later one rejects it. No limit is ever exceeded.
    */
   takeWindows(ask: WindowRequest): WindowResult {
     const { cost = 1 } = ask
@@ -184,7 +185,7 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
   correct(ask: Ask, correction: Correction): void {
     const isCorrected = this.#withEntry(nameOf(ask), (entry, nowMs) => {
       const counts = correction(Object.values(this.#used(entry, nowMs)))
-      this.#words.set(counts.map(clamped), entry + word.counts)
+      this.#words.set(counts.map(clamped), entry + entryLayout.counts)
       this.#add(entry, 0, ask.limits, nowMs)
       return true
     })
@@ -204,10 +205,10 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
 
   changeKnown(name: string, mode: 'create' | 'existing', change: (record: KnownRecord) => void): void {
     const changeEntry = (entry: number) => {
-      const ended = Atomics.load(this.#words, this.#words.length - 1)
-      const record = this.#readKnown(entry, ended)
+      const exitedThreads = Atomics.load(this.#words, this.#words.length - 1)
+      const record = this.#readKnown(entry, exitedThreads)
       change(record)
-      this.#writeKnown(entry, record, ended)
+      this.#writeKnown(entry, record, exitedThreads)
       return true
     }
     if (!this.#withEntry(name, changeEntry, mode === 'existing' ? true : undefined))
@@ -220,49 +221,49 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
     change: (numbers: Record<Field, number>) => void,
   ): Record<Field, number> {
     const changed = this.#withEntry(name, (entry) => {
-      const offsetOf = (i: number) => 4 * (entry + word.windows + 2 * i)
+      const offsetOf = (i: number) => 4 * (entry + entryLayout.windows + 2 * i)
       const numbers = {} as Record<Field, number>
       for (const [i, field] of fields.entries()) numbers[field] = this.#bytes.getFloat64(offsetOf(i))
       change(numbers)
       for (const [i, field] of fields.entries()) this.#bytes.setFloat64(offsetOf(i), numbers[field])
-      this.#words[entry + word.expires] = countMax
-      this.#words[entry + sized.sum] = countMax
+      this.#words[entry + entryLayout.expires] = countMax
+      this.#words[entry + windowLayout.sum] = countMax
       return numbers
     })
     if (!changed) throw lockTimeout()
     return changed
   }
 
-  #readKnown(entry: number, ended: number): KnownRecord {
-    const at = this.#bytes.getFloat64(4 * (entry + known.at))
-    // The annex of a new entry may be left over from an evicted one.
+  #readKnown(entry: number, exitedThreads: number): KnownRecord {
+    const at = this.#bytes.getFloat64(4 * (entry + knownLayout.at))
+    // The overflow area of a new entry may be left over from an evicted one.
     const isNew = at === 0
     const counts: number[] = []
     for (let i = 0; i < knownCounts; i++) counts.push(isNew ? 0 : this.#at(this.#knownCountAt(entry, i)))
     return {
       at,
       counts,
-      correctedAt: this.#bytes.getFloat64(4 * (entry + known.correctedAt)),
-      epoch: this.#bytes.getFloat64(4 * (entry + known.epoch)),
-      hasOrphans: !isNew && this.#at(entry + known.ended) !== ended,
-      weight: this.#at(entry + sized.sum),
-      expiresAt: this.#at(entry + word.expires) * 1000,
+      correctedAt: this.#bytes.getFloat64(4 * (entry + knownLayout.correctedAt)),
+      epoch: this.#bytes.getFloat64(4 * (entry + knownLayout.epoch)),
+      hasOrphans: !isNew && this.#at(entry + knownLayout.ended) !== exitedThreads,
+      weight: this.#at(entry + windowLayout.sum),
+      expiresAt: this.#at(entry + entryLayout.expires) * 1000,
     }
   }
 
-  #writeKnown(entry: number, record: KnownRecord, ended: number): void {
+  #writeKnown(entry: number, record: KnownRecord, exitedThreads: number): void {
     for (let i = 0; i < knownCounts; i++)
       this.#words[this.#knownCountAt(entry, i)] = clamped(record.counts[i] as number)
-    this.#bytes.setFloat64(4 * (entry + known.at), record.at)
-    this.#bytes.setFloat64(4 * (entry + known.correctedAt), record.correctedAt)
-    this.#bytes.setFloat64(4 * (entry + known.epoch), record.epoch)
-    if (!record.hasOrphans) this.#words[entry + known.ended] = ended
-    this.#words[entry + sized.sum] = clamped(record.weight)
-    this.#words[entry + word.expires] = record.expiresAt / 1000
+    this.#bytes.setFloat64(4 * (entry + knownLayout.at), record.at)
+    this.#bytes.setFloat64(4 * (entry + knownLayout.correctedAt), record.correctedAt)
+    this.#bytes.setFloat64(4 * (entry + knownLayout.epoch), record.epoch)
+    if (!record.hasOrphans) this.#words[entry + knownLayout.ended] = exitedThreads
+    this.#words[entry + windowLayout.sum] = clamped(record.weight)
+    this.#words[entry + entryLayout.expires] = record.expiresAt / 1000
   }
 
   #knownCountAt(entry: number, i: number): number {
-    return entry + (i < entryWords ? (this.#words.length >> 1) + i : known.counts + i - entryWords)
+    return entry + (i < entryWords ? (this.#words.length >> 1) + i : knownLayout.counts + i - entryWords)
   }
 
   /**
@@ -287,16 +288,16 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
   #readWindow(entry: number, seconds: number, nowMs: number): WindowCount {
     const sizeMs = seconds * 1000
     const marks: number[] = []
-    for (let i = 0; i < windowParts; i++) marks.push(this.#at(entry + sized.marks + i))
-    const offsetMs = this.#at(entry + sized.part) * partMsOf(seconds)
+    for (let i = 0; i < windowParts; i++) marks.push(this.#at(entry + windowLayout.marks + i))
+    const offsetMs = this.#at(entry + windowLayout.part) * partMsOf(seconds)
     const stored = {
       seconds,
-      current: this.#at(entry + sized.current),
-      previous: this.#at(entry + sized.previous),
+      current: this.#at(entry + windowLayout.current),
+      previous: this.#at(entry + windowLayout.previous),
       leftMs: sizeMs - offsetMs,
       marks,
     }
-    return windowAfter(stored, nowMs - this.#at(entry + sized.number) * sizeMs - offsetMs)
+    return windowAfter(stored, nowMs - this.#at(entry + windowLayout.number) * sizeMs - offsetMs)
   }
 
   #writeWindow(
@@ -305,20 +306,20 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
     nowMs: number,
   ): void {
     const number = Math.floor(nowMs / (seconds * 1000))
-    this.#words[entry + sized.number] = number
-    this.#words[entry + sized.part] = partOf(seconds, leftMs)
-    this.#words[entry + sized.current] = Math.min(current, countMax)
-    this.#words[entry + sized.previous] = Math.min(previous, countMax)
-    this.#words.set(marks, entry + sized.marks)
-    this.#words[entry + sized.sum] = Math.min(current + previous, countMax)
-    this.#words[entry + word.expires] = (number + (current > 0 ? 2 : 1)) * seconds
+    this.#words[entry + windowLayout.number] = number
+    this.#words[entry + windowLayout.part] = partOf(seconds, leftMs)
+    this.#words[entry + windowLayout.current] = Math.min(current, countMax)
+    this.#words[entry + windowLayout.previous] = Math.min(previous, countMax)
+    this.#words.set(marks, entry + windowLayout.marks)
+    this.#words[entry + windowLayout.sum] = Math.min(current + previous, countMax)
+    this.#words[entry + entryLayout.expires] = (number + (current > 0 ? 2 : 1)) * seconds
   }
 
   /**
-   * Runs `act` on the entry of a client. Returns undefined if its lock is blocked.
+   * Runs `action` on the entry of a client. Returns undefined if its lock is blocked.
    * @param ifMissing  is returned instead of creating an entry
    */
-  #withEntry<T>(name: string, act: (entry: number, nowMs: number) => T, ifMissing?: T): T | undefined {
+  #withEntry<T>(name: string, action: (entry: number, nowMs: number) => T, ifMissing?: T): T | undefined {
     const key = this.#keyOf(name)
     const { bucket } = key
     if (!this.#lock(bucket)) return undefined
@@ -329,7 +330,7 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
       const found = this.#findEntry(key, nowMs / 1000, ifMissing === undefined)
       if (!found) return ifMissing
       hasEvicted = found.hasEvicted
-      return act(found.entry, nowMs)
+      return action(found.entry, nowMs)
     } finally {
       Atomics.store(this.#locks, bucket, free)
       if (hasEvicted) this.#logEviction()
@@ -367,21 +368,21 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
   /** Finds the entry of `key`, or frees one for it. */
   #findEntry({ a, b, bucket }: Key, nowSeconds: number, creates: boolean): FoundEntry | undefined {
     const first = bucket * bucketEntries * entryWords
-    let least = first
+    let cheapest = first
     for (let entry = first; entry < first + bucketEntries * entryWords; entry += entryWords) {
-      if (this.#at(entry + word.key) === a && this.#at(entry + word.key + 1) === b) {
+      if (this.#at(entry + entryLayout.key) === a && this.#at(entry + entryLayout.key + 1) === b) {
         return { entry, hasEvicted: false }
       }
-      if (this.#evictionCost(entry, nowSeconds) < this.#evictionCost(least, nowSeconds)) least = entry
+      if (this.#evictionCost(entry, nowSeconds) < this.#evictionCost(cheapest, nowSeconds)) cheapest = entry
     }
     if (!creates) return undefined
-    const hasEvicted = this.#evictionCost(least, nowSeconds) > 0
-    // In this order: if the thread ends in between, the entry is free instead of having another client's
+    const hasEvicted = this.#evictionCost(cheapest, nowSeconds) > 0
+    // In this order: if the thread exits in between, the entry is free instead of having another client's
     // counts.
-    this.#words.fill(0, least, least + entryWords)
-    this.#words[least + word.key] = a
-    this.#words[least + word.key + 1] = b
-    return { entry: least, hasEvicted }
+    this.#words.fill(0, cheapest, cheapest + entryWords)
+    this.#words[cheapest + entryLayout.key] = a
+    this.#words[cheapest + entryLayout.key + 1] = b
+    return { entry: cheapest, hasEvicted }
   }
 
   /**
@@ -389,9 +390,9 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
    * evict each other and not clients near their limit.
    */
   #evictionCost(entry: number, nowSeconds: number): number {
-    return this.#at(entry + word.expires) <= nowSeconds
+    return this.#at(entry + entryLayout.expires) <= nowSeconds
       ? 0
-      : this.#at(entry + word.counts + periods.length - 1)
+      : this.#at(entry + entryLayout.counts + periods.length - 1)
   }
 
   #count(entry: number, { limits, cost = 1 }: Ask, nowMs: number): Tally {
@@ -408,7 +409,7 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
   }
 
   #read(entry: number): PerPeriod<number> {
-    const at = entry + word.counts
+    const at = entry + entryLayout.counts
     return {
       second: this.#at(at),
       minute: this.#at(at + 1),
@@ -424,9 +425,9 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
     const windows = this.#windowsAt(nowMs)
     for (let i = 0; i < windows.length; i++) {
       const window = windows[i] as number
-      if (this.#at(entry + word.windows + i) === window) continue
-      this.#words[entry + word.counts + i] = 0
-      this.#words[entry + word.windows + i] = window
+      if (this.#at(entry + entryLayout.windows + i) === window) continue
+      this.#words[entry + entryLayout.counts + i] = 0
+      this.#words[entry + entryLayout.windows + i] = window
     }
   }
 
@@ -440,11 +441,11 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
   /** Skips the periods whose window has ended since `at`. */
   #add(entry: number, times: number, limits: Ask['limits'], nowMs: number, at = nowMs): void {
     const ended = at >= nowMs ? 0 : periods.filter((period) => windowEndsAt(period, at) <= nowMs).length
-    for (let i = entry + word.counts + ended; i < entry + word.counts + periods.length; i++) {
+    for (let i = entry + entryLayout.counts + ended; i < entry + entryLayout.counts + periods.length; i++) {
       this.#words[i] = clamped(this.#at(i) + times)
     }
     const longest = periods.findLast((period) => limits[period] !== undefined)
-    if (longest) this.#words[entry + word.expires] = windowEndsAt(longest, nowMs) / 1000
+    if (longest) this.#words[entry + entryLayout.expires] = windowEndsAt(longest, nowMs) / 1000
   }
 
   #at(index: number): number {
@@ -452,9 +453,9 @@ export class LocalCounters implements Counting, LocalWindowCounting, Correcting 
   }
 
   #logEviction(): void {
-    this.#logThrottle.log('forgotten', (keptBack) =>
+    this.#logThrottle.log('forgotten', (suppressed) =>
       this.#logger.warn('too many callers to count, lowest counts evicted', {
-        keptBack,
+        keptBack: suppressed,
       }),
     )
   }

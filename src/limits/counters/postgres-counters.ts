@@ -1,5 +1,6 @@
-// Counts requests in Postgres. All tables and the markers share one statement, so a failure has counted
-// nothing or everything.
+// Updates rate limit counters in Postgres. All tables share one statement with the markers (sequence numbers
+// that detect lost or repeated counts; see postgres-marker.ts), so a failure has counted either nothing or
+// everything. The epoch changes whenever Postgres has lost counts.
 import { type Kysely, sql } from 'kysely'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { DatastoreAway, DatastoreUnusable, OutcomeUnknown } from '../../datastore/postgres/errors.ts'
@@ -12,7 +13,7 @@ import { PostgresMarker, withoutCopies, withoutRepeats } from './postgres-marker
 
 /** Result for each request, see migrations/gateway/0030_dated_counts.ts. */
 interface CountedRow {
-  /** The index of the table, and that of the request among the table's. */
+  /** `part` is the index of the table, and `place` the index of the request among that table's requests. */
   readonly part: number
   readonly place: number
   readonly granted: number
@@ -28,12 +29,12 @@ const attemptsMax = 3
 /** The returned function must have only one call under way. */
 export function postgresCounters(database: Database): CountAll {
   const marker = new PostgresMarker()
-  const countOn = async (connection: Kysely<Tables>, asked: readonly CountRequest[]) => {
-    await marker.checkOthers(connection, asked)
+  const countOn = async (connection: Kysely<Tables>, given: readonly CountRequest[]) => {
+    await marker.checkOthers(connection, given)
     // Behind a pooler, a connection can outlast its server. So the statement itself checks the markers.
     for (let attempts = 0; attempts < attemptsMax; attempts++) {
       const epoch = marker.epoch ?? (await marker.readEpoch(connection))
-      const requests = attempts === 0 ? withoutCopies(asked) : await withoutRepeats(connection, asked)
+      const requests = attempts === 0 ? withoutCopies(given) : await withoutRepeats(connection, given)
       const lost = requests.filter((request) => lowerBoundFor(request, epoch))
       await restoreCounts(connection, lost)
       const results = await count(connection, requests, marker, epoch).catch((error) => {
@@ -64,8 +65,11 @@ async function count(
     a < b ? -1 : 1,
   )
   const parts = groups.map(([table, group], part) => {
-    const asks = sql`${JSON.stringify(group.map(({ request }) => request))}::jsonb`
-    const call = table === windowsTable ? sql`tally_windows(${asks})` : sql`tally_periods(${table}, ${asks})`
+    const requestsJson = sql`${JSON.stringify(group.map(({ request }) => request))}::jsonb`
+    const call =
+      table === windowsTable
+        ? sql`tally_windows(${requestsJson})`
+        : sql`tally_periods(${table}, ${requestsJson})`
     const names = sql`${JSON.stringify(group.map(({ request }) => correctionMarkerOf(request)))}::jsonb`
     return sql`
       select ${sql.lit(part)} as part, *,

@@ -1,5 +1,6 @@
-// Restores counters in Postgres from the counts that a node knows; see `Floor`. Repeating it does no harm.
-// The rows are those of migrations/gateway/0030_dated_counts.ts, and are locked in the same order.
+// Restores rate limit counters that Postgres has lost from the counts that a node has seen, which are a lower
+// bound (`floor` in a request; see `Floor`). It is idempotent. The rows are those of
+// migrations/gateway/0030_dated_counts.ts, and are locked in the same order.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import { type Period, periods, windowEndsAt, windowStartsAt } from '../../base/calendar.ts'
 import { partOf } from '../../base/window-count.ts'
@@ -18,14 +19,17 @@ const mergePeriods = sql`(windows, used) = (
       else excluded.used[i] end order by i)
   from generate_series(1, greatest(6, cardinality(held.windows))) as i)`
 
-/** `used` has the number of the window, its count, the previous count, the part and the marks. */
+/**
+ * `used` has the number of the window, its count, the previous count, the current part of the window, and the
+ * counts of its parts (buckets).
+ */
 const mergeSize = sql`used = case excluded.used[1] - held.used[1]
   when 0 then array(select greatest(one, other) from unnest(held.used, excluded.used) as pair (one, other))
   when 1 then excluded.used[1:2] || greatest(held.used[2], excluded.used[3]) || excluded.used[4:]
   when -1 then held.used[1:2] || greatest(held.used[3], excluded.used[2]) || held.used[4:]
   else greatest(held.used, excluded.used) end`
 
-/** Names the row of `counter_markers` that has the time of a counter's last correction. */
+/** Returns the name of the row of `counter_markers` that has the time of a counter's last correction. */
 export function correctionMarkerOf({ table, api, identifier }: CountRequest): string {
   return `correction ${table} ${api} ${identifier}`
 }
@@ -45,8 +49,8 @@ export async function restoreCounts(db: Kysely<Tables>, requests: readonly Count
       table,
       corrected.filter((row) => row.corrected > 0),
     )
-    // A statement can change a row only once. A counter's first request has the floor before its refunds, and
-    // the last one has that of the latest windows.
+    // A statement can change a row only once. A counter's first request has the lower bound before its
+    // refunds, and the last one has that of the latest windows.
     const firsts = byCounter.flatMap((same) => same.slice(0, 1))
     const lasts = byCounter.flatMap((same) => same.slice(1).slice(-1))
     for (const round of [firsts, lasts]) await raise(db, table, hasSizes ? mergeSize : mergePeriods, round)
@@ -70,7 +74,7 @@ async function replace(db: Kysely<Tables>, table: Sql, rows: readonly object[]):
     set windows = excluded.windows, used = excluded.used, expires_at = excluded.expires_at`.execute(db)
 }
 
-/** Skips the rows that lack the last correction of their counter. */
+/** Raises counters to the given counts. Skips the rows that lack the last correction of their counter. */
 async function raise(db: Kysely<Tables>, table: Sql, merge: Sql, rows: readonly object[]): Promise<void> {
   if (rows.length === 0) return
   await sql`

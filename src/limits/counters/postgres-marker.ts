@@ -1,5 +1,6 @@
-// A node's markers in Postgres; see migrations/gateway/0039_counter_markers.ts. Each statement that counts
-// advances the node's own marker, which shows a loss, and those of its senders, which show a repetition.
+// Markers are sequence numbers in Postgres that protect rate limit counts; see
+// migrations/gateway/0039_counter_markers.ts. Each statement that counts advances the node's own marker,
+// which reveals lost writes, and the markers of the requests' senders, which reveal repeated requests.
 import { type Kysely, type RawBuilder, sql } from 'kysely'
 import { systemRandom } from '../../base/random.ts'
 import type { Tables } from '../../datastore/postgres/tables.ts'
@@ -24,7 +25,7 @@ export class PostgresMarker {
     return this.#written % statementsPerRead === 0 ? undefined : this.#epoch
   }
 
-  /** A marker never falls, so each epoch has its own. */
+  /** A marker never decreases, so each epoch has its own. */
   get current(): NodeMarker {
     return { name: `node ${this.#id} ${this.#epoch}`, epoch: this.#epoch ?? 0, number: this.#written }
   }
@@ -45,14 +46,17 @@ export class PostgresMarker {
   /** Returns an expression that is true if the markers were as expected. Call `confirm` after that. */
   advance(requests: readonly CountRequest[]): RawBuilder<boolean> {
     const written = this.#written
-    const own = { name: this.current.name, lowest: written, next: written + 1 }
+    const nodeMarker = { name: this.current.name, lowest: written, next: written + 1 }
     const serials = requests.flatMap(({ serial }) => serial ?? [])
     const senders = [...Map.groupBy(serials, ({ sender }) => sender)].map(([sender, same]) => {
       const numbers = same.map(({ number }) => number)
       const range = { lowest: 0, highest: Math.min(...numbers) - 1, next: Math.max(...numbers) }
       return { name: senderMarkerOf(sender), ...range, seconds: serialSeconds }
     })
-    const markers = [{ ...own, highest: Number.MAX_SAFE_INTEGER, seconds: correctionSeconds }, ...senders]
+    const markers = [
+      { ...nodeMarker, highest: Number.MAX_SAFE_INTEGER, seconds: correctionSeconds },
+      ...senders,
+    ]
     return sql`advance_markers(${this.#epoch}, ${JSON.stringify(markers)}::jsonb)`
   }
 

@@ -1,4 +1,5 @@
-// Remembers the limits that are used up, for all workers. They stay used up while Postgres does not count.
+// Remembers the rate limits that are exhausted, for all workers. They stay exhausted while Postgres cannot
+// count.
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
@@ -56,7 +57,7 @@ export class UsedUpLimits {
 
   #record(request: CountRequest, result: CountResult, sentMs: number): void {
     const { at = 0, limits } = request
-    // The result of an ended window says nothing about the present one.
+    // The result of an ended window does not apply to the current one.
     if (limits.some((limit, i) => limit !== null && result.leftMs[i] === 0)) return
     if (isUsedUp(request, result)) this.#usedUp.set(counterKey(request), { result, at, sentMs })
     else this.#usedUp.delete(counterKey(request))

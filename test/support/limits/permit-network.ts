@@ -1,5 +1,5 @@
 // The `PermitState`s of several nodes, with a network whose every step the test chooses.
-import type { Verdict } from '../../../src/limits/concurrency/ledger.ts'
+import type { Decision } from '../../../src/limits/concurrency/ledger.ts'
 import type { PermitMessage } from '../../../src/limits/concurrency/message.ts'
 import { PermitState } from '../../../src/limits/concurrency/permit-state.ts'
 import { View } from '../../../src/limits/concurrency/view.ts'
@@ -8,7 +8,7 @@ import type { PermitOptions } from '../../../src/plugins/api/shipped.ts'
 export interface TestClaim extends Omit<PermitOptions, 'waitMs'> {
   readonly id: number
   readonly node: string
-  status: Verdict | 'waiting' | 'released'
+  status: Decision | 'waiting' | 'released'
   isFromShare?: boolean
 }
 
@@ -116,7 +116,7 @@ export class PermitNetwork {
         if (this.#cut.has(wire) || !this.nodes.has(to)) return
         this.#wires.set(wire, [...(this.#wires.get(wire) ?? []), structuredClone(message)])
       },
-      onVerdict: (id, status, isFromShare) => {
+      onDecision: (id, status, isFromShare) => {
         const claim = this.claims[id] as TestClaim
         if (claim.status !== 'waiting') throw new Error(`claim ${id} is ${claim.status}, and got ${status}`)
         if (status === 'granted') this.onGrant(claim)
