@@ -1,10 +1,15 @@
-// The wire format of the call `count`. It has the epoch under its released name, `serverId`.
+// The wire format of the call `count`, by which a data plane updates rate limit counters through its control
+// plane. The counters' epoch is sent under its released name, `serverId`.
 import { z } from 'zod'
 import type { CountRequest, CountResult } from '../plugins/kit/limits/batch.ts'
 
 const amount = z.number().nonnegative()
 const counts = z.array(z.int().nonnegative()).max(100)
 
+/**
+ * The counts that the caller has already seen: a lower bound, from which counts that Postgres has lost are
+ * restored.
+ */
 const floor = z.object({
   counts,
   windows: z.array(counts).max(100).exactOptional(),

@@ -3,7 +3,7 @@ import { TroopError } from '../base/errors.ts'
 
 /** A data plane could not open a link to one address. */
 export class LinkFailed extends TroopError {
-  /** @param why  a clause that follows the address */
+  /** @param why  the rest of the message after the address */
   constructor(address: string, why: string, options: { hint?: string | undefined; cause?: unknown } = {}) {
     super('link-failed', `${address} ${why}`, options)
   }

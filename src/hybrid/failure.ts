@@ -1,5 +1,5 @@
-// The errors of the datastore on their way to a data plane. Their kinds arrive, so that the data plane acts
-// as a node with Postgres would. Their causes do not, since these name the server and its user.
+// Encodes datastore errors for a data plane. The kind of error is preserved, so that the data plane behaves
+// like a node with Postgres. The cause is dropped, since it reveals the server and its user.
 import { z } from 'zod'
 import { codeOf, describeError, TroopError } from '../base/errors.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
@@ -14,7 +14,7 @@ import {
 /** Wire format: fields may only be added. */
 export const failure = z.object({
   code: z.string(),
-  /** Only texts that responses may contain, too. */
+  /** Only set for messages that HTTP responses may contain too. */
   message: z.string().optional(),
   condition: z.string().optional(),
   sqlState: z.string().optional(),
@@ -22,7 +22,7 @@ export const failure = z.object({
 })
 export type Failure = z.infer<typeof failure>
 
-/** Troop's triggers raise it with a text about versions and names of nodes (migrations/gateway/0002). */
+/** Troop's triggers raise it with a message about versions and node names (migrations/gateway/0002). */
 const unmetRequirement = '55000'
 
 export function encodeFailure(error: unknown): Failure {

@@ -1,4 +1,4 @@
-// The peers of a data plane. It calls no other node, and all others call it through its carrier.
+// The peers of a data plane. It calls no other node, and all others call it through its control plane.
 
 import type { Clock } from '../base/clock.ts'
 import type { Address } from '../base/net/address.ts'
@@ -16,8 +16,8 @@ export interface LinkPeersOptions {
 }
 
 /**
- * Writes wait this long for the first load, which can take minutes on a slow link. After that they name the
- * node at once, until it has loaded.
+ * Writes in the cluster wait this long for this node's first load, which can take minutes on a slow link.
+ * After that they report the node as lagging at once, until it has loaded.
  */
 const loadGraceMs = 1000
 
@@ -35,7 +35,7 @@ export class LinkPeers implements PeerNetwork {
     this.#host = host
   }
 
-  /** The secret is empty: that of the mesh never reaches a data plane. */
+  /** The secret is empty: the mesh's secret never reaches a data plane. */
   get credentials(): Credentials | undefined {
     return this.#credentials
   }
@@ -68,7 +68,10 @@ export class LinkPeers implements PeerNetwork {
     return { host: '0.0.0.0', port: 0 }
   }
 
-  /** A process without a link may still serve, so it is never certain that the owner is gone. */
+  /**
+   * A process without a link may still serve, so it is never certain that the previous owner of a node name
+   * has stopped.
+   */
   readonly ownerRuns = async ({ name }: NodeIdentity): Promise<boolean> => {
     if (await this.#options.calls.call('node.runs', [name])) return true
     throw new Error('no control plane has a link to it')

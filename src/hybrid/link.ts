@@ -1,4 +1,4 @@
-// The connection between a data plane and its carrier, as both ends see it.
+// The connection between a data plane and its control plane, as both ends see it.
 import type { Duplex } from 'node:stream'
 import { z } from 'zod'
 import type { Clock, Timer } from '../base/clock.ts'
@@ -11,18 +11,18 @@ import { nodeName } from './calls.ts'
 export const linkMethods = {
   /** The first call of a data plane. */
   hello: 'link.hello',
-  /** A notice of the data plane: calls to this name and generation shall come by this link. */
+  /** A notice from the data plane: calls to this name and generation should be sent over this link. */
   introduce: 'link.introduce',
-  /** A notice of the data plane: it takes its introduction back. */
+  /** A notice from the data plane: it withdraws its introduction. */
   withdraw: 'link.withdraw',
-  /** A call for the next part of a parcel. */
+  /** A call for the next part of a chunked reply. */
   part: 'link.part',
-  /** A notice of the carrier: it has applied this position. */
+  /** A notice from the control plane: it has applied this position. */
   position: 'link.position',
-  /** A notice of the carrier: it is about to stop, or has a new certificate. */
+  /** A notice from the control plane: it is about to stop, or has a new certificate. */
   move: 'link.move',
   ping: 'link.ping',
-  /** Notices of the data plane and of the carrier, see permits.ts. */
+  /** Notices from the data plane and from the control plane, see permits.ts. */
   permitOrders: 'permits.orders',
   permitReplies: 'permits.replies',
 }
@@ -34,11 +34,12 @@ export const hello = z.object({ version: z.int() })
 export const welcome = z.object({
   name: z.string().max(255),
   hasDatastore: z.boolean(),
-  /** Differs for each run of each carrier. Versions before 0.9.0 send none. */
+  /** Unique for each run of each control plane. Versions before 0.9.0 send none. */
   run: z.string().max(64).optional(),
   /** The log position that the control plane has applied. Versions before 0.9.0 omit this field. */
   position: z.int().optional(),
 })
+/** `life` is the generation of the data plane's registration. */
 export const introduction = z.object({ name: nodeName, life: z.int().nonnegative() })
 
 /** Two pings may be lost. NAT gateways and load balancers keep a connection with this much traffic. */
@@ -47,7 +48,10 @@ export const silenceLimitMs = 10_000
 
 /** Limit of concurrent calls in each direction. */
 export const callsMax = 128
-/** The send queue holds `callsMax` answers and a part of each open parcel. A full queue closes the link. */
+/**
+ * The send queue holds `callsMax` replies and one part of each open chunked reply. A full queue closes the
+ * link.
+ */
 export const unsentBytesMax = 12 << 20
 
 /** Far above any row or report, and far below the depth at which `JSON.stringify` overflows the stack. */
@@ -88,7 +92,8 @@ export function openLink(stream: Duplex, { clock, handle, receive }: LinkOptions
 }
 
 /**
- * Returns a value of a data plane that other nodes and threads can pass on. `JSON.parse` takes any depth.
+ * Returns a value from a data plane if it is shallow enough for other nodes and threads to pass on.
+ * `JSON.parse` accepts any depth.
  * @throws {RpcProtocol}
  */
 export function requireShallow(value: unknown, depthLeft = depthMax): unknown {

@@ -1,5 +1,5 @@
-// Checks the names in the calls of data planes against the carrier's own entities. No other text of a data
-// plane reaches SQL as a name.
+// Checks the names in the calls of data planes against the control plane's own entities. No other string from
+// a data plane reaches SQL as an identifier.
 import { memoize } from '../base/memoize.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
 import { Relations } from '../catalog/relations.ts'
@@ -25,7 +25,7 @@ export class OfferedTables {
     this.#deps = deps
   }
 
-  /** The log shows data planes these rows anyway. */
+  /** Allows any table in the event log, since the log shows data planes these rows anyway. */
   logged(name: string, columns: readonly string[] = []): Table {
     return this.#find(name, columns, ({ logged }) => logged !== false)
   }
@@ -40,7 +40,7 @@ export class OfferedTables {
    * @throws {WriteRefused}
    */
   writable(name: string, ...parts: readonly object[]): Table {
-    const table = this.#deps.entities().find((one) => one.name === name)
+    const table = this.#deps.entities().find((entity) => entity.name === name)
     if (!table || !this.#deps.mayWrite(table)) throw new WriteRefused(name)
     return this.readable(name, parts.flatMap(Object.keys))
   }
@@ -49,7 +49,7 @@ export class OfferedTables {
   requireCounters(name: string): void {
     if (
       name === windowsTable ||
-      this.#deps.entities().some((one) => one.name === name && isCounterTable(one))
+      this.#deps.entities().some((entity) => entity.name === name && isCounterTable(entity))
     )
       return
     throw new RpcProtocol(`there are no counters ${name}`)
@@ -58,7 +58,7 @@ export class OfferedTables {
   /** `troop cluster verify` reads the rows of any table by their ids, and `NamedRows` by their names. */
   lookup({ name, lookups, fields }: Table, prefix: string): Lookup {
     const byName = 'name' in fields ? [lookupByName({ name })] : []
-    const lookup = [...lookups, lookupById({ name }), ...byName].find((one) => one.prefix === prefix)
+    const lookup = [...lookups, lookupById({ name }), ...byName].find((entity) => entity.prefix === prefix)
     if (!lookup) throw new RpcProtocol(`${name} has no lookup ${prefix}`)
     return lookup
   }
@@ -68,7 +68,7 @@ export class OfferedTables {
   }
 
   #find(name: string, columns: readonly string[], isAllowed: (table: Table) => boolean): Table {
-    const table = this.#deps.entities().find((one) => one.name === name)
+    const table = this.#deps.entities().find((entity) => entity.name === name)
     if (!table || !isAllowed(table))
       throw new RpcProtocol(`a data plane is not allowed to read the table ${name}`)
     const unknown = columns.find((column) => !Object.hasOwn(table.fields, column))

@@ -1,5 +1,6 @@
-// The permits of limit-conn across a link. A carrier claims them for a data plane as for one of its workers,
-// and frees them with the link. Without a link, the data plane counts alone.
+// Relays the permits (concurrency slots) of limit-conn across a link. A control plane requests them for a
+// data plane as it does for one of its workers, and releases them when the link closes. Without a link, the
+// data plane counts locally.
 import { z } from 'zod'
 import { type Clock, timerMsMax } from '../base/clock.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
@@ -13,7 +14,7 @@ import { linkMethods } from './link.ts'
 import type { Uplink } from './uplink.ts'
 
 /** Wire format: fields may only be added. */
-const ask = z.object({
+const permitRequest = z.object({
   key: z.string().max(64),
   conn: z.int().nonnegative(),
   burst: z.int().nonnegative(),
@@ -21,86 +22,92 @@ const ask = z.object({
   waitMs: z.number().min(0).max(timerMsMax),
   isHeld: z.boolean(),
 })
-const orders = z.array(z.object({ id: z.int(), ask: ask.exactOptional() }))
+const orders = z.array(z.object({ id: z.int(), ask: permitRequest.exactOptional() }))
 const replies = z.array(
   z.object({ id: z.int(), outcome: z.enum(['granted', 'full', 'timeout', 'unanswered']) }),
 )
 
 /** A notice with this many orders fits into a frame. */
 const itemsPerNotice = 2000
-/** Open claims of one link. Each stands for an open request, and takes about 500 bytes on the carrier. */
-export const claimsPerLinkMax = 100_000
+/**
+ * The most open permit requests of one link. Each belongs to an open HTTP request, and takes about 500 bytes
+ * on the control plane.
+ */
+export const requestsPerLinkMax = 100_000
 
 type Notifier = Pick<RpcConnection, 'notify'>
 
-/** The permits of one link, on its carrier. */
-export interface CarriedPermits {
+/** The permits of one link, on its control plane. */
+export interface RelayedPermits {
   /** @throws if the message is invalid or exceeds the limit, which closes the link */
   receive(params: unknown): void
   close(): void
 }
 
-export function carryPermits(permits: Pick<NodePermits, 'connect'>, link: Notifier): CarriedPermits {
+export function relayPermits(permits: Pick<NodePermits, 'connect'>, link: Notifier): RelayedPermits {
   const worker = permits.connect((items) => notifyInParts(link, linkMethods.permitReplies, items))
   return {
     receive(params) {
       worker.order(orders.parse(params))
-      if (worker.size > claimsPerLinkMax)
-        throw new RpcProtocol(`a link can have at most ${claimsPerLinkMax} claims`)
+      if (worker.size > requestsPerLinkMax)
+        throw new RpcProtocol(`a link can have at most ${requestsPerLinkMax} claims`)
     },
     close: () => worker.close(),
   }
 }
 
-/** Takes the claims to one place: a carrier, or this node. */
-type Desk = Pick<PermitDecider, 'claim' | 'expire' | 'release'>
+/** Where permit requests are decided: on a control plane, or on this node. */
+type Decider = Pick<PermitDecider, 'claim' | 'expire' | 'release'>
 
-interface OpenClaim {
+interface OpenRequest {
   readonly ask: ClaimRequest
-  /** The end of its time to wait, on the monotonic clock. */
+  /** The deadline of its wait, on the monotonic clock. */
   readonly endMs: number
   isHeld: boolean
-  /** A former carrier keeps a held permit until the next one has it, so that a move frees nothing. */
-  former?: Desk | undefined
+  /**
+   * The previous control plane keeps a held permit until the next one has it, so that moving the link frees
+   * no permit.
+   */
+  previous?: Decider | undefined
 }
 
-/** The claims of a data plane move with its link, and held permits stay held. */
+/** A data plane's permit requests move with its link, and held permits stay held. */
 export class UplinkPermits implements PermitDecider {
-  readonly #alone: ClusterLink
+  readonly #localDecider: ClusterLink
   readonly #clock: Clock
   readonly #onOutcome: OnOutcome
-  /** The claims with the policy `cluster`. */
-  readonly #claims = new Map<number, OpenClaim>()
-  #desk: Desk
+  /** The permit requests with the policy `cluster`. */
+  readonly #requests = new Map<number, OpenRequest>()
+  #decider: Decider
 
   constructor(uplink: Pick<Uplink, 'follow'>, cluster: PermitCluster, clock: Clock, onOutcome: OnOutcome) {
     this.#clock = clock
     this.#onOutcome = onOutcome
-    this.#alone = new ClusterLink(cluster, clock, (id, verdict) => this.#conclude(id, verdict))
-    this.#desk = this.#alone
+    this.#localDecider = new ClusterLink(cluster, clock, (id, outcome) => this.#handleOutcome(id, outcome))
+    this.#decider = this.#localDecider
     uplink.follow({
-      onLink: (link) => this.#moveTo(link ? deskOn(link) : this.#alone),
+      onLink: (link) => this.#moveTo(link ? remoteDecider(link) : this.#localDecider),
       receive: (method, params) => {
         if (method !== linkMethods.permitReplies) return
-        for (const { id, outcome } of replies.parse(params)) this.#conclude(id, outcome)
+        for (const { id, outcome } of replies.parse(params)) this.#handleOutcome(id, outcome)
       },
     })
   }
 
   claim(id: number, ask: ClaimRequest): void {
     if (ask.policy === 'cluster')
-      this.#claims.set(id, { ask, endMs: this.#clock.monotonic() + ask.waitMs, isHeld: false })
-    this.#deskOf(id).claim(id, ask)
+      this.#requests.set(id, { ask, endMs: this.#clock.monotonic() + ask.waitMs, isHeld: false })
+    this.#deciderFor(id).claim(id, ask)
   }
 
-  /** A carrier ends the wait by its own timer. */
+  /** A control plane ends the wait by its own timer. */
   expire(id: number): void {
-    this.#alone.expire(id)
+    this.#localDecider.expire(id)
   }
 
   release(id: number): void {
-    const desks = [this.#deskOf(id), this.#claims.get(id)?.former]
-    this.#claims.delete(id)
+    const desks = [this.#deciderFor(id), this.#requests.get(id)?.previous]
+    this.#requests.delete(id)
     for (const desk of desks) desk?.release(id)
   }
 
@@ -108,37 +115,41 @@ export class UplinkPermits implements PermitDecider {
   receive(): void {}
 
   stop(): void {
-    this.#alone.stop()
+    this.#localDecider.stop()
   }
 
-  #deskOf(id: number): Desk {
-    return this.#claims.has(id) ? this.#desk : this.#alone
+  #deciderFor(id: number): Decider {
+    return this.#requests.has(id) ? this.#decider : this.#localDecider
   }
 
-  #conclude(id: number, outcome: Parameters<OnOutcome>[1]): void {
-    const claim = this.#claims.get(id)
-    if (claim?.isHeld) {
-      claim.former?.release(id)
-      claim.former = undefined
+  #handleOutcome(id: number, outcome: Parameters<OnOutcome>[1]): void {
+    const request = this.#requests.get(id)
+    if (request?.isHeld) {
+      request.previous?.release(id)
+      request.previous = undefined
       return
     }
-    if (claim && outcome === 'granted') claim.isHeld = true
-    else this.#claims.delete(id)
-    this.#onOutcome(id, outcome, claim !== undefined && this.#desk === this.#alone)
+    if (request && outcome === 'granted') request.isHeld = true
+    else this.#requests.delete(id)
+    this.#onOutcome(id, outcome, request !== undefined && this.#decider === this.#localDecider)
   }
 
-  #moveTo(next: Desk): void {
-    const former = this.#desk
-    if (next === former) return
-    this.#desk = next
-    const all = [...this.#claims]
-    const [held, waiting] = [all.filter(([, one]) => one.isHeld), all.filter(([, one]) => !one.isHeld)]
-    // The waiting claims leave first and come last, so that no moving permit passes to one of them.
-    for (const [id] of waiting.toReversed()) former.release(id)
-    for (const [id, claim] of held) {
-      if (former === this.#alone) former.release(id)
-      else claim.former = former
-      next.claim(id, { ...claim.ask, isHeld: true })
+  #moveTo(next: Decider): void {
+    const previous = this.#decider
+    if (next === previous) return
+    this.#decider = next
+    const all = [...this.#requests]
+    const [held, waiting] = [
+      all.filter(([, entry]) => entry.isHeld),
+      all.filter(([, entry]) => !entry.isHeld),
+    ]
+    // Waiting requests are withdrawn first and resubmitted last, so that none of them is granted a permit
+    // that is being moved.
+    for (const [id] of waiting.toReversed()) previous.release(id)
+    for (const [id, request] of held) {
+      if (previous === this.#localDecider) previous.release(id)
+      else request.previous = previous
+      next.claim(id, { ...request.ask, isHeld: true })
     }
     for (const [id, { ask, endMs }] of waiting) {
       const waitMs = Math.max(0, endMs - this.#clock.monotonic())
@@ -148,7 +159,7 @@ export class UplinkPermits implements PermitDecider {
   }
 }
 
-function deskOn(link: Notifier): Desk {
+function remoteDecider(link: Notifier): Decider {
   const send = batcher<PermitOrder>((items) => notifyInParts(link, linkMethods.permitOrders, items))
   return {
     claim: (id, ask) => send({ id, ask: { isHeld: false, ...ask } }),

@@ -1,4 +1,5 @@
-// Sends the calls of a data plane through its own gate, and makes a lost link look like a lost Postgres.
+// Sends the calls of a data plane to its control plane, through its own gate (the check that the datastore is
+// still the one that it has accepted). A lost link is reported like a Postgres outage.
 import { codeOf } from '../base/errors.ts'
 import type { Keyring } from '../base/keyring.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
@@ -9,13 +10,13 @@ import {
   OutcomeUnknown,
 } from '../datastore/postgres/errors.ts'
 import { Gate } from '../datastore/postgres/gate.ts'
-import { type Arguments, type Method, unguarded, writes } from './calls.ts'
-import type { Results } from './carrier-calls.ts'
+import { type Arguments, callsWithoutFingerprint, type Method, writes } from './calls.ts'
+import type { Results } from './control-plane-calls.ts'
 import { decodeFailure } from './failure.ts'
 import type { Uplink } from './uplink.ts'
 
 export class RemoteCalls {
-  /** A control plane that holds nothing accepts an empty datastore, and this node must not follow it. */
+  /** A control plane that has no data yet accepts an empty datastore, and this node must not follow it. */
   readonly gate: Gate
   readonly #uplink: Pick<Uplink, 'link' | 'onAnswered'>
 
@@ -33,10 +34,10 @@ export class RemoteCalls {
     args: Arguments<M>,
     take?: (record: unknown) => void,
   ): Promise<Results[M]> {
-    if (unguarded.has(method)) return this.#send(method, { args })
+    if (callsWithoutFingerprint.has(method)) return this.#send(method, { args })
     return this.gate.pass({
       inspect: () => this.#send('inspect', { args: [] }),
-      send: (guard) => this.#send(method, { guard, args }, take),
+      send: (fingerprint) => this.#send(method, { guard: fingerprint, args }, take),
     })
   }
 
@@ -51,7 +52,7 @@ export class RemoteCalls {
     })
     this.#uplink.onAnswered(link, hasDatastore)
     if (failure?.condition === 'incomplete') this.gate.noteIncomplete()
-    // This node may lack the key as well, which only an inspection of its own shows.
+    // This node may lack the key as well, which only its own inspection of the datastore shows.
     if (failure?.condition === 'key-missing') this.gate.close()
     if (failure) throw decodeFailure(failure)
     return result as Results[M]
@@ -62,7 +63,7 @@ function asOutage(error: unknown, method: Method): unknown {
   // The call was not sent, or not begun.
   if (codeOf(error) === 'rpc-busy')
     return new NoFreeConnection('the link to the control plane is busy', error)
-  // A client can make a call too long for a frame, and must not make the node count as cut off.
+  // A client can make a call too long for a frame, and must not make the node count as disconnected.
   if (error instanceof RpcProtocol) return new DatastoreError('the link cannot carry the call', error)
   const lost = new DatastoreAway(error, 'the link to the control plane has failed')
   return writes.has(method) || method === 'count' ? new OutcomeUnknown(lost) : lost

@@ -1,4 +1,4 @@
-// The interfaces of the datastore on a data plane. Each method is a call to the carrier.
+// The interfaces of the datastore on a data plane. Each method is a call to the control plane.
 import { describeError } from '../base/errors.ts'
 import type { Row } from '../base/json.ts'
 import type { Keyring } from '../base/keyring.ts'
@@ -30,11 +30,11 @@ type Calls = Pick<RemoteCalls, 'call'>
 export function remoteLog(calls: Calls): EventLog & PrunableLog & CheckableLog {
   return {
     head: () => calls.call('log.head', []),
-    // The carrier's memory spares Postgres a read, and also answers while Postgres is away.
+    // The control plane's in-memory log saves a Postgres read, and also works while Postgres is unreachable.
     async read({ position, digest }, eventsMax) {
       const applied = { position, digest }
       const { events } = await calls.call('log.fetch', [applied])
-      // Only Postgres can tell where the log ends.
+      // Only Postgres can confirm where the log ends.
       if (events.length > 0 && extendsChain(applied, events)) return { kind: 'events', events, more: true }
       return calls.call('log.read', [applied, Number.isFinite(eventsMax) ? (eventsMax as number) : null])
     },
@@ -50,15 +50,16 @@ export function remoteEventPages(calls: Calls): Pick<EventPages, 'read'> {
 }
 
 /**
- * The store of a data plane has the catalog's reads. Lists, counts and writes serve only the Admin API.
- * @param keyring  is told of the rows that the carrier could not open
+ * The store of a data plane supports the reads that its catalog needs. Lists, counts and writes are only for
+ * the Admin API, and are rejected.
+ * @param keyring  records the rows that the control plane could not decrypt
  */
 export function remoteStore(calls: Calls, keyring: Keyring): Store {
-  const noted = (table: string, rows: readonly Row[]) => {
+  const noteUndecryptable = (table: string, rows: readonly Row[]) => {
     for (const row of rows) recordIfSealed(keyring, table, row)
     return rows
   }
-  const refuse = () => Promise.reject(new TypeError('a data plane has no store for the Admin API'))
+  const unsupported = () => Promise.reject(new TypeError('a data plane has no store for the Admin API'))
   return {
     async find({ name }, { prefix }, keys, source, relations = []) {
       const wanted = flatten(relations)
@@ -73,32 +74,32 @@ export function remoteStore(calls: Calls, keyring: Keyring): Store {
                 entity: relation.entity,
                 lookup: relation.lookup,
                 key,
-                rows: noted(relation.entity.name, rows),
+                rows: noteUndecryptable(relation.entity.name, rows),
               },
             ]
           : []
       })
-      return { value: noted(name, value), stamp, related: known }
+      return { value: noteUndecryptable(name, value), stamp, related: known }
     },
     async scan(entities, take) {
       const byName = new Map(entities.map((entity) => [entity.name, entity]))
       const scanned: unknown = await calls.call('store.scan', [[...byName.keys()]], (record) => {
         const [name, rows] = record as [string, Row[]]
-        take(byName.get(name) as Table, noted(name, rows))
+        take(byName.get(name) as Table, noteUndecryptable(name, rows))
       })
       return scanned as Stamped<number>
     },
     async page({ name }, page) {
       const { value, stamp } = await calls.call('store.page', [name, page] as Arguments<'store.page'>)
-      return { value: noted(name, value), stamp }
+      return { value: noteUndecryptable(name, value), stamp }
     },
     distinct: ({ name }, column) => calls.call('store.distinct', [name, column]),
     read: ({ name }, where) => calls.call('rows.read', [name, where]),
-    list: refuse,
-    listById: refuse,
-    count: refuse,
-    countUpTo: refuse,
-    write: refuse,
+    list: unsupported,
+    listById: unsupported,
+    count: unsupported,
+    countUpTo: unsupported,
+    write: unsupported,
   }
 }
 
@@ -125,7 +126,7 @@ export function remoteRegistry(calls: Calls, ownName: () => Promise<string>): Ow
 }
 
 /**
- * The carrier writes each row and delivers it to all nodes.
+ * The control plane writes each row and delivers it to all nodes.
  * @param reach  resolves once this node has applied a position, or has given up. It must not reject, since
  *   the write is committed.
  */
@@ -170,8 +171,8 @@ export function remoteSponsor(
 export function remoteSuspects(calls: Calls): SuspectRows {
   return {
     async readAll(tables) {
-      const asked = tables.map(({ table, suspects }) => [table.name, suspects])
-      return new Map(await calls.call('store.suspects', [asked] as Arguments<'store.suspects'>))
+      const requested = tables.map(({ table, suspects }) => [table.name, suspects])
+      return new Map(await calls.call('store.suspects', [requested] as Arguments<'store.suspects'>))
     },
     readOne: (table, id) => calls.call('store.suspect', [table, id]),
   }
@@ -186,7 +187,10 @@ export function remoteNotes(calls: Calls): Notes {
   }
 }
 
-/** The first request of each call shows the control plane up to where Postgres must have the counts. */
+/**
+ * The first request of each call carries the last marker, which shows the control plane up to which point
+ * Postgres must have the counts.
+ */
 export function remoteCounters(calls: Calls): CountAll {
   let marker: NodeMarker = { name: '', epoch: 0, number: 0 }
   return async (requests) => {
@@ -198,7 +202,7 @@ export function remoteCounters(calls: Calls): CountAll {
 }
 
 /**
- * A control plane has run all migrations that it knows, and offers only their tables.
+ * A control plane has run all migrations that it has, and offers only their tables.
  * @throws {DatastoreAway} if it lacks one of `needed`
  * @throws {DatastoreTooNew}
  */

@@ -4,7 +4,7 @@
 // a commit that the caller must see, so callers that come during a read share the next one.
 import type { Clock } from '../base/clock.ts'
 
-interface Turns {
+interface ReadState {
   /** Resolves when the last read has ended and its gap has passed. */
   readonly free: Promise<unknown>
   next?: Promise<unknown>
@@ -12,7 +12,7 @@ interface Turns {
 
 export class SharedReads {
   readonly #clock: Clock
-  readonly #turns = new Map<string, Turns>()
+  readonly #states = new Map<string, ReadState>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -24,18 +24,18 @@ export class SharedReads {
    *   longer
    */
   read<T>(key: string, read: () => Promise<T>, gapMs = 0): Promise<T> {
-    const turns = this.#turns.get(key)
-    if (!turns) return this.#begin(key, read, gapMs)
-    turns.next ??= turns.free.then(() => this.#begin(key, read, gapMs))
-    return turns.next as Promise<T>
+    const state = this.#states.get(key)
+    if (!state) return this.#begin(key, read, gapMs)
+    state.next ??= state.free.then(() => this.#begin(key, read, gapMs))
+    return state.next as Promise<T>
   }
 
   #begin<T>(key: string, read: () => Promise<T>, gapMs: number): Promise<T> {
     const running = read()
-    const turns: Turns = { free: Promise.allSettled([running, gapMs > 0 && this.#clock.sleep(gapMs)]) }
-    this.#turns.set(key, turns)
-    void turns.free.then(() => {
-      if (!turns.next) this.#turns.delete(key)
+    const state: ReadState = { free: Promise.allSettled([running, gapMs > 0 && this.#clock.sleep(gapMs)]) }
+    this.#states.set(key, state)
+    void state.free.then(() => {
+      if (!state.next) this.#states.delete(key)
     })
     return running
   }

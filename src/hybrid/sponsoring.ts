@@ -1,5 +1,6 @@
-// The RPC interface through which a data plane starts or catches up from a control plane's local copy. A
-// string result is the reason for a refusal, worded as a clause about the control plane.
+// The RPC interface through which a data plane starts or catches up from a control plane's local copy while
+// Postgres is unreachable. That control plane is its sponsor. A string result is the reason for a rejection,
+// worded as a clause about the control plane.
 import type { Row } from '../base/json.ts'
 import type { Position, Stamp, Stamped } from '../base/stamp.ts'
 import type { NodeIdentity } from '../cluster/membership/registry.ts'
@@ -8,11 +9,14 @@ import type { LogEvent } from '../event-log/event.ts'
 import type { Table } from '../model/tables/define.ts'
 
 export interface SponsorTerms {
-  /** As in the data plane's receipts. */
+  /**
+   * The fingerprint of the data plane's role, datastore and custom plugins, as in its receipts (its on-disk
+   * records of acknowledged positions).
+   */
   readonly circumstances: Readonly<Record<string, string>>
-  /** Its `cluster.start_without_postgres`. */
+  /** The data plane's `cluster.start_without_postgres`. */
   readonly mode: 'counted' | 'always'
-  /** Undefined for its first run. */
+  /** Undefined for the data plane's first run. */
   readonly held?: HeldPosition | undefined
 }
 
@@ -29,7 +33,7 @@ export interface SponsorOffer {
   /** The control plane's name. */
   readonly name: string
   readonly cluster: string
-  /** The sponsor has acknowledged nothing after it. */
+  /** The sponsor has acknowledged nothing after this log position. */
   readonly stamp: Stamp
   /** See `HistoryTime`. */
   readonly seenAt: number
@@ -39,7 +43,7 @@ export interface SponsorOffer {
   readonly purged: readonly string[]
   /** The active key of the keyring. */
   readonly keyId?: string | undefined
-  /** Writes count the sponsor for at least this long. */
+  /** Writes keep counting the sponsor as a registered node for at least this long. */
   readonly leaseMs: number
 }
 
@@ -49,7 +53,7 @@ export interface Sponsoring {
   /** Reads from the control plane's copy, at its applied position. */
   page(entity: Table, page: KeyPage): Promise<Stamped<readonly Row[]> | string>
   /**
-   * Makes the control plane the sponsor. After a rejection, that may have happened or not.
+   * Makes the control plane the sponsor. If the promise rejects, that may or may not have happened.
    * @param copied  the stamp of the data plane's complete copy
    */
   accept(terms: SponsorTerms, identity: NodeIdentity, copied: Stamp): Promise<SponsorOffer | string>

@@ -11,8 +11,8 @@ import { cacheKey } from '../../src/catalog/keys.ts'
 import type { PeerHost } from '../../src/cluster/peers.ts'
 import type { DataPlaneLinks } from '../../src/cluster/relay/data-plane-links.ts'
 import type { RowWriter } from '../../src/datastore/rows/row-writer.ts'
-import { Carrier } from '../../src/hybrid/carrier.ts'
-import { CarrierCalls } from '../../src/hybrid/carrier-calls.ts'
+import { ControlPlane } from '../../src/hybrid/control-plane.ts'
+import { ControlPlaneCalls } from '../../src/hybrid/control-plane-calls.ts'
 import { LinkPeers } from '../../src/hybrid/link-peers.ts'
 import { RemoteCalls } from '../../src/hybrid/remote-calls.ts'
 import {
@@ -71,11 +71,11 @@ export function carrierOf(
   session: Session,
   agent: Agent,
   options: { links: DataPlaneLinks; entities: readonly Table[]; ackTimeoutMs: number },
-): Carrier {
+): ControlPlane {
   const { clock, logger } = machine
   const entities = () => options.entities
   const isUnreachable = () => agent.isUnreachable()
-  const calls = new CarrierCalls({
+  const calls = new ControlPlaneCalls({
     ...simulatedForms(session, unwatched),
     gate: session.gate,
     inspect: () => session.inspect(),
@@ -109,7 +109,7 @@ export function carrierOf(
     suspects: { readAll: unsimulated, readOne: unsimulated },
   })
   reportRefusals(calls, logger)
-  const carrier = new Carrier({
+  const carrier = new ControlPlane({
     streams: wireOf(machine),
     permits: { connect: unsimulated },
     calls,
@@ -125,9 +125,9 @@ export function carrierOf(
 }
 
 /** Retries and reloads hide a call that does not fit its schema, so the run fails at the refusal. */
-function reportRefusals(calls: CarrierCalls, logger: Logger): void {
-  const answer = calls.answer.bind(calls)
-  calls.answer = (method, params) => {
+function reportRefusals(calls: ControlPlaneCalls, logger: Logger): void {
+  const answer = calls.handleCall.bind(calls)
+  calls.handleCall = (method, params) => {
     const answering = answer(method, params)
     answering.catch((error) => {
       if (error instanceof RpcProtocol) logger.error(`the link refuses the call ${method}`, { error })

@@ -29,7 +29,7 @@ function createInvalidation({ agent: { cluster }, workers, datastore, services, 
   cluster.watchPeers((name) => invalidator.setPeer(name, cluster.peer(name)))
   links?.watch((link, isOpen) => invalidator.setDataPlane(link, isOpen))
   // Another control plane's stream cannot replay missed invalidations, so purge the response cache.
-  if (uplink) uplink.onOtherCarrier = () => workers.responseCache.advanceEpoch()
+  if (uplink) uplink.onControlPlaneChanged = () => workers.responseCache.advanceEpoch()
   if (sendInvalidations)
     invalidator.setCarrier((batch, limitMs) =>
       withTimeout(clock, limitMs, sendInvalidations(batch), () => new Error('no response')),

@@ -1,20 +1,20 @@
 // After the handshake, a control plane sends one line: empty if it admits the data plane, else the reason why
-// not. Frames follow only after an empty line. TLS 1.3 has no way to tell a client such a reason.
+// not. Frames follow only after an empty line. TLS 1.3 has no way to send a client such a reason.
 import type { TLSSocket } from 'node:tls'
 import { RpcProtocol } from '../../base/rpc/errors.ts'
 
-/** The name of the protocol in ALPN (RFC 7301). It tells a Troop from a Kong at either end. */
+/** The name of the protocol in ALPN (RFC 7301). It distinguishes Troop from Kong at either end. */
 export const linkProtocol = 'troop-link'
 
 const lineEnd = 0x0a
 const greetingBytesMax = 1024
 
-export function greetingOf(refusal: string | undefined): string {
-  return `${refusal ?? ''}\n`
+export function greetingOf(rejection: string | undefined): string {
+  return `${rejection ?? ''}\n`
 }
 
 /** Calls `onLine` once, with the socket paused. A line that is too long destroys the socket. */
-export function readGreeting(socket: TLSSocket, onLine: (refusal: string | undefined) => void): void {
+export function readGreeting(socket: TLSSocket, onLine: (rejection: string | undefined) => void): void {
   let received = Buffer.alloc(0)
   socket.on('data', function take(chunk: Buffer) {
     received = Buffer.concat([received, chunk])

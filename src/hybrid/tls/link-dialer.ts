@@ -30,23 +30,23 @@ export interface LinkDialerOptions {
 type Outcome = Parameters<StreamLayer['connect']>[1]
 
 const portHint = 'use the port of cluster.data_plane_listen (8005) in cluster_control_plane'
-const foreign =
+const notTroop =
   'is not a Troop control plane; it is Kong, Konnect, an HTTPS port, or a load balancer that terminates TLS'
-const foreignHint = `${portHint}, and configure load balancers for TCP passthrough; a data plane cannot connect to Kong`
+const notTroopHint = `${portHint}, and configure load balancers for TCP passthrough; a data plane cannot connect to Kong`
 const balancerHint =
   'any load balancer in between must be able to reach a control plane, and must not send the PROXY protocol'
 const certificateHint = 'see docs/reference/hybrid.md#certificates'
 
 export class LinkDialer implements Pick<StreamLayer, 'connect'> {
   readonly #options: LinkDialerOptions
-  readonly #open = new OpenSockets()
-  readonly #silent: UnresponsiveAddresses
+  readonly #openSockets = new OpenSockets()
+  readonly #silentAddresses: UnresponsiveAddresses
   #trust: Trust
   #context: SecureContext
 
   constructor(options: LinkDialerOptions) {
     this.#options = options
-    this.#silent = new UnresponsiveAddresses(options.clock)
+    this.#silentAddresses = new UnresponsiveAddresses(options.clock)
     this.#trust = options.trust
     this.#context = createSecureContext(options.trust.context)
   }
@@ -54,7 +54,7 @@ export class LinkDialer implements Pick<StreamLayer, 'connect'> {
   /** `onFailed` gets a {LinkFailed}. */
   connect(address: Address, { onOpened, onFailed }: Outcome): { abort(): void } {
     const aborting = new AbortController()
-    const { lookup, onSilent } = this.#silent.dial()
+    const { lookup, onSilent } = this.#silentAddresses.dial()
     // The uplink aborts each dial that fails, so the next one begins with another address.
     aborting.signal.addEventListener('abort', onSilent)
     this.#dial(address, lookup, aborting.signal).then((socket) => {
@@ -69,14 +69,14 @@ export class LinkDialer implements Pick<StreamLayer, 'connect'> {
     if (trust !== this.#trust) this.#context = createSecureContext(trust.context)
     this.#trust = trust
     // The uplink logs the error of its socket.
-    this.#open.closeRefused(trust, this.#options.clock.now(), () => {})
+    this.#openSockets.closeUntrusted(trust, this.#options.clock.now(), () => {})
   }
 
   async #dial(address: Address, lookup: LookupFunction, signal: AbortSignal): Promise<TLSSocket> {
-    const where = formatAddress(address)
-    // SNI has no place for a final dot, nor for an address (RFC 6066, 3).
+    const displayAddress = formatAddress(address)
+    // SNI allows neither a trailing dot nor an IP address (RFC 6066, 3).
     const name = (this.#options.serverName ?? address.host).replace(/\.$/, '')
-    const tunnel = await this.#openTunnel(where, signal)
+    const tunnel = await this.#openTunnel(displayAddress, signal)
     const socket = connect({
       ...address,
       lookup,
@@ -89,61 +89,69 @@ export class LinkDialer implements Pick<StreamLayer, 'connect'> {
       rejectUnauthorized: false,
     }).setNoDelay(true)
     signal.addEventListener('abort', () => socket.destroy())
-    return this.#greeted(socket, where, this.#trust).catch((error) => {
+    return this.#awaitGreeting(socket, displayAddress, this.#trust).catch((error) => {
       socket.destroy()
       throw error
     })
   }
 
-  #openTunnel(where: string, signal: AbortSignal): Promise<Duplex> | undefined {
+  #openTunnel(displayAddress: string, signal: AbortSignal): Promise<Duplex> | undefined {
     const { proxy } = this.#options
     if (!proxy) return undefined
     return new Promise((resolve, reject) =>
-      proxy.connect(where, signal, (result) =>
-        result instanceof Error ? reject(dialFailure(where, result)) : resolve(result),
+      proxy.connect(displayAddress, signal, (result) =>
+        result instanceof Error ? reject(dialFailure(displayAddress, result)) : resolve(result),
       ),
     )
   }
 
-  /** @param trust  the rule whose context the socket has */
-  #greeted(socket: TLSSocket, where: string, trust: Trust): Promise<TLSSocket> {
+  /** @param trust  the trust settings with which the socket was created */
+  #awaitGreeting(socket: TLSSocket, displayAddress: string, trust: Trust): Promise<TLSSocket> {
     const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>()
-    const fail = (why: string, hint?: string) => reject(new LinkFailed(where, why, { hint }))
-    socket.on('error', (error) => reject(dialFailure(where, error)))
+    const fail = (why: string, hint?: string) => reject(new LinkFailed(displayAddress, why, { hint }))
+    socket.on('error', (error) => reject(dialFailure(displayAddress, error)))
     socket.once('close', () => fail('closed the connection'))
     socket.once('secureConnect', () => {
-      if (socket.alpnProtocol !== linkProtocol) return fail(foreign, foreignHint)
-      const other = trust.admit(socket, this.#options.clock.now())
-      if (typeof other === 'string') return fail(`is not trusted: ${other}`, certificateHint)
-      this.#open.add(socket, other)
-      readGreeting(socket, (refusal) =>
-        refusal ? fail(`rejected this node: ${refusal}`, certificateHint) : resolve(socket),
+      if (socket.alpnProtocol !== linkProtocol) return fail(notTroop, notTroopHint)
+      const peer = trust.admit(socket, this.#options.clock.now())
+      if (typeof peer === 'string') return fail(`is not trusted: ${peer}`, certificateHint)
+      this.#openSockets.add(socket, peer)
+      readGreeting(socket, (rejection) =>
+        rejection ? fail(`rejected this node: ${rejection}`, certificateHint) : resolve(socket),
       )
     })
     return promise
   }
 }
 
-function dialFailure(where: string, cause: Error): LinkFailed {
+function dialFailure(displayAddress: string, cause: Error): LinkFailed {
   const code = codeOf(cause) ?? ''
   if (code === 'ECONNREFUSED')
-    return new LinkFailed(where, 'is not listening', { hint: `start a control plane there, or ${portHint}` })
-  if (/NO_APPLICATION_PROTOCOL|PROTOCOL_VERSION/.test(code))
-    return new LinkFailed(where, foreign, { hint: foreignHint })
-  if (/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/.test(code))
-    return new LinkFailed(where, "does not use TLS, so this is the wrong port, such as the Admin API's", {
-      hint: portHint,
+    return new LinkFailed(displayAddress, 'is not listening', {
+      hint: `start a control plane there, or ${portHint}`,
     })
+  if (/NO_APPLICATION_PROTOCOL|PROTOCOL_VERSION/.test(code))
+    return new LinkFailed(displayAddress, notTroop, { hint: notTroopHint })
+  if (/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/.test(code))
+    return new LinkFailed(
+      displayAddress,
+      "does not use TLS, so this is the wrong port, such as the Admin API's",
+      {
+        hint: portHint,
+      },
+    )
   if (code === 'ECONNRESET')
-    return new LinkFailed(where, 'closed the connection during the handshake', { hint: balancerHint })
+    return new LinkFailed(displayAddress, 'closed the connection during the handshake', {
+      hint: balancerHint,
+    })
   // The port of the mesh has no certificate.
   if (code.includes('HANDSHAKE_FAILURE'))
     return new LinkFailed(
-      where,
+      displayAddress,
       'did not present a certificate, so this is the wrong port, such as cluster_listen',
       {
         hint: portHint,
       },
     )
-  return new LinkFailed(where, 'cannot be reached', { cause })
+  return new LinkFailed(displayAddress, 'cannot be reached', { cause })
 }

@@ -10,7 +10,10 @@ import { certificateOfDer, isIssuedBy } from '../../base/net/certificate.ts'
 export interface TrustOptions {
   /** The certificate is in PEM, and may be followed by intermediate ones. */
   readonly pair: { readonly certificate: string; readonly key: string }
-  /** With `shared`, the other end must show one of `accepted`. With `pki`, one of them must have signed. */
+  /**
+   * With `shared`, the other end must present one of `accepted`. With `pki`, one of them must have signed its
+   * certificate.
+   */
   readonly mode: 'shared' | 'pki'
   readonly accepted: readonly X509Certificate[]
   /** The common names that are allowed. Undefined allows any. */
@@ -18,9 +21,9 @@ export interface TrustOptions {
 }
 
 /** The other end of an open link. */
-export interface Admitted {
+export interface AdmittedPeer {
   readonly certificate: X509Certificate
-  /** The rule of its handshake. */
+  /** The `Trust` that was in effect at its handshake. */
   readonly by: Trust
 }
 
@@ -39,8 +42,11 @@ const verifyFailures: Readonly<Record<string, string>> = {
 export class Trust {
   readonly context: SecureContextOptions
   readonly #options: TrustOptions
-  /** Signatures are dear, and open links are checked often. */
-  readonly #strangeness = new WeakMap<Admitted, string | undefined>()
+  /**
+   * Caches why a peer is not trusted, since verifying signatures is expensive and open links are checked
+   * often.
+   */
+  readonly #distrustReasons = new WeakMap<AdmittedPeer, string | undefined>()
 
   constructor(options: TrustOptions) {
     const { pair, mode, accepted } = options
@@ -56,26 +62,27 @@ export class Trust {
   }
 
   /**
-   * Judges a handshake with this `context`. Returns the other end, or a clause that says why it is refused.
+   * Validates a handshake that used this `context`. Returns the other end, or a clause with the reason why it
+   * is rejected.
    */
-  admit(socket: TLSSocket, nowMs: number): Admitted | string {
+  admit(socket: TLSSocket, nowMs: number): AdmittedPeer | string {
     const { raw } = socket.getPeerCertificate()
     if (!raw) return 'no certificate was presented'
-    const other: Admitted = { certificate: certificateOfDer(raw), by: this }
-    const why = this.whyRefused(other, nowMs)
-    if (why || this.#options.mode === 'shared' || socket.authorized) return why ?? other
+    const peer: AdmittedPeer = { certificate: certificateOfDer(raw), by: this }
+    const why = this.whyRejected(peer, nowMs)
+    if (why || this.#options.mode === 'shared' || socket.authorized) return why ?? peer
     const code = codeOf(socket.authorizationError) ?? String(socket.authorizationError)
-    return `${nameOf(other.certificate)} ${verifyFailures[code] ?? `${unsigned} (${code})`}`
+    return `${nameOf(peer.certificate)} ${verifyFailures[code] ?? `${unsigned} (${code})`}`
   }
 
   /** Returns undefined if the link may stay open. */
-  whyRefused(other: Admitted, nowMs: number): string | undefined {
-    if (!this.#strangeness.has(other)) this.#strangeness.set(other, this.#whyStrange(other))
-    const why = whyInvalid(other.certificate, nowMs) ?? this.#strangeness.get(other)
-    return why && `${nameOf(other.certificate)} ${why}`
+  whyRejected(peer: AdmittedPeer, nowMs: number): string | undefined {
+    if (!this.#distrustReasons.has(peer)) this.#distrustReasons.set(peer, this.#whyUntrusted(peer))
+    const why = whyInvalid(peer.certificate, nowMs) ?? this.#distrustReasons.get(peer)
+    return why && `${nameOf(peer.certificate)} ${why}`
   }
 
-  #whyStrange({ certificate, by }: Admitted): string | undefined {
+  #whyUntrusted({ certificate, by }: AdmittedPeer): string | undefined {
     const { mode, accepted, names } = this.#options
     const isAccepted = (one: X509Certificate) => accepted.some(({ raw }) => raw.equals(one.raw))
     if (mode === 'shared') return isAccepted(certificate) ? undefined : 'is not listed in cluster_cert'
@@ -98,7 +105,7 @@ function whyInvalid(
   return nowMs < from.getTime() ? `is not valid before ${from.toISOString()}` : undefined
 }
 
-/** Returns undefined unless the subject has exactly one. */
+/** Returns undefined unless the subject has exactly one common name. */
 function commonNameOf(certificate: X509Certificate): string | undefined {
   const name: unknown = certificate.toLegacyObject().subject?.CN
   return typeof name === 'string' ? name : undefined

@@ -5,8 +5,8 @@ import { memoize } from '../../base/memoize.ts'
 import type { Database } from '../../datastore/postgres/database.ts'
 import { inspect } from '../../datastore/postgres/inspection.ts'
 import { neededMigrations, readRequirements } from '../../datastore/postgres/migrate.ts'
-import { Carrier } from '../../hybrid/carrier.ts'
-import { CarrierCalls } from '../../hybrid/carrier-calls.ts'
+import { ControlPlane } from '../../hybrid/control-plane.ts'
+import { ControlPlaneCalls } from '../../hybrid/control-plane-calls.ts'
 import { LinkServer } from '../../hybrid/tls/link-server.ts'
 import { migrationModules } from '../host/datastore.ts'
 import { isIssuedToCallers } from '../host/issued-tables.ts'
@@ -22,7 +22,7 @@ export async function openCarrier(node: FeatureNode): Promise<void> {
   const logger = node.services.logger.scope('cluster')
   const listen = setup.config['cluster.data_plane_listen']
   const server = new LinkServer({ listen, trust: linkCertificates.trust, clock, logger })
-  const carrier = new Carrier({
+  const carrier = new ControlPlane({
     streams: server,
     permits: node.permits,
     calls: createCalls(node, database),
@@ -45,11 +45,11 @@ export async function openCarrier(node: FeatureNode): Promise<void> {
   node.listeners.add('cluster.data_plane_listen', await life.resources.use('carrier', carrier).start())
 }
 
-function createCalls(node: FeatureNode, database: Database): CarrierCalls {
+function createCalls(node: FeatureNode, database: Database): ControlPlaneCalls {
   const { setup, agent, datastore } = node
   const entities = memoize(entitiesOf)
   const needed = () => neededMigrations(migrationModules(setup.plugins))
-  return new CarrierCalls({
+  return new ControlPlaneCalls({
     ...datastore,
     gate: database.gate,
     inspect: () => inspect(database.ungated, needed()),

@@ -17,8 +17,13 @@ import {
   NoFreeConnection,
 } from '../../../src/datastore/postgres/errors.ts'
 import { calls as listedCalls } from '../../../src/hybrid/calls.ts'
-import { Carrier, linksMax } from '../../../src/hybrid/carrier.ts'
-import { CarrierCalls, waitingCharactersMax, waitingCountersMax } from '../../../src/hybrid/carrier-calls.ts'
+import { ChunkedReply, partBytes } from '../../../src/hybrid/chunked-reply.ts'
+import { ControlPlane, linksMax } from '../../../src/hybrid/control-plane.ts'
+import {
+  ControlPlaneCalls,
+  waitingCharactersMax,
+  waitingCountersMax,
+} from '../../../src/hybrid/control-plane-calls.ts'
 import {
   callsMax,
   depthMax,
@@ -28,13 +33,12 @@ import {
   unsentBytesMax,
 } from '../../../src/hybrid/link.ts'
 import {
-  OpenParcels,
-  parcelBytesMax,
-  parcelIdleMs,
-  parcelsPerLinkMax,
-} from '../../../src/hybrid/open-parcels.ts'
-import { Parcel, partBytes } from '../../../src/hybrid/parcel.ts'
-import { type Lane, lanesOf, waitingMax } from '../../../src/hybrid/pool-share.ts'
+  OpenChunkedReplies,
+  openReplyBytesMax,
+  repliesPerLinkMax,
+  replyIdleMs,
+} from '../../../src/hybrid/open-chunked-replies.ts'
+import { type CallQueue, createCallQueues, waitingMax } from '../../../src/hybrid/pool-share.ts'
 import { RemoteCalls } from '../../../src/hybrid/remote-calls.ts'
 import { remoteLog, remoteRegistry, remoteStore, remoteWriter } from '../../../src/hybrid/remote-datastore.ts'
 import { Uplink } from '../../../src/hybrid/uplink.ts'
@@ -73,7 +77,7 @@ async function link(parts: Record<string, unknown> = {}) {
   const gate = { lastFingerprint: 'first' }
   const links = new DataPlaneLinks()
   const written: string[] = []
-  const answers = new CarrierCalls({
+  const answers = new ControlPlaneCalls({
     log: { head: async () => stamp },
     gate,
     inspect: async () => ({ cluster: 'shop', isWanted: true, fingerprint: gate.lastFingerprint }),
@@ -125,7 +129,7 @@ async function link(parts: Record<string, unknown> = {}) {
     { name: 'hub', members: () => [], peer: () => undefined, watchMembers: watch, watchPeers: watch },
     clock,
   )
-  const carrier = new Carrier({
+  const carrier = new ControlPlane({
     streams,
     permits,
     calls: answers,
@@ -268,7 +272,9 @@ describe('a carrier', () => {
   it('does not begin a write if the datastore was replaced while it waited for its turn', async () => {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     let begun = 0
-    const writer = (_: unknown, runAlone: Lane) => ({ insert: () => runAlone(async () => ++begun && ended) })
+    const writer = (_: unknown, runAlone: CallQueue) => ({
+      insert: () => runAlone(async () => ++begun && ended),
+    })
     const { calls, gate } = await link({
       writer,
       inspect: async () => ({
@@ -574,7 +580,7 @@ describe('the bounds of a carrier', () => {
   })
 
   it('refuse a call whose lane is full, and keep the other lanes open', async () => {
-    const { scan, read } = lanesOf(10)
+    const { scan, read } = createCallQueues(10)
     for (let i = 0; i < waitingMax + 2; i++) void scan(hang)
     expect(await rejection(scan(hang))).to.be.instanceOf(NoFreeConnection)
     expect(await read(async () => 'rows')).to.equal('rows')
@@ -607,22 +613,22 @@ describe('the open parcels of a carrier', () => {
 
   it('are bounded for each link, and dropped with it or when nobody fetches them', () => {
     const clock = new ManualClock()
-    const parcels = new OpenParcels(clock)
-    const [one, other, parcel] = [{}, {}, new Parcel().close('1')]
-    const fill = () => Array.from({ length: parcelsPerLinkMax }, () => parcels.open(one, parcel))
+    const parcels = new OpenChunkedReplies(clock)
+    const [one, other, parcel] = [{}, {}, new ChunkedReply().close('1')]
+    const fill = () => Array.from({ length: repliesPerLinkMax }, () => parcels.open(one, parcel))
     const [id = 0] = fill()
     refusal(() => parcels.open(one, parcel))
     expect(() => parcels.next(other, id)).to.throw(`there is no parcel ${id}`)
     parcels.dropAll(one)
     fill()
-    clock.advance(parcelIdleMs)
+    clock.advance(replyIdleMs)
     expect(parcels.next(one, parcels.open(one, parcel)).isLast).to.equal(true)
     expect(clock.pending).to.equal(0)
   })
 
   it('are bounded in bytes, of which a shared parcel takes its share once', () => {
-    const parcels = new OpenParcels(new ManualClock())
-    const large = () => ({ bytes: parcelBytesMax * 0.6, parts: ['part'] }) as Parcel
+    const parcels = new OpenChunkedReplies(new ManualClock())
+    const large = () => ({ bytes: openReplyBytesMax * 0.6, parts: ['part'] }) as ChunkedReply
     const [links, parcel] = [[{}, {}], large()]
     const ids = links.map((link) => parcels.open(link, parcel))
     for (const [i, link] of links.entries()) {

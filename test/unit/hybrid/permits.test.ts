@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { yieldToEventLoop } from '../../../src/base/event-loop.ts'
 import { linkMethods } from '../../../src/hybrid/link.ts'
-import { carryPermits, claimsPerLinkMax, UplinkPermits } from '../../../src/hybrid/permits.ts'
+import { relayPermits, requestsPerLinkMax, UplinkPermits } from '../../../src/hybrid/permits.ts'
 import type { LinkFollower } from '../../../src/hybrid/uplink.ts'
 import { NodePermits } from '../../../src/limits/concurrency/node-permits.ts'
 import { PermitClient } from '../../../src/limits/concurrency/permit-client.ts'
@@ -48,7 +48,7 @@ function cluster() {
     const relink = () => {
       const former = present
       let isOpen = true
-      const carried = carryPermits(carrier, {
+      const carried = relayPermits(carrier, {
         notify(method, params) {
           if (present === link) follower?.receive(method, params)
           return true
@@ -163,13 +163,13 @@ describe('the permits of data planes', () => {
 
   it('are bounded for each link, and an id that comes twice counts once @slow', () => {
     const { carrier } = cluster()
-    const carried = carryPermits(carrier, { notify: (method) => method === linkMethods.permitReplies })
+    const carried = relayPermits(carrier, { notify: (method) => method === linkMethods.permitReplies })
     const order = (id: number) => ({ id, ask: { ...ask, isHeld: true } })
     carried.receive([order(0), order(0)])
     expect(carrier.counts.held).to.equal(1)
     expect(() => carried.receive([{ id: 1, ask: { ...ask, key: 7 } }])).to.throw()
-    const flood = Array.from({ length: claimsPerLinkMax + 1 }, (_, id) => order(id))
-    expect(() => carried.receive(flood)).to.throw(`a link can have at most ${claimsPerLinkMax} claims`)
+    const flood = Array.from({ length: requestsPerLinkMax + 1 }, (_, id) => order(id))
+    expect(() => carried.receive(flood)).to.throw(`a link can have at most ${requestsPerLinkMax} claims`)
     carried.close()
     expect(carrier.counts.held).to.equal(0)
   })

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
 import { expect } from 'chai'
-import { type Admitted, Trust, type TrustOptions } from '../../../src/hybrid/tls/trust.ts'
+import { type AdmittedPeer, Trust, type TrustOptions } from '../../../src/hybrid/tls/trust.ts'
 import { sharedPair } from '../../support/node/planes.ts'
 
 describe("the rule for the certificate of a link's other end", () => {
@@ -58,8 +58,8 @@ describe("the rule for the certificate of a link's other end", () => {
 
   it('keeps a link of an intermediate CA while CAs are added, but not after one is removed', () => {
     const third = new X509Certificate(sharedPair().certificate)
-    const link = trustOf({ accepted: [own, third] }).admit(handshake(other), Date.now()) as Admitted
-    const reasonWith = (accepted: X509Certificate[]) => trustOf({ accepted }).whyRefused(link, Date.now())
+    const link = trustOf({ accepted: [own, third] }).admit(handshake(other), Date.now()) as AdmittedPeer
+    const reasonWith = (accepted: X509Certificate[]) => trustOf({ accepted }).whyRejected(link, Date.now())
     expect(reasonWith([third, new X509Certificate(sharedPair().certificate), own])).to.equal(undefined)
     expect(reasonWith([own])).to.include('was removed')
   })

@@ -1,4 +1,4 @@
-// The control plane's side of the links: accepts data planes, answers their calls, and lets the mesh reach
+// The control plane's side of the links: accepts data planes, handles their calls, and lets the mesh reach
 // them.
 import type { Duplex } from 'node:stream'
 import { z } from 'zod'
@@ -14,7 +14,8 @@ import type { DataPlaneLinks } from '../cluster/relay/data-plane-links.ts'
 import type { StreamLayer } from '../cluster/transport/mesh-transport.ts'
 import type { NodePermits } from '../limits/concurrency/node-permits.ts'
 import { writes } from './calls.ts'
-import type { CarrierCalls } from './carrier-calls.ts'
+import { ChunkedReply } from './chunked-reply.ts'
+import type { ControlPlaneCalls } from './control-plane-calls.ts'
 import { encodeFailure } from './failure.ts'
 import {
   hello,
@@ -25,9 +26,8 @@ import {
   requireShallow,
   type welcome,
 } from './link.ts'
-import { OpenParcels } from './open-parcels.ts'
-import { Parcel } from './parcel.ts'
-import { type CarriedPermits, carryPermits } from './permits.ts'
+import { OpenChunkedReplies } from './open-chunked-replies.ts'
+import { type RelayedPermits, relayPermits } from './permits.ts'
 
 /** The listener for links accepts only data planes of this cluster. */
 export interface LinkListener extends Pick<StreamLayer, 'markAuthenticated' | 'stop'> {
@@ -35,10 +35,10 @@ export interface LinkListener extends Pick<StreamLayer, 'markAuthenticated' | 's
   listen(handlers: { readonly onStream: (stream: Duplex, from: string) => void }): Promise<Address>
 }
 
-export interface CarrierDeps {
+export interface ControlPlaneDeps {
   readonly streams: LinkListener
   readonly permits: Pick<NodePermits, 'connect'>
-  readonly calls: Pick<CarrierCalls, 'answer'>
+  readonly calls: Pick<ControlPlaneCalls, 'handleCall'>
   readonly links: DataPlaneLinks
   /** Returns the name of this node. */
   readonly self: () => string
@@ -50,41 +50,47 @@ export interface CarrierDeps {
   readonly logger: Logger
 }
 
-/** The claims for so many names of the greatest length fit into one frame of the mesh. */
+/**
+ * The announcement of this many linked data planes, with names of the maximum length, fits into one mesh
+ * frame.
+ */
 export const linksMax = 3000
-/** A larger result travels as a parcel. */
+/** A larger result is sent as a chunked reply. */
 const inlineCharactersMax = 32 << 10
 /** A push usually arrives within this time. An earlier notice would make each data plane read the log. */
 const noticeDelayMs = 100
 /** Each notice makes every link read the log. This bounds those reads to 500 a second. */
 const noticeMsPerLink = 2
-/** Time for the data planes to find other carriers, before this one stops. */
+/** Time for the data planes to find other control planes, before this one stops. */
 const moveLimitMs = 3000
 
 interface Session {
   readonly link: RpcConnection
   /** The address of the data plane. */
   readonly from: string
-  isWelcome: boolean
-  /** Takes back the claim that this node carries the data plane. Undefined before its introduction. */
+  hasSaidHello: boolean
+  /**
+   * Withdraws the announcement that the data plane is linked to this node. Undefined until the data plane has
+   * introduced itself.
+   */
   release?: () => void
-  /** Undefined before its first claim. */
-  permits?: CarriedPermits
+  /** Undefined until the data plane first requests a limit-conn permit. */
+  permits?: RelayedPermits
 }
 
-export class Carrier {
-  readonly #deps: CarrierDeps
+export class ControlPlane {
+  readonly #deps: ControlPlaneDeps
   readonly #sessions = new Set<Session>()
-  readonly #parcels: OpenParcels
+  readonly #chunkedReplies: OpenChunkedReplies
   readonly #throttle: LogThrottle
-  /** Data planes that have shared a read also share the parcel of its result. */
-  readonly #packed = new WeakMap<object, Parcel>()
+  /** Data planes that have shared a read also share the chunked reply with its result. */
+  readonly #packed = new WeakMap<object, ChunkedReply>()
   #notice: Timer | undefined
   #isStopping = false
 
-  constructor(deps: CarrierDeps) {
+  constructor(deps: ControlPlaneDeps) {
     this.#deps = deps
-    this.#parcels = new OpenParcels(deps.clock)
+    this.#chunkedReplies = new OpenChunkedReplies(deps.clock)
     this.#throttle = new LogThrottle(deps.clock)
   }
 
@@ -93,12 +99,12 @@ export class Carrier {
     return this.#deps.streams.listen({ onStream: (stream, from) => this.#accept(stream, from) })
   }
 
-  /** Asks the data planes for new links, which they open before they close the present ones. */
+  /** Makes the data planes reconnect. They open the new links before they close the current ones. */
   relink(): void {
     this.#notifyAll(linkMethods.move, null)
   }
 
-  /** Tells the data planes of a change, or of a full reload. Not all changes are pushed. */
+  /** Notifies the data planes of a change, or of a full reload. Not all changes are pushed. */
   onApplied(): void {
     const { clock, applied } = this.#deps
     if (this.#sessions.size === 0 || this.#notice) return
@@ -111,7 +117,7 @@ export class Carrier {
     })
   }
 
-  /** Lets the data planes move first, so that no write names them. */
+  /** Lets the data planes move to other control planes first, so that no write reports them as lagging. */
   async stop(): Promise<void> {
     const { streams, clock } = this.#deps
     this.#isStopping = true
@@ -135,38 +141,38 @@ export class Carrier {
       handle: (method, params) => this.#handle(session, method, params),
       receive: (method, params) => this.#receive(session, method, params),
     })
-    const session: Session = { link, from, isWelcome: false }
+    const session: Session = { link, from, hasSaidHello: false }
     this.#sessions.add(session)
     void link.closed.then((error) => {
       this.#sessions.delete(session)
-      this.#parcels.dropAll(session)
+      this.#chunkedReplies.dropAll(session)
       session.release?.()
       session.permits?.close()
-      if (!session.isWelcome) streams.markAuthenticated(from)
+      if (!session.hasSaidHello) streams.markAuthenticated(from)
       logger.debug('link of a data plane closed', { from, error })
     })
   }
 
   async #handle(session: Session, method: string, params: unknown): Promise<unknown> {
     if (method === linkMethods.hello) return this.#welcome(session, hello.parse(params).version)
-    if (!session.isWelcome) throw new RpcProtocol(`expected a hello first, got "${method}"`)
-    if (method === linkMethods.part) return this.#parcels.next(session, z.int().parse(params))
-    return { ...(await this.#answer(session, method, params)), hasDatastore: !this.#deps.isUnreachable() }
+    if (!session.hasSaidHello) throw new RpcProtocol(`expected a hello first, got "${method}"`)
+    if (method === linkMethods.part) return this.#chunkedReplies.next(session, z.int().parse(params))
+    return { ...(await this.#handleCall(session, method, params)), hasDatastore: !this.#deps.isUnreachable() }
   }
 
-  async #answer(session: Session, method: string, params: unknown): Promise<object> {
+  async #handleCall(session: Session, method: string, params: unknown): Promise<object> {
     try {
-      const result = await this.#deps.calls.answer(method, requireShallow(params))
-      // A parcel can be refused, and a committed write must not look as if it had failed.
+      const result = await this.#deps.calls.handleCall(method, requireShallow(params))
+      // A chunked reply can be rejected, and a committed write must not look as if it had failed.
       return writes.has(method) ? { result } : this.#wrap(session, result)
     } catch (error) {
       const level = codeOf(error) === undefined ? 'error' : 'debug'
-      this.#throttle.log(level, (keptBack) =>
+      this.#throttle.log(level, (suppressed) =>
         this.#deps.logger[level]('a call of a data plane failed', {
           from: session.from,
           method,
           error,
-          keptBack,
+          keptBack: suppressed,
         }),
       )
       return { failure: encodeFailure(error) }
@@ -179,46 +185,46 @@ export class Carrier {
       throw new RpcProtocol(`expected protocol version ${linkVersion}, got ${version}`)
     if (this.#sessions.size > linksMax) throw new RpcBusy(`this node already serves ${linksMax} data planes`)
     streams.markAuthenticated(session.from)
-    session.isWelcome = true
+    session.hasSaidHello = true
     return { name: self(), hasDatastore: !isUnreachable(), run, position: applied() }
   }
 
   /** An invalid message throws, which closes the link. Notices of newer versions are ignored. */
   #receive(session: Session, method: string, params: unknown): void {
-    if (!session.isWelcome) throw new RpcProtocol(`expected a hello first, got "${method}"`)
-    if (method === linkMethods.introduce) this.#claim(session, introduction.parse(params))
+    if (!session.hasSaidHello) throw new RpcProtocol(`expected a hello first, got "${method}"`)
+    if (method === linkMethods.introduce) this.#registerDataPlane(session, introduction.parse(params))
     else if (method === linkMethods.withdraw) session.release?.()
     else if (method === linkMethods.permitOrders) {
-      session.permits ??= carryPermits(this.#deps.permits, session.link)
+      session.permits ??= relayPermits(this.#deps.permits, session.link)
       session.permits.receive(params)
     }
   }
 
-  #claim(session: Session, { name, life }: z.infer<typeof introduction>): void {
+  #registerDataPlane(session: Session, { name, life }: z.infer<typeof introduction>): void {
     const { links, applied } = this.#deps
-    const releaseFormer = session.release
+    const releasePrevious = session.release
     session.release = links.add({
       name,
       life,
       call: (...call) => session.link.call(...call).then(requireShallow),
     })
-    releaseFormer?.()
+    releasePrevious?.()
     session.link.notify(linkMethods.position, applied())
   }
 
   #wrap(session: Session, result: unknown): { result: unknown } | { parcel: number } {
-    const parcel = result instanceof Parcel ? result : this.#pack(result)
-    if (!parcel) return { result }
+    const chunkedReply = result instanceof ChunkedReply ? result : this.#pack(result)
+    if (!chunkedReply) return { result }
     if (!this.#sessions.has(session)) throw new RpcClosed()
-    return { parcel: this.#parcels.open(session, parcel) }
+    return { parcel: this.#chunkedReplies.open(session, chunkedReply) }
   }
 
   /** Returns undefined for a small result. */
-  #pack(result: unknown): Parcel | undefined {
+  #pack(result: unknown): ChunkedReply | undefined {
     if (typeof result !== 'object' || result === null) return undefined
     if (!this.#packed.has(result)) {
       const json = JSON.stringify(result)
-      if (json.length > inlineCharactersMax) this.#packed.set(result, new Parcel().close(json))
+      if (json.length > inlineCharactersMax) this.#packed.set(result, new ChunkedReply().close(json))
     }
     return this.#packed.get(result)
   }

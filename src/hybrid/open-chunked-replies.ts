@@ -1,27 +1,27 @@
-// The parcels of a carrier that data planes are still fetching.
+// The chunked replies of a control plane that data planes are still fetching.
 import type { Clock, Timer } from '../base/clock.ts'
 import { RpcProtocol } from '../base/rpc/errors.ts'
 import { NoFreeConnection } from '../datastore/postgres/errors.ts'
-import type { Parcel } from './parcel.ts'
+import type { ChunkedReply } from './chunked-reply.ts'
 
-/** A local copy fills from several tables at a time. */
-export const parcelsPerLinkMax = 16
-/** Bounds the open parcels of all links together. A parcel that links share counts once. */
-export const parcelBytesMax = 256 << 20
-/** A parcel is dropped if its next part is not fetched within this time. */
-export const parcelIdleMs = 60_000
+/** A data plane fills its local copy from several tables at a time. */
+export const repliesPerLinkMax = 16
+/** Bounds the open replies of all links together. A reply that several links share counts once. */
+export const openReplyBytesMax = 256 << 20
+/** A reply is dropped if its next part is not fetched within this time. */
+export const replyIdleMs = 60_000
 
 interface Delivery {
   readonly link: object
-  readonly parcel: Parcel
+  readonly reply: ChunkedReply
   sent: number
   timer: Timer
 }
 
-export class OpenParcels {
+export class OpenChunkedReplies {
   readonly #clock: Clock
   readonly #deliveries = new Map<number, Delivery>()
-  /** The number of deliveries of each parcel, and of each link. */
+  /** The number of deliveries of each reply, and of each link. */
   readonly #uses = new Map<object, number>()
   #bytes = 0
   #lastId = 0
@@ -34,23 +34,23 @@ export class OpenParcels {
    * Returns the id by which the link can fetch the parts.
    * @throws {NoFreeConnection} past a limit, since callers treat that as a busy datastore
    */
-  open(link: object, parcel: Parcel): number {
-    const addedBytes = this.#uses.has(parcel) ? 0 : parcel.bytes
-    if ((this.#uses.get(link) ?? 0) >= parcelsPerLinkMax || this.#bytes + addedBytes > parcelBytesMax)
+  open(link: object, reply: ChunkedReply): number {
+    const addedBytes = this.#uses.has(reply) ? 0 : reply.bytes
+    if ((this.#uses.get(link) ?? 0) >= repliesPerLinkMax || this.#bytes + addedBytes > openReplyBytesMax)
       throw new NoFreeConnection('too many large responses are being sent to data planes')
     const id = ++this.#lastId
-    this.#deliveries.set(id, { link, parcel, sent: 0, timer: this.#expire(id) })
+    this.#deliveries.set(id, { link, reply, sent: 0, timer: this.#expire(id) })
     this.#bytes += addedBytes
-    for (const used of [link, parcel]) this.#uses.set(used, (this.#uses.get(used) ?? 0) + 1)
+    for (const used of [link, reply]) this.#uses.set(used, (this.#uses.get(used) ?? 0) + 1)
     return id
   }
 
-  /** @throws {RpcProtocol} unless the link has such a parcel */
+  /** @throws {RpcProtocol} unless the link has such a reply */
   next(link: object, id: number): { part: string; isLast: boolean } {
     const delivery = this.#deliveries.get(id)
     if (delivery?.link !== link) throw new RpcProtocol(`there is no parcel ${id}`)
-    const part = delivery.parcel.parts[delivery.sent++] as string
-    const isLast = delivery.sent === delivery.parcel.parts.length
+    const part = delivery.reply.parts[delivery.sent++] as string
+    const isLast = delivery.sent === delivery.reply.parts.length
     delivery.timer.cancel()
     if (isLast) this.#drop(id)
     else delivery.timer = this.#expire(id)
@@ -63,18 +63,18 @@ export class OpenParcels {
   }
 
   #expire(id: number): Timer {
-    return this.#clock.after(parcelIdleMs, () => this.#drop(id))
+    return this.#clock.after(replyIdleMs, () => this.#drop(id))
   }
 
   #drop(id: number): void {
-    const { link, parcel, timer } = this.#deliveries.get(id) as Delivery
+    const { link, reply, timer } = this.#deliveries.get(id) as Delivery
     this.#deliveries.delete(id)
     timer.cancel()
-    for (const used of [link, parcel]) {
+    for (const used of [link, reply]) {
       const left = (this.#uses.get(used) as number) - 1
       if (left > 0) this.#uses.set(used, left)
       else this.#uses.delete(used)
     }
-    if (!this.#uses.has(parcel)) this.#bytes -= parcel.bytes
+    if (!this.#uses.has(reply)) this.#bytes -= reply.bytes
   }
 }

@@ -1,5 +1,5 @@
-// An answer that is too large for one frame: lines of JSON, cut into parts and compressed. The carrier packs
-// it whole before the first part leaves, so a slow link holds no transaction of Postgres.
+// A reply that is too large for one frame: lines of JSON, split into parts and compressed. The control plane
+// builds all of it before it sends the first part, so a slow link does not hold a Postgres transaction open.
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { RpcProtocol } from '../base/rpc/errors.ts'
 
@@ -8,12 +8,12 @@ export const partBytes = 256 << 10
 
 const lineEnd = 0x0a
 
-export class Parcel {
+export class ChunkedReply {
   /** In base64. */
   readonly parts: string[] = []
   #bytes = 0
-  #rest: Buffer[] = []
-  #restBytes = 0
+  #pending: Buffer[] = []
+  #pendingBytes = 0
 
   /** The size of all parts. */
   get bytes(): number {
@@ -23,34 +23,34 @@ export class Parcel {
   /** @param json  one record */
   add(json: string): void {
     const line = Buffer.from(`${json}\n`)
-    this.#rest.push(line)
-    this.#restBytes += line.length
-    if (this.#restBytes >= partBytes) this.#cut(partBytes)
+    this.#pending.push(line)
+    this.#pendingBytes += line.length
+    if (this.#pendingBytes >= partBytes) this.#flushParts(partBytes)
   }
 
   /** Adds the result of the call as the last record. */
   close(json: string): this {
     this.add(json)
-    this.#cut(1)
+    this.#flushParts(1)
     return this
   }
 
-  #cut(leastBytes: number): void {
-    let rest = Buffer.concat(this.#rest)
-    for (; rest.length >= leastBytes; rest = rest.subarray(partBytes)) {
+  #flushParts(minBytes: number): void {
+    let rest = Buffer.concat(this.#pending)
+    for (; rest.length >= minBytes; rest = rest.subarray(partBytes)) {
       const part = deflateRawSync(rest.subarray(0, partBytes), { level: 1 }).toString('base64')
       this.parts.push(part)
       this.#bytes += part.length
     }
-    this.#rest = [rest]
-    this.#restBytes = rest.length
+    this.#pending = [rest]
+    this.#pendingBytes = rest.length
   }
 }
 
-/** Turns the parts of one parcel into its records. */
-export class ParcelReader {
+/** Parses the parts of one chunked reply into its records. */
+export class ChunkedReplyReader {
   /** The beginning of a line that a later part ends. */
-  #begun: Buffer[] = []
+  #partialLine: Buffer[] = []
 
   /**
    * Returns the records that `part` completes.
@@ -68,11 +68,11 @@ export class ParcelReader {
     const records: unknown[] = []
     let start = 0
     for (let end = bytes.indexOf(lineEnd); end >= 0; end = bytes.indexOf(lineEnd, start)) {
-      records.push(JSON.parse(Buffer.concat([...this.#begun, bytes.subarray(start, end)]).toString()))
-      this.#begun = []
+      records.push(JSON.parse(Buffer.concat([...this.#partialLine, bytes.subarray(start, end)]).toString()))
+      this.#partialLine = []
       start = end + 1
     }
-    this.#begun.push(bytes.subarray(start))
+    this.#partialLine.push(bytes.subarray(start))
     return records
   }
 }

@@ -1,4 +1,4 @@
-// Carries out the calls of data planes on the carrier's own datastore.
+// Runs on a control plane, and executes the calls of its data planes on its own datastore.
 import { hash } from 'node:crypto'
 import { z } from 'zod'
 import type { Clock } from '../base/clock.ts'
@@ -27,49 +27,52 @@ import type { Table } from '../model/tables/define.ts'
 import {
   type Arguments,
   calls,
+  callsWithoutFingerprint,
   type Invalidations,
   type Method,
   request,
-  unguarded,
   writes,
 } from './calls.ts'
+import { ChunkedReply } from './chunked-reply.ts'
 import { decodeRequest, encodeResult } from './count-call.ts'
 import { OfferedTables, type OfferedTablesDeps } from './offered-tables.ts'
-import { Parcel } from './parcel.ts'
-import { budgetOf, type Lane, lanesOf } from './pool-share.ts'
+import { type CallQueue, createBudget, createCallQueues } from './pool-share.ts'
 import { SharedReads } from './shared-reads.ts'
 import type { Sponsoring } from './sponsoring.ts'
 
-export interface CarrierCallsDeps extends OfferedTablesDeps {
+export interface ControlPlaneCallsDeps extends OfferedTablesDeps {
   readonly log: EventLog
   readonly eventPages: Pick<EventPages, 'read'>
   readonly store: Pick<Store, 'find' | 'page' | 'scan' | 'distinct'>
   readonly registry: OwnRegistry
-  /** The carrier's gate, which the statements of `log`, `store` and `registry` pass. */
+  /**
+   * The control plane's gate: the check of the database's identity before each statement of `log`, `store`
+   * and `registry`.
+   */
   readonly gate: Pick<Gate, 'lastFingerprint'>
-  /** Inspects the datastore past the gate. */
+  /** Inspects the datastore without the gate's check. */
   readonly inspect: () => Promise<Inspection>
   readonly cluster: Pick<Cluster, 'log' | 'peer'>
   /**
    * Returns a writer that reports the stamp of each write that changes a logged row.
    * @param runAlone  see `WriteOptions`
    */
-  readonly writer: (onWritten: (stamp: Stamp) => void, runAlone?: Lane) => RowWriter
-  /** Returns the migrations that this node knows, and the versions that the datastore requires. */
+  readonly writer: (onWritten: (stamp: Stamp) => void, runAlone?: CallQueue) => RowWriter
+  /** Returns the migrations that this node has, and the versions that the datastore requires. */
   readonly schema: () => Promise<SchemaState>
   readonly notes: Pick<Notes, 'read' | 'noteOtherCluster'>
   readonly suspects: SuspectRows
   readonly countAll: CountAll
-  /** Returns the verdicts by hand about targets, as JSON. */
+  /** Returns the manual health overrides of targets, as JSON. */
   readonly marks: () => Promise<unknown>
-  /** Resolves once the other nodes have outdated these responses, or have been given up. */
+  /** Resolves once the other nodes have invalidated these cached responses, or have timed out. */
   readonly invalidate: (batch: Invalidations) => Promise<void>
   readonly repairs: Pick<RepairAnnouncer, 'onDifference'>
-  /** Undefined without a local copy. */
+  /** Admits new data planes during an outage. Undefined without a local copy. */
   readonly sponsor: Sponsoring | undefined
   /** Returns true if the last attempt to reach the datastore failed. */
   readonly isUnreachable: () => boolean
-  /** Returns why a datastore that answers cannot be used. */
+  /** Returns why a reachable datastore cannot be used. */
   readonly fault: () => DatastoreAway | undefined
   readonly poolSize: number
   readonly clock: Clock
@@ -81,97 +84,103 @@ export interface SchemaState {
   readonly requirements: readonly string[]
 }
 
-/** The result of each call. That of a scan is the last record of its parcel. */
-export type Results = { readonly [M in Method]: Awaited<ReturnType<ReturnType<typeof answersOf>[M]>> }
+/** The result of each call. For a scan, it is the last record of its chunked reply. */
+export type Results = { readonly [M in Method]: Awaited<ReturnType<ReturnType<typeof createHandlers>[M]>> }
 
 /**
  * Data planes poll at different moments, and a read of the head is so short that hardly any would share one.
- * This gap bounds a carrier to 20 reads a second, and makes a proof of freshness at most this much older.
+ * This gap bounds a control plane to 20 reads a second, and makes a proof of freshness at most this much
+ * older.
  */
 const headGapMs = 50
 
-/**
- * A call up to this size is bounded by its lane alone, so that large calls cannot crowd out the usual ones.
- */
+/** A call up to this size is bounded only by its queue, so that large calls cannot crowd out normal ones. */
 const smallCallCharacters = 4096
 /** The arguments of all larger calls that wait. Parsed, they take up to twenty times as many bytes. */
 export const waitingCharactersMax = 8 << 20
-/** Postgres counts so many windows in about two seconds, after which the data planes have given up. */
+/**
+ * Postgres updates this many rate limit windows in about two seconds, after which the data planes have given
+ * up.
+ */
 export const waitingCountersMax = 20_000
 
 const keepsNoCopy = 'it does not keep a local copy'
 
-export class CarrierCalls {
-  readonly #deps: CarrierCallsDeps
-  readonly #answers: Readonly<Record<Method, (...args: never) => unknown>>
-  readonly #largeCalls = budgetOf(waitingCharactersMax, 'large calls')
+export class ControlPlaneCalls {
+  readonly #deps: ControlPlaneCallsDeps
+  readonly #handlers: Readonly<Record<Method, (...args: never) => unknown>>
+  readonly #largeCalls = createBudget(waitingCharactersMax, 'large calls')
 
-  constructor(deps: CarrierCallsDeps) {
+  constructor(deps: ControlPlaneCallsDeps) {
     this.#deps = deps
-    this.#answers = answersOf(deps)
+    this.#handlers = createHandlers(deps)
   }
 
   /**
-   * Returns the result as a JSON value or a `Parcel`.
+   * Returns the result as a JSON value or a `ChunkedReply`.
    * @throws {RpcProtocol} for a call that is not listed, or the errors of the datastore
    */
-  async answer(name: string, params: unknown): Promise<unknown> {
+  async handleCall(name: string, params: unknown): Promise<unknown> {
     if (!Object.hasOwn(calls, name)) throw new RpcProtocol(`there is no call ${name}`)
     const size = JSON.stringify(params ?? null).length
-    return this.#largeCalls(size > smallCallCharacters ? size : 0, () => this.#answer(name as Method, params))
+    return this.#largeCalls(size > smallCallCharacters ? size : 0, () =>
+      this.#dispatch(name as Method, params),
+    )
   }
 
-  async #answer(method: Method, params: unknown): Promise<unknown> {
-    const { guard, args } = parse(request, params)
+  async #dispatch(method: Method, params: unknown): Promise<unknown> {
+    const { guard: fingerprint, args } = parse(request, params)
     const parsed = parse<unknown>(calls[method], args)
-    const run = () => this.#answers[method](...(parsed as [] as never))
-    if (unguarded.has(method)) return run()
+    const run = () => this.#handlers[method](...(parsed as [] as never))
+    if (callsWithoutFingerprint.has(method)) return run()
     // Otherwise the polls of all data planes would wait for Postgres, and keep the pool busy.
     if (this.#deps.isUnreachable()) throw this.#deps.fault() ?? new DatastoreAway(undefined)
-    if (!this.#isCurrent(guard)) throw changedDatastore()
+    if (!this.#isCurrent(fingerprint)) throw changedDatastore()
     const result = await run()
-    // The carrier's gate may have let the statement pass on a datastore that the data plane would refuse.
-    if (this.#isCurrent(guard)) return result
+    // The control plane's gate may have let the statement pass on a datastore that the data plane would
+    // reject.
+    if (this.#isCurrent(fingerprint)) return result
     throw writes.has(method) ? new OutcomeUnknown(changedDatastore()) : changedDatastore()
   }
 
-  #isCurrent(guard: string | undefined): boolean {
-    return guard === guardOf(this.#deps.gate.lastFingerprint ?? '')
+  #isCurrent(fingerprint: string | undefined): boolean {
+    return fingerprint === opaqueHashOf(this.#deps.gate.lastFingerprint ?? '')
   }
 }
 
-function answersOf(deps: CarrierCallsDeps) {
+function createHandlers(deps: ControlPlaneCallsDeps) {
   const { log, eventPages, store, registry, cluster, notes, suspects, sponsor } = deps
   const tables = new OfferedTables(deps)
   const shared = new SharedReads(deps.clock)
-  const { read, scan, ...lanes } = lanesOf(deps.poolSize)
-  const counting = budgetOf(waitingCountersMax, 'counters')
+  const { read, scan, ...queues } = createCallQueues(deps.poolSize)
+  const counting = createBudget(waitingCountersMax, 'counters')
   // A write cannot be withheld afterwards, so it must not begin if the datastore has changed during its wait.
-  const onSameDatastore = (lane: Lane): Lane => {
+  const onSameDatastore = (queue: CallQueue): CallQueue => {
     const accepted = deps.gate.lastFingerprint
     return (work) =>
-      lane(() => (deps.gate.lastFingerprint === accepted ? work() : Promise.reject(changedDatastore())))
+      queue(() => (deps.gate.lastFingerprint === accepted ? work() : Promise.reject(changedDatastore())))
   }
-  const write: Lane = (work) => onSameDatastore(lanes.write)(work)
+  const write: CallQueue = (work) => onSameDatastore(queues.write)(work)
   const inspect = () => shared.read('inspection', () => read(() => inspectForDataPlanes(deps)))
-  // A write gives up its turn at the commit, since the wait for other nodes needs no connection.
-  const writeRows = async <T>(work: (writer: RowWriter) => Promise<T>, lane = lanes.write) => {
+  // A write gives up its slot in the queue at the commit, since the wait for other nodes needs no connection.
+  const writeRows = async <T>(work: (writer: RowWriter) => Promise<T>, queue = queues.write) => {
     const { promise: committed, resolve } = Promise.withResolvers<Stamp>()
-    // A write that shares no commit after all takes a connection of its own.
-    const runAlone = lane === lanes.sharedWrite ? onSameDatastore(lanes.write) : undefined
-    const { value, stamp } = await onSameDatastore(lane)(async () => {
+    // A write that falls back from group commit takes a connection of its own.
+    const runAlone = queue === queues.sharedWrite ? onSameDatastore(queues.write) : undefined
+    const { value, stamp } = await onSameDatastore(queue)(async () => {
       const value = work(deps.writer(resolve, runAlone))
       return { value, stamp: await Promise.race([committed, value.then(() => undefined)]) }
     })
     return { value: await value, position: stamp?.position }
   }
-  const laneOf = (name: string) => (tables.writable(name).logged === false ? lanes.write : lanes.sharedWrite)
+  const queueFor = (name: string) =>
+    tables.writable(name).logged === false ? queues.write : queues.sharedWrite
   return {
     inspect,
     cluster: async () => (await inspect()).cluster,
     schema: () => shared.read('schema', () => read(deps.schema)),
     'notes.read': () => shared.read('notes', () => read(notes.read)),
-    'notes.other-cluster': () => shared.read('other cluster', () => lanes.write(notes.noteOtherCluster)),
+    'notes.other-cluster': () => shared.read('other cluster', () => queues.write(notes.noteOtherCluster)),
     // The counters have a queue and a connection of their own.
     count(requests) {
       for (const { table } of requests) tables.requireCounters(table)
@@ -181,14 +190,14 @@ function answersOf(deps: CarrierCallsDeps) {
     marks: () => shared.read('marks', deps.marks),
     invalidate: deps.invalidate,
     'log.fetch': (applied) => cluster.log.handleDataPlaneFetch(applied),
-    // The read of the head bypasses the lanes, so that freshness does not wait for lookups.
+    // The read of the head bypasses the queues, so that freshness does not wait for lookups.
     'log.head': () => shared.read('head', () => log.head(), headGapMs),
     'log.read': (applied, eventsMax) =>
       shared.read(`after ${applied.position} ${applied.digest} ${eventsMax}`, () =>
         read(() => log.read(applied, eventsMax ?? undefined)),
       ),
     'log.has-both': (one, other) => read(() => log.hasBoth(one, other)),
-    // The carrier's own limit on such events also holds for its data planes.
+    // The control plane's own rate limit on such events also applies to its data planes.
     'log.request-check': async (name) => deps.repairs.onDifference(tables.logged(name).name),
     'log.search': async (search) => withIdsOnly(await read(() => eventPages.read(search))),
     async 'store.find'(name, prefix, keys, source, wanted) {
@@ -213,19 +222,19 @@ function answersOf(deps: CarrierCallsDeps) {
       const table = tables.logged(name, [column])
       return read(() => store.distinct(table, column))
     },
-    'store.suspects'(asked) {
-      const all = asked.map(([name, suspects]) => ({
+    'store.suspects'(requested) {
+      const all = requested.map(([name, suspects]) => ({
         table: tables.readable(name, [...suspects.columns, ...(suspects.otherNameThan ? ['name'] : [])]),
         suspects,
       }))
       const readAll = async () => [...(await suspects.readAll(all))]
-      return shared.read(`suspects ${JSON.stringify(asked)}`, () => scan(readAll))
+      return shared.read(`suspects ${JSON.stringify(requested)}`, () => scan(readAll))
     },
     'store.suspect'(name, id) {
       const table = tables.readable(name, ['id'])
       return read(() => suspects.readOne(table.name, id))
     },
-    /** Without an answer, the process may be gone or cut off. */
+    /** Without a reply, the process may have exited or be partitioned. */
     'node.runs': async (name) =>
       (await cluster
         .peer(name)
@@ -241,7 +250,7 @@ function answersOf(deps: CarrierCallsDeps) {
       const { head, state, now, instance, credentials } = await read(() =>
         registry.heartbeat(name, life, applied),
       )
-      return { head, state, now, instance: guardOf(instance), cluster: credentials?.id ?? null }
+      return { head, state, now, instance: opaqueHashOf(instance), cluster: credentials?.id ?? null }
     },
     'node.announce': (...args) => read(() => registry.announce(...args)),
     'node.register': (node, replaced) => write(() => registry.register(node, replaced ?? undefined)),
@@ -254,42 +263,47 @@ function answersOf(deps: CarrierCallsDeps) {
     'rows.read': (name, where) =>
       read(() => deps.writer(() => {}).read(tables.readable(name, Object.keys(where)).name, where)),
     'rows.insert': (name, values) =>
-      writeRows((writer) => writer.insert(tables.writable(name, values).name, values), laneOf(name)),
+      writeRows((writer) => writer.insert(tables.writable(name, values).name, values), queueFor(name)),
     'rows.update': (name, where, values, waits) =>
       writeRows(
         (writer) => writer.update(tables.writable(name, where, values).name, where, values, { waits }),
-        laneOf(name),
+        queueFor(name),
       ),
     'rows.exchange': (from, where, to, values) =>
       writeRows((writer) =>
         writer.exchange(tables.writable(from, where).name, where, tables.writable(to, values).name, values),
       ),
     'rows.remove': (name, where) =>
-      writeRows((writer) => writer.remove(tables.writable(name, where).name, where), laneOf(name)),
+      writeRows((writer) => writer.remove(tables.writable(name, where).name, where), queueFor(name)),
   } satisfies { [M in Method]: (...args: Arguments<M>) => unknown }
 }
 
 /**
- * The read of the head makes the carrier's own gate accept or refuse the inspected database. A carrier
- * without the key still passes the inspection on, so that data planes without that key stop serving too.
+ * The read of the head makes the control plane's own gate accept or reject the inspected database. A control
+ * plane without the key still passes the inspection on, so that data planes without that key stop serving
+ * too.
  */
-async function inspectForDataPlanes({ inspect, log }: CarrierCallsDeps): Promise<Inspection> {
+async function inspectForDataPlanes({ inspect, log }: ControlPlaneCallsDeps): Promise<Inspection> {
   const inspection = await inspect()
   if (!inspection.flaw)
     await log.head().catch((error) => {
       if (!(error instanceof DatastoreUnusable && error.condition === 'key-missing')) throw error
     })
-  return { ...inspection, fingerprint: guardOf(inspection.fingerprint) }
+  return { ...inspection, fingerprint: opaqueHashOf(inspection.fingerprint) }
 }
 
-async function packTables(store: CarrierCallsDeps['store'], tables: readonly Table[]): Promise<Parcel> {
-  const parcel = new Parcel()
-  const scanned = await store.scan(tables, ({ name }, rows) => parcel.add(JSON.stringify([name, rows])))
-  return parcel.close(JSON.stringify(scanned))
+async function packTables(
+  store: ControlPlaneCallsDeps['store'],
+  tables: readonly Table[],
+): Promise<ChunkedReply> {
+  const chunkedReply = new ChunkedReply()
+  const scanned = await store.scan(tables, ({ name }, rows) => chunkedReply.add(JSON.stringify([name, rows])))
+  return chunkedReply.close(JSON.stringify(scanned))
 }
 
 /**
- * The rows were opened with the carrier's keys, and may be long deleted. Their ids are all that is needed.
+ * The rows were decrypted with the control plane's keys, and may be long deleted. Their ids are all that is
+ * needed.
  */
 function withIdsOnly(page: LogPage): LogPage {
   const idOf = (row: Row | null) => row && { id: row.id ?? null }
@@ -299,8 +313,8 @@ function withIdsOnly(page: LogPage): LogPage {
   }
 }
 
-/** Hides a fingerprint or an instance: they describe the server, and data planes only compare them. */
-function guardOf(fingerprint: string): string {
+/** Hashes a fingerprint or an instance id: they describe the server, and data planes only compare them. */
+function opaqueHashOf(fingerprint: string): string {
   return hash('sha256', fingerprint).slice(0, 16)
 }
 
