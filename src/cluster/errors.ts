@@ -68,7 +68,7 @@ export class PeerUntrusted extends TroopError {
 
 /** One node rejected the other after the key exchange. Both nodes have the reason. */
 export class HelloRefused extends TroopError {
-  /** A `RefusalReason`, or one that only newer versions use. */
+  /** A `RejectionReason`, or one that only newer versions use. */
   readonly reason: string
   readonly by: 'us' | 'them'
 

@@ -1,5 +1,6 @@
 // Connects the parts of one worker's proxy. Each request is resolved (request-resolver.ts), sent upstream or
-// answered, then logged (active-request.ts). Routing and plugins know neither inbound/ nor outbound/.
+// given a local response, then logged (active-request.ts). Routing and plugins depend on neither inbound/ nor
+// outbound/.
 
 import { capacityOf } from '../base/admission.ts'
 import type { Clock } from '../base/clock.ts'
@@ -17,14 +18,14 @@ import type { EndedCounts, RequestOwner } from '../reports/ended-requests.ts'
 import type { RequestExplanation } from '../reports/request-explanation.ts'
 import type { AccessLog } from './access-log/access-log.ts'
 import { Compressors } from './compression/compressors.ts'
-import type { Configured, ForecastDeps, Resolving } from './forecast/forecasts.ts'
+import type { Configured, DryRunDeps, Resolving } from './forecast/dry-run.ts'
 import { type ExplainedRequest, explainRequest } from './forecast/request-explainer.ts'
 import { type ShadowOrder, ShadowRun } from './forecast/shadow-run.ts'
 import type { BodyBudget } from './http/body-budget.ts'
 import { heldBytesMaxDefault } from './http/buffered-body.ts'
 import { clientAddressRule, peerTrustRule, type RealIp } from './http/client-address.ts'
-import type { RefusalPage } from './http/errors.ts'
-import { templatedRefusal } from './http/templated-errors.ts'
+import type { RejectionPage } from './http/errors.ts'
+import { templatedRejection } from './http/templated-errors.ts'
 import type { RequestHandler } from './inbound/inbound.ts'
 import type { StreamHandler } from './inbound/stream-inbound.ts'
 import type { ClientAuthoritiesFor, ContextFor } from './inbound/tls-server.ts'
@@ -51,13 +52,16 @@ import { SniCertificates } from './sni-certificates.ts'
 import type { FailureLog } from './stats/failure-log.ts'
 import type { OpenCounts } from './stats/open-counts.ts'
 import { ProxyCounters } from './stats/proxy-counters.ts'
-import { RecentRefusals } from './stats/recent-refusals.ts'
+import { RecentRejections } from './stats/recent-rejections.ts'
 import { RequestWatches } from './stats/request-watches.ts'
 import { forEachKind, SubjectCounters, type SubjectKind } from './stats/subject-counters.ts'
 import { BusiestCounts } from './stats/traffic-counts.ts'
 
-/** A host whose guards are stated. `NodeHost` has them optional, as it extends a public type. */
-interface GuardedHost extends NodeHost {
+/**
+ * A plugin host on which the security-relevant options must be set explicitly. They are optional in
+ * `NodeHost`, because that extends a public type.
+ */
+interface ExplicitHost extends NodeHost {
   readonly calls: NodeHost['calls']
   readonly lua: NodeHost['lua']
   readonly verifiesLogReceivers: boolean
@@ -65,20 +69,20 @@ interface GuardedHost extends NodeHost {
 
 export interface ProxyOptions {
   readonly catalog: Catalog
-  /** Projections of `catalog`. */
+  /** The routing tables, which are derived from `catalog` and kept up to date with it. */
   readonly routes: RouteTables
   /** See `RouteRoutingOptions`. */
   readonly expectsRoutes?: boolean
   /** The plugins for routes and services. Among equal priorities, the first runs first. */
   readonly routePlugins: readonly Plugin[]
   /**
-   * Makes the routing of Kong 0.8's APIs. The result follows `catalog`.
+   * Creates the routing for Kong 0.8 APIs. The result stays up to date with `catalog`.
    * @param product  `troop/<version>`, for `Server` and `Via`
    */
   readonly kong08: (chains: PluginChains, product: string) => Kong08Routing
   /** The plugins for those APIs. */
   readonly kong08Plugins: readonly Plugin[]
-  readonly host: GuardedHost
+  readonly host: ExplicitHost
   readonly outbound: Outbound
   /** True sends a PROXY header to the services of stream routes. */
   readonly sendsProxyHeader?: boolean | undefined
@@ -92,18 +96,18 @@ export interface ProxyOptions {
   readonly heldBytesMax?: number | undefined
   /** Bounds all bodies that the worker holds, and outlives a reload. Undefined: no bound. */
   readonly bodyBudget: BodyBudget | undefined
-  /** Applies to responses without the plugin compression. Default: they are not compressed. */
+  /** Applies to responses without the `compression` plugin. Default: they are not compressed. */
   readonly compression?: CompressionRule | undefined
   /** Outlives a reload, so that its bound holds for the worker. */
   readonly compressors?: Compressors
   /** Requests with a larger body get 413. Undefined: no limit. */
   readonly bodyBytesMax: number | undefined
   readonly headers?: HeaderOptions | undefined
-  /** Requests get 503 once it has passed. Undefined: the state of this node may have any age. */
+  /** Requests get 503 once this deadline has passed. Undefined: the state of this node may have any age. */
   readonly freshness: Deadline | undefined
   /** Version of Troop, for `Server` and `Via`. */
   readonly version: string
-  /** Memory of ProxyCounters. */
+  /** The backing array of `ProxyCounters`. */
   readonly counters: Float64Array
   /** Default: requests are not counted by API, route and service. */
   readonly subjects?: Readonly<Record<SubjectKind, SubjectCounters>> | undefined
@@ -112,7 +116,7 @@ export interface ProxyOptions {
   /** Default: objects that no one else reads. */
   readonly routeCounts?: BusiestCounts
   readonly targetCounts?: BusiestCounts<number>
-  readonly refusals?: RecentRefusals
+  readonly refusals?: RecentRejections
   readonly watches?: RequestWatches
   /** Default: only the causes of failures are logged, not the requests. */
   readonly failureLog?: FailureLog
@@ -134,20 +138,26 @@ export interface Gateway {
   readonly handleStream: StreamHandler
   readonly contextFor: ContextFor
   readonly clientAuthoritiesFor: ClientAuthoritiesFor
-  /** True while the configuration needs the hellos of TLS clients. */
+  /** True while the configuration requires parsing each TLS ClientHello. */
   readonly needsHellos: () => boolean
-  /** Says what would be done with a request, without doing it. */
+  /** A dry run: reports how a request would be handled, without sending it. */
   readonly explain: (request: ExplainedRequest) => Promise<RequestExplanation>
-  /** Asks the plugin of a limit's row. Returns null if it cannot run, or cannot reach its counters. */
+  /**
+   * Returns a caller's current usage from the rate-limiting plugin that `plugin` configures. Returns null if
+   * that plugin cannot run, or cannot reach its counters.
+   */
   callerUsage(plugin: Row, request: UsageRequest): Promise<PeriodUsages | null>
-  /** Replaces the shadow run; undefined only ends it. */
+  /**
+   * Replaces the shadow run, which evaluates live requests against a proposed configuration. Undefined only
+   * ends the current run.
+   */
   setShadow(order: ShadowOrder | undefined): void
   /** See `ShadowRun.take`. Without a run, as after a reload, it returns `failed`. */
   takeShadow(): ReturnType<ShadowRun['take']>
   /** True for an address in `trustedIps`. */
   readonly trusts: (address: string) => boolean
-  /** Makes the response to an invalid request. */
-  readonly refusalPage: RefusalPage
+  /** Builds the response to an invalid request. */
+  readonly rejectionPage: RejectionPage
   /** Ends the open requests and connections of a consumer or a route, and resolves when they are closed. */
   endRequests(owner: RequestOwner): Promise<EndedCounts>
   /** Returns an entry for each open request to a service that came after `sinceMs`. */
@@ -216,7 +226,7 @@ export function createProxy(options: ProxyOptions): Gateway {
   }
   const live = { catalog, tables: options.routes }
   const { routing, resolver } = connect(live, routeChains, chains, { logger, logThrottle })
-  const forecastDeps: ForecastDeps = {
+  const dryRunDeps: DryRunDeps = {
     ...live,
     host,
     outbound,
@@ -249,7 +259,7 @@ export function createProxy(options: ProxyOptions): Gateway {
     subjects,
     routeCounts: options.routeCounts ?? new BusiestCounts(),
     targetCounts: options.targetCounts ?? new BusiestCounts(),
-    refusals: options.refusals ?? new RecentRefusals(),
+    refusals: options.refusals ?? new RecentRejections(),
     watches: options.watches ?? new RequestWatches(),
     failureLog: options.failureLog,
     outbound,
@@ -273,7 +283,7 @@ export function createProxy(options: ProxyOptions): Gateway {
     hasUpstream: host.hasUpstream,
     match(stream) {
       readConsistency.requireFresh()
-      // Opening the view brings the routing up to the newest change, so it comes before the match.
+      // Opening the view updates the routing to the latest change, so it comes before the match.
       catalog.view()
       return streams.match(stream)
     },
@@ -299,25 +309,27 @@ export function createProxy(options: ProxyOptions): Gateway {
       return termination.result()
     },
     countOpen: (sinceMs) => openRequests.list().flatMap((request) => request.countOpen?.(sinceMs) ?? []),
-    refusalPage(reason, accept) {
-      const usual = routing.dialect.refusalPage(reason)
-      if (!usual) return undefined
-      const page = host.errorTemplates ? templatedRefusal(host.errorTemplates, usual, accept) : usual
+    rejectionPage(reason, accept) {
+      const defaultPage = routing.dialect.rejectionPage(reason)
+      if (!defaultPage) return undefined
+      const page = host.errorTemplates
+        ? templatedRejection(host.errorTemplates, defaultPage, accept)
+        : defaultPage
       return routing.hasGlobalPlugins ? { ...page, isForPlugins: true } : page
     },
     trusts,
     contextFor: (serverName) => certificates.contextFor(serverName),
     clientAuthoritiesFor: (serverName) => certificateRequests.authoritiesFor(serverName),
     needsHellos: () => options.routes.needsHellos || certificateRequests.isUsed,
-    explain: (request) => explainRequest({ ...forecastDeps, fairShare }, request),
+    explain: (request) => explainRequest({ ...dryRunDeps, fairShare }, request),
     async callerUsage(row, request) {
-      const [step] = routeChains.makeChain([row], options.routes.vaults).steps
+      const [step] = routeChains.buildChain([row], options.routes.vaults).steps
       if (!step) return null
       return (await (step.phases as ShippedPhases).callerUsage?.(request, step.config, row)) ?? null
     },
     setShadow(order) {
       shadow?.stop()
-      shadow = order && new ShadowRun(forecastDeps, order, options.bodyBudget)
+      shadow = order && new ShadowRun(dryRunDeps, order, options.bodyBudget)
     },
     takeShadow: () => shadow?.take() ?? 'failed',
     async stop() {

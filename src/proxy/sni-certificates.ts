@@ -1,5 +1,5 @@
-// Chooses the certificate for a TLS client's server name, as of one position of the log: that of its match,
-// else the listener's own.
+// Chooses the certificate for a TLS client's server name (SNI), against one consistent version of the
+// configuration. It is the matching certificate if there is one, and otherwise the listener's own.
 import QuickLRU from 'quick-lru'
 import { certificateName } from '../base/net/certificate.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -7,10 +7,10 @@ import { andThen, type KeyPair } from '../plugins/api/plugin.ts'
 import { contextOf, type ServerContext } from './inbound/tls-server.ts'
 import type { Routing } from './pipeline/match.ts'
 
-/** Each takes some tens of kB. QuickLRU keeps up to twice as many. */
+/** The number of cached TLS contexts. Each takes some tens of kB. QuickLRU keeps up to twice as many. */
 const contextsMax = 500
 
-/** As with requests, each repetition needs a change of the rows that were looked up. */
+/** As with requests, each retry is caused by a change to the rows that were looked up. */
 const attemptsMax = 5
 
 export interface SniCertificatesDeps {
@@ -31,7 +31,7 @@ export class SniCertificates {
   /**
    * Returns undefined for the listener's own certificate. Synchronous when the catalog has all rows in
    * memory.
-   * @throws {LookupUnavailable} when the catalog can't tell which certificate applies; or rejects so
+   * @throws {LookupUnavailable} (or rejects with it) when the catalog cannot look up the certificate
    */
   contextFor(serverName: string): Context | Promise<Context> {
     return this.#attempt(serverName, 1)
@@ -39,7 +39,7 @@ export class SniCertificates {
 
   #attempt(serverName: string, attempt: number): Context | Promise<Context> {
     const { catalog, routing } = this.#deps
-    // Opening the view brings the routing up to the newest change, so it comes before the match.
+    // Opening the view updates the routing to the latest change, so it comes before the match.
     const view = catalog.view()
     const { revision } = routing
     const match = routing.matchServerName(serverName)

@@ -34,7 +34,7 @@ import { createProxy, type Gateway, type ProxyOptions } from '../proxy/proxy.ts'
 import type { HeaderOptions } from '../proxy/routing/dialect/gateway-headers.ts'
 import { RouteTables } from '../proxy/routing/plans/route-tables.ts'
 import { counterCount, ProxyCounters } from '../proxy/stats/proxy-counters.ts'
-import { RecentRefusals } from '../proxy/stats/recent-refusals.ts'
+import { RecentRejections } from '../proxy/stats/recent-rejections.ts'
 import { forEachKind, SubjectCounters } from '../proxy/stats/subject-counters.ts'
 import { ScriptedCatalog } from './scripted-catalog.ts'
 import { loneNode, singleThreadPermits } from './single-thread-permits.ts'
@@ -107,7 +107,7 @@ export class InProcessProxy {
   readonly routes: RouteTables
   readonly catalog: ScriptedCatalog
   readonly counters = new Float64Array(counterCount)
-  readonly refusals = new RecentRefusals()
+  readonly refusals = new RecentRejections()
   readonly records: LogRecord[] = []
   /** Counted by plugins. */
   readonly series = new SeriesTable(systemClock)
@@ -223,7 +223,7 @@ export class InProcessProxy {
     })
     const handler: RequestHandler = this.gateway.handle
     const inboundOptions = {
-      refusalPage: this.gateway.refusalPage,
+      rejectionPage: this.gateway.rejectionPage,
       handler,
       accessLog,
       clock,

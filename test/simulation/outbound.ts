@@ -18,7 +18,7 @@ import type {
   ResponseReceiver,
 } from '../../src/proxy/outbound/outbound.ts'
 import type { ConnectionWaiter, Pool } from '../../src/proxy/outbound/pool.ts'
-import { usualRetryRules } from '../../src/proxy/outbound/retry-rules.ts'
+import { defaultRetryRules } from '../../src/proxy/outbound/retry-rules.ts'
 import { TargetUpstreams } from '../../src/proxy/outbound/target-upstreams.ts'
 import { defaultTimeouts } from '../../src/proxy/outbound/timeouts.ts'
 import type { ConnectionUser, UpstreamConnection } from '../../src/proxy/outbound/upstream-connection.ts'
@@ -76,7 +76,7 @@ export class SimulatedOutbound implements Outbound {
     }
     this.#context = {
       timeouts: defaultTimeouts,
-      retryRules: usualRetryRules,
+      retryRules: defaultRetryRules,
       readAhead: { clock, heldBytesMax: 0, ms: Infinity },
       freshness: options.freshness,
       counters: http.counters,
@@ -88,8 +88,8 @@ export class SimulatedOutbound implements Outbound {
         clock,
         random,
       },
-      tlsFault: () => undefined,
-      isAskingAgain: () => false,
+      tlsError: () => undefined,
+      isReresolving: () => false,
       createAttempt: (owner) => new HttpExchange(http, this.#poolFor(owner.request), owner),
     }
   }

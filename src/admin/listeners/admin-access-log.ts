@@ -46,7 +46,7 @@ export class AdminAccessLog {
    */
   refused(socket: Socket, error: Error, response: string): void {
     const [head = '', body = ''] = response.split('\r\n\r\n')
-    this.#log.refused(
+    this.#log.logRejected(
       masked(unparsedHead(error)),
       socket.remoteAddress,
       Number(head.split(' ')[1]),

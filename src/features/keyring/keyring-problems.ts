@@ -11,7 +11,7 @@ import { secretColumns } from '../../model/secrets/unusable-secrets.ts'
 import { gatewayTables } from '../../model/stored.ts'
 import { routePlugins } from '../../node/host/plugins.ts'
 import type { Plugin } from '../../plugins/api/plugin.ts'
-import { mayGuard } from '../../proxy/pipeline/stored-config.ts'
+import { mayEnforce } from '../../proxy/pipeline/stored-config.ts'
 import type { RowProblem } from '../../reports/row-problem.ts'
 
 export interface KeyringProblemsDeps {
@@ -109,7 +109,7 @@ export class KeyringProblems {
   #closes(table: string, row: Row): boolean {
     if (table !== gatewayTables.plugins.name || row.consumer) return table !== 'cluster'
     const plugin = routePlugins(this.#deps.plugins()).find(({ name }) => name === row.name)
-    return row.enabled !== false && (!plugin || mayGuard(plugin, row.config as Row))
+    return row.enabled !== false && (!plugin || mayEnforce(plugin, row.config as Row))
   }
 
   #recheckLater(): void {

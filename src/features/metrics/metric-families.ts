@@ -131,7 +131,7 @@ export const familyGroups: readonly FamilyGroup[] = [
         'refused_total',
         'Client requests and connections that were rejected or terminated, by reason. Those that ' +
           'received a response are also counted in `troop_responses_total`.',
-        ({ proxy }) => by('reason', proxy.refusals),
+        ({ proxy }) => by('reason', proxy.rejections),
       ),
       gauges(
         ['state'],

@@ -21,12 +21,12 @@ import { type ShippedPlugin, traitsKey } from '../../plugins/api/shipped.ts'
 import {
   completeConfig,
   fillConfig,
-  findConfigFault,
+  findConfigProblem,
   notInstalled,
 } from '../../proxy/pipeline/stored-config.ts'
 import type { Vaults } from '../../proxy/routing/plans/vaults.ts'
 import type { Route } from '../../proxy/routing/router/route.ts'
-import { findAddressFault } from '../../proxy/routing/router/stream-index.ts'
+import { findInvalidAddress } from '../../proxy/routing/router/stream-index.ts'
 import { CompileErrors } from './compile-errors.ts'
 
 /** A fault of one field, or a certificate, which will have one when it ends. */
@@ -79,7 +79,7 @@ export function withoutVaults(checks: readonly RowCheck[]): RowCheck[] {
 }
 
 function checkRoute(route: Row): Finding[] {
-  const fault = findPatternError(route) ?? findAddressFault(route as Route)
+  const fault = findPatternError(route) ?? findInvalidAddress(route as Route)
   return fault ? [{ field: fault.field, closes: true, reason: fault.reason }] : []
 }
 
@@ -126,7 +126,7 @@ function checkStreams({ streams }: Plugin, row: Row, streamRoutes: readonly Row[
 
 function checkConfig(plugin: Plugin, row: Row, vaults: Vaults | undefined): Finding[] {
   const complete = completeConfig(plugin, row.config as Row)
-  const fault = findConfigFault(plugin, complete, fillConfig(plugin, complete, row, vaults))
+  const fault = findConfigProblem(plugin, complete, fillConfig(plugin, complete, row, vaults))
   const [lacking] = vaults?.findLacking(complete, plugin.schema?.fields.config?.fields) ?? []
   if (!vaults || !lacking || vaults.findSealed(complete)) return fault ? [{ field: 'config', ...fault }] : []
   if (!fault) return [{ field: 'config', closes: false, reason: describeLack(lacking, vaults) }]

@@ -76,7 +76,12 @@ export class ApiMatch implements Kong08Match {
   open({ incoming, target }: RoutedRequest, clientAddress: string, options: OpenOptions): ProxyRequest {
     const { peerTrust, heldBytesMax } = options
     const { api, by, host } = this.#found
-    const headers = clientHeaders(incoming, peerTrust, peerTrust ? trustedClaims : headerFlags.claim, dropped)
+    const headers = clientHeaders(
+      incoming,
+      peerTrust,
+      peerTrust ? trustedClaims : headerFlags.trustedProxyOnly,
+      dropped,
+    )
     const own = incoming.encrypted ? 'https' : 'http'
     const scheme = (peerTrust && forwardedScheme(headers)) ?? own
     const sentHost = target.authority ?? headers.get('host')
@@ -99,7 +104,7 @@ export class ApiMatch implements Kong08Match {
 
 const dropped = notForUpstream | headerFlags.forwardedPrefix
 /** Without trusted proxies, plugins can still be configured to use X-Forwarded-Proto. */
-const trustedClaims = headerFlags.claim | headerFlags.forwardedProto
+const trustedClaims = headerFlags.trustedProxyOnly | headerFlags.forwardedProto
 
 /**
  * Returns the upstream's own host, or with `preserve_host` the one that matched, else the one received.

@@ -1,7 +1,7 @@
 // Matches requests to APIs, with the plugins, headers, pages and log records of Kong 0.8.
 import { andThen } from '../../plugins/api/plugin.ts'
-import { PathAmbiguous, refusalPage } from '../../proxy/http/errors.ts'
-import { makeHeaderField } from '../../proxy/http/header-field.ts'
+import { PathAmbiguous, rejectionPage } from '../../proxy/http/errors.ts'
+import { createHeaderField } from '../../proxy/http/header-field.ts'
 import { encodeResponse } from '../../proxy/http/response-encoding.ts'
 import type { CertificateMatch, Dialect, Kong08Routing, RoutedRequest } from '../../proxy/pipeline/match.ts'
 import { isPlainPath, isReadAs } from '../../proxy/pipeline/path-readings.ts'
@@ -65,7 +65,7 @@ function isForRobots(path: string): boolean {
 }
 
 function dialectFor(product: string): Dialect {
-  const via = makeHeaderField('Via', product)
+  const via = createHeaderField('Via', product)
   return {
     subject: 'api',
     upstreamHeaders,
@@ -75,11 +75,11 @@ function dialectFor(product: string): Dialect {
       headers.set('X-Troop-Proxy-Latency', wholeMs(proxyMs))
     },
     encode: (response) => encodeResponse(response, product),
-    refusalPage,
-    targetRefused: () => ({ status: 400, body: { message: 'Bad Request' } }),
+    rejectionPage,
+    invalidTarget: () => ({ status: 400, body: { message: 'Bad Request' } }),
     notFound: ({ target: { path }, headers }) =>
       isForRobots(path) ? robots : apiNotFound(path, hostsOf(headers)),
-    refusal: ({ answer }) => answer,
+    rejectionResponse: ({ answer }) => answer,
     withoutUpstream: ({ incoming }) => upstreamErrorPage(undefined, incoming.headers.get('accept')),
     errorPage: (error, { headers }) => upstreamErrorPage(error, headers.get('accept')),
     logRecord,

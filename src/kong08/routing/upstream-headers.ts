@@ -1,12 +1,12 @@
 import { headerFlags, headerNameOf } from '../../proxy/http/field-names.ts'
-import { makeHeaderField, makeNamedField } from '../../proxy/http/header-field.ts'
+import { createHeaderField, createNamedField } from '../../proxy/http/header-field.ts'
 import { Headers } from '../../proxy/http/headers.ts'
 import type { ProxyRequest } from '../../proxy/pipeline/proxy-request.ts'
 
 /** As `Dialect.upstreamHeaders`. */
 export function upstreamHeaders(request: ProxyRequest): Headers {
   const { clientAddress, scheme, port, host } = request
-  const fields = [makeNamedField(names.host, host)]
+  const fields = [createNamedField(names.host, host)]
   let forwardedFor = ''
   let seen = 0
   for (const field of request.forwardedFields) {
@@ -14,12 +14,12 @@ export function upstreamHeaders(request: ProxyRequest): Headers {
     if ((field.flags & headerFlags.setByGateway) === 0) fields.push(field)
     else if ((field.flags & headerFlags.forwardedFor) !== 0) forwardedFor += `${field.value}, `
   }
-  fields.push(makeNamedField(names.realIp, clientAddress))
-  fields.push(makeNamedField(names.forwardedFor, forwardedFor + clientAddress))
+  fields.push(createNamedField(names.realIp, clientAddress))
+  fields.push(createNamedField(names.forwardedFor, forwardedFor + clientAddress))
   fields.push(scheme === 'https' ? protoHttps : protoHttp)
   // A value of a trusted proxy or a plugin is kept.
   if (port !== undefined && (seen & headerFlags.forwardedPort) === 0)
-    fields.push(makeNamedField(names.forwardedPort, port))
+    fields.push(createNamedField(names.forwardedPort, port))
   return new Headers(fields)
 }
 
@@ -30,5 +30,5 @@ const names = {
   forwardedFor: headerNameOf('X-Forwarded-For'),
   forwardedPort: headerNameOf('X-Forwarded-Port'),
 }
-const protoHttps = makeHeaderField('X-Forwarded-Proto', 'https')
-const protoHttp = makeHeaderField('X-Forwarded-Proto', 'http')
+const protoHttps = createHeaderField('X-Forwarded-Proto', 'https')
+const protoHttp = createHeaderField('X-Forwarded-Proto', 'http')

@@ -12,12 +12,12 @@ import type { KongConfiguration } from '../../plugins/api/kong-configuration.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { PluginVersions } from '../../plugins/api/plugin-loader.ts'
 import type { CountFailure } from '../../plugins/kit/limits/batch.ts'
-import type { BalancingEnd } from '../../proxy/balancing/balancing.ts'
+import type { BalancingChannel } from '../../proxy/balancing/balancing.ts'
 import type { ExplainedRequest } from '../../proxy/forecast/request-explainer.ts'
 import type { UpstreamTlsContextOptions } from '../../proxy/outbound/upstream-tls-context.ts'
 import type { Gateway } from '../../proxy/proxy.ts'
 import type { OpenCounts } from '../../proxy/stats/open-counts.ts'
-import type { WatchedRequests, WatchOrder } from '../../proxy/stats/request-watches.ts'
+import type { WatchedRequests, WatchPoll } from '../../proxy/stats/request-watches.ts'
 import type { SubjectKind } from '../../proxy/stats/subject-counters.ts'
 import type { CountsEntry } from '../../proxy/stats/traffic-counts.ts'
 import type { EndedCounts, RequestOwner } from '../../reports/ended-requests.ts'
@@ -68,7 +68,7 @@ export interface WorkerSetup {
   /** Like `nodeId`. */
   readonly clusterId: SharedArrayBuffer
   readonly catalog: LinkEnd
-  readonly balancing: BalancingEnd
+  readonly balancing: BalancingChannel
   readonly stats: WorkerStats
   /** The `stats.proxy` of all workers. */
   readonly nodeStats: readonly SharedArrayBuffer[]
@@ -133,7 +133,7 @@ export interface WorkerMethods extends Pick<Gateway, 'setShadow' | 'takeShadow' 
   takeActivity(openSinceMs: number | undefined): WorkerActivity
   /** Returns the requests that have failed or were refused since the last call. */
   takeRefusals(): readonly RequestRecord[]
-  takeWatched(order: WatchOrder): WatchedRequests
+  takeWatched(order: WatchPoll): WatchedRequests
   endWatch(id: string): void
   /** See `CountBatch`. */
   onCountLate(id: number, failures: readonly CountFailure[]): void

@@ -41,7 +41,7 @@ import { gzipRule } from '../../proxy/compression/gzip-rule.ts'
 import type { ExplainedRequest } from '../../proxy/forecast/request-explainer.ts'
 import type { ShadowOrder } from '../../proxy/forecast/shadow-run.ts'
 import { BodyBudget } from '../../proxy/http/body-budget.ts'
-import { refusalPage } from '../../proxy/http/errors.ts'
+import { rejectionPage } from '../../proxy/http/errors.ts'
 import { windowBytesMaxDefault } from '../../proxy/http/flow-window.ts'
 import { ConnectionLimit, type ConnectionLimitOptions } from '../../proxy/inbound/connection-limit.ts'
 import { HttpInbound, type HttpInboundOptions } from '../../proxy/inbound/http-inbound.ts'
@@ -62,8 +62,8 @@ import { RouteTables } from '../../proxy/routing/plans/route-tables.ts'
 import { FailureLog } from '../../proxy/stats/failure-log.ts'
 import { sumOpen } from '../../proxy/stats/open-counts.ts'
 import { connectionCounts, ProxyCounters } from '../../proxy/stats/proxy-counters.ts'
-import { RecentRefusals } from '../../proxy/stats/recent-refusals.ts'
-import { RequestWatches, type WatchedRequests, type WatchOrder } from '../../proxy/stats/request-watches.ts'
+import { RecentRejections } from '../../proxy/stats/recent-rejections.ts'
+import { RequestWatches, type WatchedRequests, type WatchPoll } from '../../proxy/stats/request-watches.ts'
 import {
   forEachKind,
   SubjectCounters,
@@ -120,7 +120,7 @@ class ProxyWorker implements WorkerMethods {
   #variantCounts: Variants<BusiestCounts> | undefined
   #diverted = new Map<string, number>()
   readonly #targetCounts = new BusiestCounts<number>()
-  readonly #refusals = new RecentRefusals()
+  readonly #refusals = new RecentRejections()
   readonly #watches = new RequestWatches()
   readonly #router = new Router()
   readonly #routes: RouteTables
@@ -239,8 +239,8 @@ class ProxyWorker implements WorkerMethods {
     this.#inboundOptions = {
       // Read for each request, since a reload replaces the gateway while connections stay open.
       handler: (incoming, reply) => this.#gateway?.handle(incoming, reply),
-      refusalPage: (reason, accept) =>
-        this.#gateway ? this.#gateway.refusalPage(reason, accept) : refusalPage(reason),
+      rejectionPage: (reason, accept) =>
+        this.#gateway ? this.#gateway.rejectionPage(reason, accept) : rejectionPage(reason),
       clock: systemClock,
       logger,
       accessLog: this.#accessLog,
@@ -354,7 +354,7 @@ class ProxyWorker implements WorkerMethods {
     return this.#refusals.take()
   }
 
-  takeWatched(order: WatchOrder): WatchedRequests {
+  takeWatched(order: WatchPoll): WatchedRequests {
     return this.#watches.take(order)
   }
 

@@ -11,8 +11,8 @@ export interface AccessLogOptions {
   readonly clock: Clock
   readonly lines: Pick<LineBuffer, 'append' | 'flush'>
   /**
-   * True while some plugins are known only once a request has met them, as with Kong 0.8's APIs. Any
-   * parameter of another request, or of a referer, may then be a key.
+   * True while some plugins are known only after a request has matched them, as with Kong 0.8's APIs. Any
+   * parameter of an unmatched request, or of a referer, may then be a key.
    */
   readonly hasUnseenPlugins?: () => boolean
 }
@@ -33,15 +33,15 @@ export class AccessLog {
 
   write(entry: AccessEntry): void {
     const { target, referer, plugins } = entry
-    const isInDoubt = this.#hasUnseenPlugins()
-    if (isInDoubt && plugins) for (const { config } of plugins) this.secrets.addFrom(config)
-    const maskedTarget = target && this.secrets.mask(target, isInDoubt && !plugins)
-    const maskedReferer = referer && this.secrets.mask(referer, isInDoubt)
+    const mayHaveUnknownSecrets = this.#hasUnseenPlugins()
+    if (mayHaveUnknownSecrets && plugins) for (const { config } of plugins) this.secrets.addFrom(config)
+    const maskedTarget = target && this.secrets.mask(target, mayHaveUnknownSecrets && !plugins)
+    const maskedReferer = referer && this.secrets.mask(referer, mayHaveUnknownSecrets)
     this.#lines.append(this.#format(entry, maskedTarget, maskedReferer))
   }
 
-  /** Logs a request that was refused before it could be matched. */
-  refused(head: RequestHead, peer: string | undefined, status: number, bodyBytes = 0): void {
+  /** Logs a request that was rejected before it could be matched. */
+  logRejected(head: RequestHead, peer: string | undefined, status: number, bodyBytes = 0): void {
     this.write({ ...head, endedAt: this.#clock.now(), client: plainAddress(peer ?? ''), status, bodyBytes })
   }
 

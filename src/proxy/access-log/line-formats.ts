@@ -1,8 +1,8 @@
-// The formats of the access log. Lines consist of visible ASCII and blanks, so a client can neither begin a
+// The formats of the access log. Lines consist of visible ASCII and spaces, so a client can neither begin a
 // line or a field of its own, nor send commands to a terminal.
 import { readableText } from '../http/readable-text.ts'
 
-/** A request that has ended. Texts from the client have one character for each byte. */
+/** A request that has ended. Strings from the client have one character for each byte. */
 export interface AccessEntry {
   /** In milliseconds since 1970. */
   readonly endedAt: number
@@ -19,16 +19,18 @@ export interface AccessEntry {
   readonly status: number
   /** The status that the metrics count; see pipeline/request-outcome.ts. */
   readonly outcome?: number | undefined
-  /** Of the response. */
+  /** The size of the response body. */
   readonly bodyBytes: number
   readonly durationMs?: number | undefined
   readonly upstreamStatus?: number | undefined
-  /** Until the head of the upstream's response. */
+  /** The time until the upstream's response head arrived. */
   readonly upstreamMs?: number | undefined
   /** Host and port of the last attempt. */
   readonly address?: string | undefined
   readonly attempts?: number | undefined
-  /** `plugin`, `reason` and `crowdedBy` tell why a request was refused or has failed (`RequestRecord`). */
+  /**
+   * `plugin`, `reason` and `crowdedBy` explain why a request was rejected or has failed (`RequestRecord`).
+   */
   readonly plugin?: string | undefined
   readonly reason?: string | undefined
   readonly crowdedBy?: string | undefined
@@ -37,7 +39,7 @@ export interface AccessEntry {
   readonly violation?: string | undefined
   readonly requestId?: string | undefined
   readonly traceId?: string | undefined
-  /** Names, or else ids. */
+  /** The names of the route, service and API, or else their ids. */
   readonly route?: string | undefined
   readonly service?: string | undefined
   readonly api?: string | undefined
@@ -45,7 +47,7 @@ export interface AccessEntry {
   readonly plugins?: readonly { readonly config: unknown }[] | undefined
 }
 
-/** Target and referer are masked, and replace the entry's own. */
+/** Formats one line. `target` and `referer` have their secrets masked, and replace the entry's own values. */
 export type LineFormat = (
   entry: AccessEntry,
   target: string | undefined,
@@ -64,7 +66,7 @@ function combined(): LineFormat {
   const timeOf = oncePerSecond(localTime)
   return ({ endedAt, client, user, method, httpVersion, status, bodyBytes, userAgent }, target, referer) => {
     const request = method === undefined ? '-' : `${quoted(method)} ${quoted(target)} HTTP/${httpVersion}`
-    const start = `${client || '-'} - ${user ? word(user) : '-'} [${timeOf(endedAt)}]`
+    const start = `${client || '-'} - ${user ? unquoted(user) : '-'} [${timeOf(endedAt)}]`
     return `${start} "${request}" ${status} ${bodyBytes} "${quoted(referer)}" "${quoted(userAgent)}"`
   }
 }
@@ -75,38 +77,38 @@ function json(): LineFormat {
     const { endedAt, httpVersion, status, outcome = status } = entry
     return (
       `{"time":"${secondOf(endedAt)}${String(Math.floor(endedAt) % 1000).padStart(3, '0')}Z"` +
-      text(',"client_ip":"', entry.client) +
-      text(',"method":"', entry.method) +
-      text(',"uri":"', target, readableText) +
+      stringMember(',"client_ip":"', entry.client) +
+      stringMember(',"method":"', entry.method) +
+      stringMember(',"uri":"', target, readableText) +
       (httpVersion === undefined ? '' : `,"protocol":"HTTP/${httpVersion}"`) +
-      text(',"host":"', entry.host, readableText) +
+      stringMember(',"host":"', entry.host, readableText) +
       `,"status":${status}` +
       (outcome === status ? '' : `,"outcome":${outcome}`) +
       `,"body_bytes":${entry.bodyBytes}` +
       milliseconds(',"duration_ms":', entry.durationMs) +
       (entry.upstreamStatus === undefined ? '' : `,"upstream_status":${entry.upstreamStatus}`) +
       milliseconds(',"upstream_ms":', entry.upstreamMs) +
-      text(',"target":"', entry.address) +
+      stringMember(',"target":"', entry.address) +
       (entry.attempts ? `,"attempts":${entry.attempts}` : '') +
-      text(',"plugin":"', entry.plugin) +
-      text(',"reason":"', entry.reason) +
-      text(',"crowded_by":"', entry.crowdedBy) +
-      text(',"operation":"', entry.operation) +
-      text(',"violation":"', entry.violation) +
-      text(',"route":"', entry.route) +
-      text(',"service":"', entry.service) +
-      text(',"api":"', entry.api) +
-      text(',"user":"', entry.user) +
-      text(',"request_id":"', entry.requestId) +
-      text(',"trace_id":"', entry.traceId) +
-      text(',"referer":"', referer, readableText) +
-      text(',"user_agent":"', entry.userAgent, readableText) +
+      stringMember(',"plugin":"', entry.plugin) +
+      stringMember(',"reason":"', entry.reason) +
+      stringMember(',"crowded_by":"', entry.crowdedBy) +
+      stringMember(',"operation":"', entry.operation) +
+      stringMember(',"violation":"', entry.violation) +
+      stringMember(',"route":"', entry.route) +
+      stringMember(',"service":"', entry.service) +
+      stringMember(',"api":"', entry.api) +
+      stringMember(',"user":"', entry.user) +
+      stringMember(',"request_id":"', entry.requestId) +
+      stringMember(',"trace_id":"', entry.traceId) +
+      stringMember(',"referer":"', referer, readableText) +
+      stringMember(',"user_agent":"', entry.userAgent, readableText) +
       '}'
     )
   }
 }
 
-/** Anything but visible ASCII and blanks, and also quotes and backslashes. */
+/** Matches quotes, backslashes, and anything other than visible ASCII and spaces. */
 const special = /[^ !#-[\]-~]/
 const allSpecial = new RegExp(special, 'g')
 
@@ -116,8 +118,8 @@ function quoted(bytes: string | undefined): string {
   return special.test(bytes) ? bytes.replace(allSpecial, hexEscape) : bytes
 }
 
-/** Returns the text for a field without quotes, which a blank would end. */
-function word(name: string): string {
+/** Returns the text for a field without quotes, which a space would end. */
+function unquoted(name: string): string {
   const other = /[^\w.@-]/
   return other.test(name) ? quoted(Buffer.from(name).toString('latin1')).replace(/[ [\]]/g, hexEscape) : name
 }
@@ -127,11 +129,11 @@ function hexEscape(byte: string): string {
 }
 
 /**
- * Returns a member of JSON, or nothing without a value.
+ * Returns a JSON string member, or an empty string if there is no value.
  * @param start   the member up to its opening quote
  * @param decode  for a value that consists of bytes
  */
-function text(start: string, value: string | undefined, decode?: (bytes: string) => string): string {
+function stringMember(start: string, value: string | undefined, decode?: (bytes: string) => string): string {
   if (value === undefined) return ''
   if (!special.test(value)) return `${start}${value}"`
   return `${start}${(decode?.(value) ?? value).replace(allSpecial, unicodeEscape)}"`
@@ -141,7 +143,7 @@ function unicodeEscape(unit: string): string {
   return `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
 }
 
-/** With one decimal. Whole numbers become text much faster than fractions. */
+/** Returns a JSON member with one decimal. Integers convert to strings much faster than fractions. */
 function milliseconds(start: string, ms: number | undefined): string {
   if (ms === undefined) return ''
   const tenths = Math.round(ms * 10)

@@ -1,4 +1,4 @@
-// Reads the fields of the access log from a request head that the gateway has refused, or that node:http has
+// Reads the fields of the access log from a request head that the gateway has rejected, or that node:http has
 // parsed.
 import type { IncomingMessage } from 'node:http'
 import { http2Version } from '../http/request.ts'
@@ -10,7 +10,7 @@ export type RequestHead = Pick<
   'method' | 'target' | 'httpVersion' | 'host' | 'referer' | 'userAgent'
 >
 
-/** A refused head may be of any length. */
+/** Fields are truncated to this length, since a rejected head may be of any length. */
 const charsMax = 2048
 
 export function parsedHead({ method, url, httpVersion, headers }: IncomingMessage): RequestHead {
@@ -27,19 +27,19 @@ export function http2Head({ method, path: target, authority: host, fields }: Hea
 }
 
 /**
- * Returns the request line of a head that node:http could not parse, if the read with the error begins with
- * it. Other bytes are not logged, since they may be of a header with a secret.
+ * Returns the request line of a head that node:http could not parse, if the packet that caused the error
+ * begins with it. Other bytes are not logged, since they may belong to a header with a secret.
  */
 export function unparsedHead(error: Error | undefined): RequestHead {
   const { rawPacket, bytesParsed = 0 } = (error ?? {}) as { rawPacket?: Buffer; bytesParsed?: number }
   const read = rawPacket?.toString('latin1') ?? ''
-  // A head that ends before the error is that of another request.
+  // A head that ends before the error belongs to another request.
   const parsed = read.slice(0, Math.min(bytesParsed, read.length - 1))
   if (parsed.includes('\r\n\r\n')) return {}
   const [, method, target, httpVersion] = /^([A-Za-z-]{1,32}) (.+) HTTP\/(\d\.\d)\r?\n/.exec(read) ?? []
   return { method, httpVersion, ...shortened({ target }) }
 }
 
-function shortened(texts: RequestHead): RequestHead {
-  return Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, text?.slice(0, charsMax)]))
+function shortened(fields: RequestHead): RequestHead {
+  return Object.fromEntries(Object.entries(fields).map(([name, text]) => [name, text?.slice(0, charsMax)]))
 }

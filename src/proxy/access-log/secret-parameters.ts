@@ -11,7 +11,7 @@ type Projections = Readonly<Record<string, Projection>>
 /** As in the records of the logging plugins. */
 export const redacted = 'REDACTED'
 
-const usualNames = [
+const defaultNames = [
   'apikey',
   'x-api-key',
   'key',
@@ -47,29 +47,33 @@ const usualNames = [
 ]
 
 /**
- * The fields in which key-auth and jwt name their parameters. They count in the configuration of any plugin.
+ * The config fields in which key-auth and jwt list their parameter names. They are read from the
+ * configuration of any plugin.
  */
 const namingFields = ['key_names', 'uri_param_names']
 
-/** Names are never forgotten: clients go on sending a key after its plugin has changed. */
+/** Names are never removed: clients keep sending a key after its plugin has changed. */
 export class SecretParameters {
-  readonly #names = new Set(usualNames.map(comparable))
+  readonly #names = new Set(defaultNames.map(normalizeName))
 
   addFrom(config: unknown): void {
     if (!isObject(config)) return
     for (const field of namingFields) {
       const names = config[field]
-      if (Array.isArray(names)) for (const name of names) this.#names.add(comparable(String(name)))
+      if (Array.isArray(names)) for (const name of names) this.#names.add(normalizeName(String(name)))
     }
   }
 
-  /** Returns the projections of a catalog, changed so that they take the names from the plugins of routes. */
+  /**
+   * Wraps a catalog's projections (its in-memory indexes), so that the parameter names of each plugin row are
+   * collected as it loads.
+   */
   follow(projections: Projections): Projections {
     const { name } = gatewayTables.plugins
-    return { ...projections, [name]: this.#readAlong(projections[name] as Projection) }
+    return { ...projections, [name]: this.#withNameCollection(projections[name] as Projection) }
   }
 
-  #readAlong(plugins: Projection): Projection {
+  #withNameCollection(plugins: Projection): Projection {
     return {
       rebuild: () => {
         const builder = plugins.rebuild()
@@ -89,7 +93,7 @@ export class SecretParameters {
   }
 
   /**
-   * @param url    a request target or a whole URL; its login is masked, too
+   * @param url    a request target or an absolute URL; its user info is masked, too
    * @param isAll  true to mask the values of all parameters
    */
   mask(url: string, isAll = false): string {
@@ -108,7 +112,7 @@ export class SecretParameters {
 
   #isSecret(name: string): boolean {
     const isPlain = /^[a-z\d]*$/.test(name)
-    return this.#names.has(isPlain ? name : comparable(/[%+]/.test(name) ? decodeParameter(name) : name))
+    return this.#names.has(isPlain ? name : normalizeName(/[%+]/.test(name) ? decodeParameter(name) : name))
   }
 }
 
@@ -125,6 +129,6 @@ function nameBefore(text: string, end: number): string | undefined {
 }
 
 /** A client that misspells the name, as `API-Key` or `api_key[]`, has still sent its key. */
-function comparable(name: string): string {
+function normalizeName(name: string): string {
   return name.toLowerCase().replace(/[-_. [\]]/g, '')
 }

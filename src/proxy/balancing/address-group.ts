@@ -1,22 +1,23 @@
-// The addresses of one tier of an upstream, in one worker. The algorithm and the threshold apply to each
-// group alone, so adding a standby changes nothing for the primaries.
+// The addresses of one tier (primaries or standbys) of an upstream, in one worker. The algorithm and the
+// health threshold apply to each group separately, so adding a standby changes nothing for the primaries.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { HashRing } from './hash-ring.ts'
 import type { TargetAddress } from './target-address.ts'
 import { type BalancerSettings, isEnough, shareOf } from './upstream-state.ts'
-import { Wheel } from './wheel.ts'
+import { WeightedRoundRobin } from './weighted-round-robin.ts'
 
 /**
- * With more addresses, the better of two is chosen instead of the best of all. That costs the same for any
- * number, and threads that choose at the same time don't all find the same one.
+ * With more addresses than this, the better of two is chosen instead of the best of all (power of two
+ * choices). That costs the same for any number, and threads that choose at the same time don't all pick the
+ * same address.
  */
 const comparedMax = 16
 /**
- * Turns of the wheel that a retry takes to find an address that was not tried, before it takes the next one
- * in order.
+ * The round-robin steps that a retry takes to find an untried address, before it takes the next address in
+ * list order.
  */
-const turnsMax = 8
+const roundRobinStepsMax = 8
 
 export interface GroupState {
   readonly addresses: readonly TargetAddress[]
@@ -35,8 +36,9 @@ export class AddressGroup {
   readonly #deps: GroupDeps
   #available: readonly TargetAddress[] = []
   #availableShare = 0
-  #wheel: Wheel | undefined
-  /** Made for the first hashed request. */
+  /** The weighted round-robin order of the available addresses. */
+  #wheel: WeightedRoundRobin | undefined
+  /** Created for the first hashed request. */
   #ring: HashRing<TargetAddress> | undefined
 
   constructor(state: GroupState, deps: GroupDeps) {
@@ -53,19 +55,23 @@ export class AddressGroup {
     return this.#availableShare
   }
 
+  /**
+   * The unhealthy addresses that may get a trial: a client's request that tests whether they have recovered.
+   */
   get onTrial(): readonly TargetAddress[] {
-    return this.#state.addresses.filter(({ memory }) => !memory.isGone && memory.isOnTrial)
+    return this.#state.addresses.filter(({ state }) => !state.isRemoved && state.isOnTrial)
   }
 
-  /** Reads the verdicts, which then hold until the next call. */
+  /** Reads the health of each address from shared memory. The result is used until the next call. */
   findAvailable(): void {
     const { addresses, settings } = this.#state
-    const present = addresses.filter(({ memory }) => !memory.isGone)
-    const available = present.filter(({ memory }) => memory.isAvailable)
+    const present = addresses.filter(({ state }) => !state.isRemoved)
+    const available = present.filter(({ state }) => state.isAvailable)
     this.#availableShare = shareOf(available, present)
     this.#available = isEnough(this.#availableShare, settings) ? available : []
-    // A new wheel, since the turns of a missing address must not all go to the next one.
-    this.#wheel = new Wheel(
+    // Rebuild the round-robin order, since the share of an unavailable address must not all go to the next
+    // address.
+    this.#wheel = new WeightedRoundRobin(
       this.#available.map(({ weight }) => weight),
       this.#deps.random.fraction(),
     )
@@ -83,21 +89,21 @@ export class AddressGroup {
       case 'consistent-hashing':
         return this.#hashRing().find(
           value,
-          (address) => address.memory.isAvailable && !tried.includes(address),
+          (address) => address.state.isAvailable && !tried.includes(address),
         )
       case 'least-connections':
         return this.#leastLoaded(available, tried, undefined)
       case 'latency':
         return this.#leastLoaded(available, tried, this.#deps.clock.monotonic())
       default:
-        return available[this.#nextTurn(available, tried)]
+        return available[this.#nextRoundRobinIndex(available, tried)]
     }
   }
 
-  /** False if hashing would give the value to another address, whose client must not be moved for a trial. */
+  /** False if hashing would map the value to another address, whose client must not be moved for a trial. */
   mayOwn(address: TargetAddress, value: string): boolean {
     if (this.#state.settings.algorithm !== 'consistent-hashing') return true
-    return this.#hashRing().find(value, (one) => one === address || one.memory.isAvailable) === address
+    return this.#hashRing().find(value, (one) => one === address || one.state.isAvailable) === address
   }
 
   #hashRing(): HashRing<TargetAddress> {
@@ -105,51 +111,51 @@ export class AddressGroup {
     return this.#ring
   }
 
-  /** Returns the index of an address that was not tried. At least one was not. */
-  #nextTurn(available: readonly TargetAddress[], tried: readonly TargetAddress[]): number {
-    const wheel = this.#wheel as Wheel
+  /** Returns the index of an address that was not tried. There must be at least one. */
+  #nextRoundRobinIndex(available: readonly TargetAddress[], tried: readonly TargetAddress[]): number {
+    const wheel = this.#wheel as WeightedRoundRobin
     let i = wheel.next()
     if (tried.length === 0) return i
     const isTried = () => tried.includes(available[i] as TargetAddress)
-    for (let turns = 1; isTried() && turns < turnsMax; turns++) i = wheel.next()
+    for (let steps = 1; isTried() && steps < roundRobinStepsMax; steps++) i = wheel.next()
     while (isTried()) i = (i + 1) % available.length
     return i
   }
 
   /**
-   * An address that fails at once has few open requests, and would attract all others. So an address that
-   * fails often, or has no response time yet, competes only in its own turn: it never gets more than
-   * round-robin would give it.
-   * @param now  undefined to compare open requests alone
+   * An address that fails immediately has few open requests, and would attract all further requests. So an
+   * address that fails often, or has no response time yet, is a candidate only when round-robin selects it:
+   * it never gets more than round-robin would give it.
+   * @param now  undefined to compare only the open requests
    */
   #leastLoaded(
     available: readonly TargetAddress[],
     tried: readonly TargetAddress[],
     now: number | undefined,
   ): TargetAddress {
-    const turn = this.#nextTurn(available, tried)
+    const firstIndex = this.#nextRoundRobinIndex(available, tried)
     const isScanned = available.length <= comparedMax
-    let best = available[turn] as TargetAddress
+    let best = available[firstIndex] as TargetAddress
     let lowest = loadOf(best, now)
-    const rivals = isScanned ? available.length - 1 : 1
-    for (let i = 1; i <= rivals; i++) {
+    const candidates = isScanned ? available.length - 1 : 1
+    for (let i = 1; i <= candidates; i++) {
       const next = isScanned
-        ? (turn + i) % available.length
-        : (this.#wheel as Wheel).draw(this.#deps.random.fraction())
-      const rival = available[next] as TargetAddress
-      const { memory } = rival
-      if (memory.isDoubted || (now !== undefined && !memory.times.isMeasured) || tried.includes(rival))
+        ? (firstIndex + i) % available.length
+        : (this.#wheel as WeightedRoundRobin).draw(this.#deps.random.fraction())
+      const candidate = available[next] as TargetAddress
+      const { state } = candidate
+      if (state.isFailingOften || (now !== undefined && !state.times.isMeasured) || tried.includes(candidate))
         continue
-      const load = loadOf(rival, now)
+      const load = loadOf(candidate, now)
       if (load >= lowest) continue
-      best = rival
+      best = candidate
       lowest = load
     }
     return best
   }
 }
 
-function loadOf({ memory, weight }: TargetAddress, now: number | undefined): number {
-  const cost = now === undefined ? 1 : memory.times.expectedMs(now)
-  return (cost * (memory.open + 1)) / weight
+function loadOf({ state, weight }: TargetAddress, now: number | undefined): number {
+  const cost = now === undefined ? 1 : state.times.expectedMs(now)
+  return (cost * (state.open + 1)) / weight
 }

@@ -1,18 +1,20 @@
-// Chooses between the addresses of one upstream, in one worker. Standbys get a request only if the primaries
-// do not serve, or if the request could not connect to any of them.
+// Chooses between the addresses of one upstream, in one worker. Standbys get a request only if too few
+// primaries are available, or if the request could not connect to any of them.
+//
+// A trial is a client's request that is sent to an unhealthy address, to test whether it has recovered.
 import QuickLRU from 'quick-lru'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { AddressGroup } from './address-group.ts'
-import { AddressMemory } from './address-memory.ts'
 import { isServed, type Outcome, outcomeOf, statusFailure, success } from './health.ts'
+import { SharedAddressState } from './shared-address-state.ts'
 import { TargetAddress } from './target-address.ts'
 import {
   type AddressState,
   type BalancerSettings,
   byTier,
   failoverTier,
-  type RequestNews,
+  type HealthEvent,
   type UpstreamState,
 } from './upstream-state.ts'
 import { ZoneComparison } from './zone-comparison.ts'
@@ -23,9 +25,12 @@ import { ZonedGroup } from './zoned-group.ts'
  * Time between two messages about failures of one address. A message for each request would keep the main
  * thread busy.
  */
-const newsIntervalMs = 1000
-/** A trial that is due waits this long for a request that another address could serve if the trial fails. */
-const trialPatienceMs = 2000
+const failureMessageIntervalMs = 1000
+/**
+ * A trial that is due waits this long for a request that can be retried on another address if the trial
+ * fails.
+ */
+const trialWaitMs = 2000
 
 const noAddresses: readonly TargetAddress[] = []
 
@@ -34,14 +39,14 @@ export interface BalancerOptions {
   readonly worker: number
   readonly random: Pick<Random, 'fraction'>
   readonly clock: Pick<Clock, 'monotonic'>
-  /** Called for each request that changes the verdict of an address, and for some that fail. */
-  readonly onNews: (address: TargetAddress, news: RequestNews) => void
+  /** Called for each request that changes the health status of an address, and for some that fail. */
+  readonly onHealthEvent: (address: TargetAddress, event: HealthEvent) => void
 }
 
 export class Balancer {
   readonly #options: BalancerOptions
   #state!: UpstreamState
-  /** A counter in shared memory, which a thread raises when it changes the health of an address. */
+  /** A counter in shared memory, which a thread increments when it changes the health of an address. */
   #epoch!: Int32Array
   /** The epoch at which `#serving` was computed; undefined after a change of the addresses. */
   #epochSeen: number | undefined
@@ -52,14 +57,17 @@ export class Balancer {
   #serving: readonly AddressGroup[] = []
   #onTrial: readonly TargetAddress[] = []
   #served = 0
-  /** By route. Only an upstream that prefers the zone of this node has any. */
+  /**
+   * The latency comparison between the local zone and other zones, by route. Set only if the upstream prefers
+   * this node's zone.
+   */
   #comparisons: QuickLRU<unknown, ZoneComparison> | undefined
-  #availableNear = 0
+  #availableLocal = 0
   /** The promise of `nextChange`. It exists only while a request waits for addresses. */
   #change: PromiseWithResolvers<void> | undefined
   #isRemoved = false
   /** The result of `withLastTargets` after the removal. */
-  #remnant: Balancer | undefined
+  #detachedCopy: Balancer | undefined
 
   constructor(state: UpstreamState, options: BalancerOptions) {
     this.#options = options
@@ -78,8 +86,8 @@ export class Balancer {
     return this.#addresses
   }
 
-  get formerName(): string | undefined {
-    return this.#state.formerName
+  get previousName(): string | undefined {
+    return this.#state.previousName
   }
 
   get preferredZone(): string | undefined {
@@ -107,7 +115,7 @@ export class Balancer {
       comparison = new ZoneComparison(preference.comparisons, String(route))
       this.#comparisons.set(route, comparison)
     }
-    comparison.setNearServers(this.#availableNear)
+    comparison.setNearServers(this.#availableLocal)
     return comparison
   }
 
@@ -117,7 +125,7 @@ export class Balancer {
     return this.#change.promise
   }
 
-  /** Lets the requests that wait for addresses look again. */
+  /** Lets the requests that wait for addresses check again. */
   wake(): void {
     this.#change?.resolve()
     this.#change = undefined
@@ -129,26 +137,26 @@ export class Balancer {
 
   /**
    * Returns this balancer or, once its upstream is removed, a copy with the last addresses and their health.
-   * The copy has memory of its own, since these addresses are gone for all other requests.
+   * The copy has its own state, since these addresses are removed for all other requests.
    */
   withLastTargets(): Balancer {
     if (!this.#isRemoved) return this
-    this.#remnant ??= new Balancer(
-      { ...this.#state, addresses: this.#state.addresses.map(withOwnMemory), isResolving: false },
-      { ...this.#options, worker: 1, onNews: () => undefined },
+    this.#detachedCopy ??= new Balancer(
+      { ...this.#state, addresses: this.#state.addresses.map(withPrivateState), isResolving: false },
+      { ...this.#options, worker: 1, onHealthEvent: () => undefined },
     )
-    return this.#remnant
+    return this.#detachedCopy
   }
 
   update(state: UpstreamState): void {
     this.wake()
-    const before = new Map(this.#addresses.map((address) => [address.id, address]))
+    const previous = new Map(this.#addresses.map((address) => [address.id, address]))
     this.#state = state
     if (!state.preference) this.#comparisons = undefined
     this.#epoch = new Int32Array(state.epoch)
     this.#epochSeen = undefined
     this.#addresses = state.addresses.map((next) => {
-      const address = before.get(next.id) ?? new TargetAddress(next)
+      const address = previous.get(next.id) ?? new TargetAddress(next)
       address.host = next.host
       address.weight = next.weight
       address.tier = next.tier ?? 0
@@ -177,8 +185,9 @@ export class Balancer {
    * Returns undefined if too few addresses are available.
    * @param tried  the addresses of earlier attempts, which are chosen again only if no other is left
    * @param value  for consistent hashing
-   * @param heldTier  a tier that keeps the request from all higher tiers
-   * @param leavesZone  true to prefer a far address, if the upstream prefers the zone of this node
+   * @param heldTier  the highest tier that the request may use
+   * @param leavesZone  true to prefer an address in another zone, if the upstream prefers the zone of this
+   *   node
    */
   choose(
     tried: readonly TargetAddress[],
@@ -189,7 +198,7 @@ export class Balancer {
     this.#catchUp()
     const group = tried.length === 0 ? undefined : this.#findUntried(tried, heldTier)
     if (group) return group.choose(tried, value)
-    return this.#serving[this.#placeOf(heldTier) ?? 0]?.choose(noAddresses, value, leavesZone)
+    return this.#serving[this.#servingIndexOf(heldTier) ?? 0]?.choose(noAddresses, value, leavesZone)
   }
 
   /** True if `choose` would return an address that was not tried. */
@@ -198,27 +207,31 @@ export class Balancer {
     return this.#findUntried(tried, heldTier) !== undefined
   }
 
-  /** True if a retry after this address leaves the zone, for servers that have not failed lately. */
-  hasRefugeFrom({ zone, tier }: TargetAddress): boolean {
+  /**
+   * True if this address is in the local zone, and a retry could go to an address in another zone that has
+   * not failed often lately.
+   */
+  hasRemoteFallbackFor({ zone, tier }: TargetAddress): boolean {
     if (zone === undefined || zone !== this.preferredZone) return false
-    const far = this.#addresses.filter((address) => address.tier === tier && address.zone !== zone)
-    return far.some(({ memory }) => memory.isAvailable && !memory.isDoubted)
+    const remote = this.#addresses.filter((address) => address.tier === tier && address.zone !== zone)
+    return remote.some(({ state }) => state.isAvailable && !state.isFailingOften)
   }
 
   #findUntried(tried: readonly TargetAddress[], heldTier: number | undefined): AddressGroup | undefined {
-    const last = this.#placeOf(heldTier) ?? this.#serving.length
+    const last = this.#servingIndexOf(heldTier) ?? this.#serving.length
     return this.#serving.find((group, i) => i <= last && group.hasUntried(tried))
   }
 
   /** Returns the tier's index in `#serving`, or 0 if the tier does not serve. */
-  #placeOf(tier: number | undefined): number | undefined {
+  #servingIndexOf(tier: number | undefined): number | undefined {
     return tier && Math.max(0, this.#serving.indexOf(this.#groups.get(tier) as AddressGroup))
   }
 
   /**
-   * Returns an unhealthy address whose trial is due, if the request suits it. The caller then has the only
-   * trial of the node. While no address is available, every request suits, since it would fail anyway.
-   * @param isRepeatable  true if the request can go to another address after any failure
+   * Returns an unhealthy address whose trial is due, if the request is suitable. The caller then holds this
+   * node's only trial of that address. While no address is available, every request is suitable, since it
+   * would fail anyway.
+   * @param isRepeatable  true if the request can be retried on another address after any failure
    */
   takeTrial(tried: readonly TargetAddress[], isRepeatable: boolean, value = ''): TargetAddress | undefined {
     this.#catchUp()
@@ -226,41 +239,42 @@ export class Balancer {
     const isServing = this.#serving.length > 0
     if (isServing && tried.length > 0) return undefined
     const now = this.#options.clock.monotonic()
-    const dueBy = isServing && !isRepeatable ? now - trialPatienceMs : now
+    const dueBy = isServing && !isRepeatable ? now - trialWaitMs : now
     for (const address of this.#onTrial) {
-      const { memory } = address
-      if (!memory.trials.isDue(dueBy) || !memory.isOnTrial || tried.includes(address)) continue
+      const { state } = address
+      if (!state.trials.isDue(dueBy) || !state.isOnTrial || tried.includes(address)) continue
       const group = this.#groups.get(address.tier)
-      if ((!isServing || group?.mayOwn(address, value)) && memory.trials.take(now)) return address
+      if ((!isServing || group?.mayOwn(address, value)) && state.trials.take(now)) return address
     }
     return undefined
   }
 
   /**
-   * Counts a request until `end`, and returns its `startedAt` for the calls below. The address may be gone
-   * already.
+   * Counts a request as open until `end`, and returns its `startedAt` for the calls below. The address may
+   * have been removed already.
    */
-  begin({ memory, zone }: TargetAddress): number | undefined {
+  begin({ state, zone }: TargetAddress): number | undefined {
     const { preference, settings } = this.#state
-    memory.addOpen(this.#options.worker, 1)
+    state.addOpen(this.#options.worker, 1)
     if (preference && zone !== preference.zone) Atomics.add(preference.crossings, 0, 1n)
     if (settings.algorithm !== 'latency') return undefined
     const now = this.#options.clock.monotonic()
-    memory.times.onRequest(now)
+    state.times.onRequest(now)
     return now
   }
 
-  end({ memory }: TargetAddress): void {
-    memory.addOpen(this.#options.worker, -1)
+  end({ state }: TargetAddress): void {
+    state.addOpen(this.#options.worker, -1)
   }
 
   /** Returns true if the passive health checks count the HTTP status as a failure; see `report`. */
-  onStatus(address: TargetAddress, status: number, startedAt?: number, isBlamed = false): boolean {
+  onStatus(address: TargetAddress, status: number, startedAt?: number, isAlreadyCounted = false): boolean {
     const outcome = outcomeOf(status, this.#state.settings.passive)
     if (isServed(status, outcome)) this.onServed(address, startedAt)
     else this.onUnserved(address, startedAt)
-    if (outcome) return this.report(address, outcome, isBlamed)
-    if (status >= 500) this.#tell(address, { outcome: statusFailure(status), isNewVerdict: false })
+    if (outcome) return this.report(address, outcome, isAlreadyCounted)
+    if (status >= 500)
+      this.#notifyMainThread(address, { outcome: statusFailure(status), hasHealthChanged: false })
     return false
   }
 
@@ -269,53 +283,55 @@ export class Balancer {
   }
 
   /**
-   * Records a good response to a trial. It bypasses `report`, which could overrule a health verdict that was
-   * given during the trial.
+   * Records a good response to a trial. It bypasses `report`, which could override a health status that was
+   * set during the trial.
    */
   onTrialPassed(address: TargetAddress): void {
-    if (!address.memory.passTrial()) return
+    if (!address.state.passTrial()) return
     Atomics.add(this.#epoch, 0, 1)
-    this.#tell(address, { outcome: success, isNewVerdict: true })
+    this.#notifyMainThread(address, { outcome: success, hasHealthChanged: true })
   }
 
   /** Records that the address has begun a good response. */
   onServed(address: TargetAddress, startedAt: number | undefined): void {
     address.servedAt = ++this.#served
-    address.memory.lessenDoubt()
+    address.state.lowerFailureScore()
     if (startedAt === undefined) return
     const now = this.#options.clock.monotonic()
-    address.memory.times.onResponse(now - startedAt, now)
+    address.state.times.onResponse(now - startedAt, now)
   }
 
   /**
-   * Records a request without a good response. That includes a request that its client has left, since the
-   * address may hang.
+   * Records a request without a good response. That includes a request whose client has disconnected, since
+   * the address may hang.
    */
-  onUnserved({ memory }: TargetAddress, startedAt: number | undefined): void {
-    memory.raiseDoubt()
+  onUnserved({ state }: TargetAddress, startedAt: number | undefined): void {
+    state.raiseFailureScore()
     if (startedAt === undefined) return
     const now = this.#options.clock.monotonic()
-    memory.times.onFailure(now - startedAt, now)
+    state.times.onFailure(now - startedAt, now)
   }
 
   /**
    * Returns true if the passive checks have counted a failure.
-   * @param isBlamed  true if they have already counted a failure of the same request at this address
+   * @param isAlreadyCounted  true if the checks have already counted a failure of the same request at this
+   *   address
    */
-  report(address: TargetAddress, outcome: Outcome, isBlamed = false): boolean {
+  report(address: TargetAddress, outcome: Outcome, isAlreadyCounted = false): boolean {
     const { report } = outcome
-    const limit = isBlamed && report !== 'success' ? 0 : this.#state.settings.passive.limits[report]
-    const isNewVerdict = address.memory.report(report, limit)
-    if (isNewVerdict) Atomics.add(this.#epoch, 0, 1)
-    if (isNewVerdict || report !== 'success') this.#tell(address, { outcome, isNewVerdict })
+    const limit = isAlreadyCounted && report !== 'success' ? 0 : this.#state.settings.passive.limits[report]
+    const hasHealthChanged = address.state.report(report, limit)
+    if (hasHealthChanged) Atomics.add(this.#epoch, 0, 1)
+    if (hasHealthChanged || report !== 'success')
+      this.#notifyMainThread(address, { outcome, hasHealthChanged })
     return limit > 0 && report !== 'success'
   }
 
-  #tell(address: TargetAddress, news: RequestNews): void {
+  #notifyMainThread(address: TargetAddress, event: HealthEvent): void {
     const now = this.#options.clock.monotonic()
-    if (!news.isNewVerdict && now - address.toldAt < newsIntervalMs) return
-    address.toldAt = now
-    this.#options.onNews(address, news)
+    if (!event.hasHealthChanged && now - address.notifiedAt < failureMessageIntervalMs) return
+    address.notifiedAt = now
+    this.#options.onHealthEvent(address, event)
   }
 
   #catchUp(): void {
@@ -333,14 +349,14 @@ export class Balancer {
     const needed = serving ? groups.slice(0, groups.indexOf(serving) + 1) : groups
     this.#onTrial = needed.flatMap(({ onTrial }) => onTrial)
     this.#epochSeen = epoch
-    this.#availableNear = this.#addresses.filter(
-      ({ zone, memory }) => zone === this.preferredZone && memory.isAvailable,
+    this.#availableLocal = this.#addresses.filter(
+      ({ zone, state }) => zone === this.preferredZone && state.isAvailable,
     ).length
   }
 }
 
-function withOwnMemory(address: AddressState): AddressState {
-  const memory = new AddressMemory(AddressMemory.bufferFor(1))
-  memory.setVerdict(!new AddressMemory(address.memory).isDown)
+function withPrivateState(address: AddressState): AddressState {
+  const memory = new SharedAddressState(SharedAddressState.bufferFor(1))
+  memory.setHealthy(!new SharedAddressState(address.memory).isDown)
   return { ...address, memory: memory.buffer }
 }

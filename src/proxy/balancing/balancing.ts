@@ -1,6 +1,6 @@
 // The upstreams of a worker, by name. The main thread sends each change (health-monitor.ts), and counts its
-// messages in shared memory: a worker reads all of them before it looks for an upstream, so it never misses
-// one that a write has returned for.
+// messages in shared memory: a worker reads all of them before it looks up an upstream, so it never misses an
+// upstream whose write has already returned.
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -8,15 +8,15 @@ import { Balancer } from './balancer.ts'
 import type { FromWorker, ToWorker, UpstreamState } from './upstream-state.ts'
 
 /** A worker's end of the connection to the main thread. */
-export interface BalancingEnd {
+export interface BalancingChannel {
   readonly port: MessagePort
   /** Number of messages sent to the worker. */
   readonly sent: SharedArrayBuffer
 }
 
 export interface BalancingOptions {
-  readonly end: BalancingEnd
-  /** From 1. */
+  readonly end: BalancingChannel
+  /** The worker's number, starting at 1. */
   readonly worker: number
   readonly random: Random
   readonly clock: Clock
@@ -67,8 +67,8 @@ export class Balancing {
     const next = balancer ?? this.#createBalancer(upstream)
     this.#byId.set(upstream.id, next)
     this.#byName.set(upstream.name, next)
-    const { formerName } = upstream
-    if (formerName && !this.#byName.has(formerName)) this.#byName.set(formerName, next)
+    const { previousName } = upstream
+    if (previousName && !this.#byName.has(previousName)) this.#byName.set(previousName, next)
   }
 
   #remove(id: string): void {
@@ -77,7 +77,7 @@ export class Balancing {
     this.#byId.delete(id)
     balancer.wake()
     // Another upstream may have taken over a name.
-    for (const name of [balancer.name, balancer.formerName])
+    for (const name of [balancer.name, balancer.previousName])
       if (name && this.#byName.get(name) === balancer) this.#byName.delete(name)
   }
 
@@ -87,8 +87,8 @@ export class Balancing {
       worker,
       random,
       clock,
-      onNews: ({ id }, news) =>
-        end.port.postMessage({ upstream: upstream.id, address: id, ...news } satisfies FromWorker),
+      onHealthEvent: ({ id }, event) =>
+        end.port.postMessage({ upstream: upstream.id, address: id, ...event } satisfies FromWorker),
     })
   }
 }

@@ -1,6 +1,6 @@
 // Consistent hashing: gives each value an address, and moves few values when addresses come or go. The ring
 // is equal on all nodes, and in Kong (kong/runloop/balancer/consistent_hashing.lua), so clients keep their
-// servers when one replaces the other. hash-ring.test.ts has Kong's answers.
+// servers when Troop replaces Kong, or the reverse. hash-ring.test.ts has Kong's results.
 import { xxHash } from '../../base/xx-hash.ts'
 
 export interface RingEntry {
@@ -13,28 +13,28 @@ export interface RingEntry {
 
 const slotsMin = 1000
 /** Points per target if all have the same weight. */
-const pointsEach = 160
+const pointsPerTarget = 160
 /**
- * Beyond this share of the slots, points would take long to find a free one. Kong fails all requests then.
+ * Beyond this share of the slots, points would take long to find a free slot. Kong fails all requests then.
  */
 const pointsShareMax = 0.9
 /** Share of the slots to fill when the wanted points would exceed `pointsShareMax`. */
-const pointsShareUsual = 0.5
+const pointsShareFallback = 0.5
 
 export class HashRing<Entry extends RingEntry> {
   /** In the order in which they take slots. */
   readonly #entries: readonly Entry[]
-  /** By slot: the entry whose point is the next lower one. */
+  /** For each slot, the index of the entry that owns the nearest point at or below it. */
   readonly #owners: Uint16Array
 
-  /** @param targets  their number; one with several addresses has no more points than others */
+  /** @param targets  the number of targets; a target with several addresses has no more points than others */
   constructor(entries: readonly Entry[], targets: number, slots: number) {
     this.#entries = entries.toSorted(compare)
     this.#owners = new Uint16Array(Math.max(slots, slotsMin))
     const isPoint = this.#placePoints(targets)
     const { length } = this.#owners
     let owner = 0
-    // The first turn finds the point below slot 0, which is the last one.
+    // Two passes: the first finds the point below slot 0, which is the last point of the ring.
     for (let i = 0; i < 2 * length; i++) {
       const slot = i % length
       if (isPoint[slot]) owner = this.#owners[slot] as number
@@ -42,17 +42,17 @@ export class HashRing<Entry extends RingEntry> {
     }
   }
 
-  /** Returns the first entry at or below the place of `value` that `isUsable` accepts. */
+  /** Returns the first entry at or below the slot of `value` that `isUsable` accepts. */
   find(value: string, isUsable: (entry: Entry) => boolean): Entry | undefined {
     const { length } = this.#owners
     const first = this.#slotOf(value)
-    let refused: number | undefined
+    let rejected: number | undefined
     for (let i = 0; i < length; i++) {
       const owner = this.#owners[(first - i + length) % length] as number
-      if (owner === refused) continue
+      if (owner === rejected) continue
       const entry = this.#entries[owner]
       if (entry && isUsable(entry)) return entry
-      refused = owner
+      rejected = owner
     }
     return undefined
   }
@@ -61,7 +61,10 @@ export class HashRing<Entry extends RingEntry> {
     const owners = this.#owners
     const isPoint = new Uint8Array(owners.length)
     const pointsMax = owners.length * pointsShareMax
-    const each = targets * pointsEach <= pointsMax ? pointsEach : (owners.length * pointsShareUsual) / targets
+    const each =
+      targets * pointsPerTarget <= pointsMax
+        ? pointsPerTarget
+        : (owners.length * pointsShareFallback) / targets
     const total = this.#entries.reduce((sum, { weight }) => sum + weight, 0)
     let placed = 0
     for (const [owner, { address, port, weight }] of this.#entries.entries()) {
@@ -84,7 +87,7 @@ export class HashRing<Entry extends RingEntry> {
   }
 }
 
-/** Kong compares `address:port` as texts, so 10.0.0.10 comes before 10.0.0.1. */
+/** Kong compares `address:port` as strings, so 10.0.0.10 comes before 10.0.0.1. */
 function compare(a: RingEntry, b: RingEntry): number {
   if (a.host !== b.host) return bracketed(a.host) < bracketed(b.host) ? -1 : 1
   return a.port - b.port || (`${a.address}:` < `${b.address}:` ? -1 : 1)

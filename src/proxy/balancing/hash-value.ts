@@ -1,4 +1,4 @@
-// The value of a request that decides about its address under consistent hashing.
+// The value of a request that determines its address under consistent hashing.
 
 import { callerIdOf, type Identified } from '../../base/caller.ts'
 import { cookieInAnyCase } from '../../base/http/cookie.ts'
@@ -9,7 +9,7 @@ import type { BalancerSettings, HashSource } from './upstream-state.ts'
 export interface HashedRequest extends Identified {
   readonly clientAddress: string
   readonly incoming: { readonly headers: HashedHeaders; readonly target: string }
-  /** Headers and query for the upstream. Their values count first, since plugins can set them. */
+  /** Headers and query for the upstream. Their values take precedence, since plugins can set them. */
   readonly headers: HashedHeaders
   readonly query: string | undefined
   /** Named groups of the route's regular expression. */
@@ -28,7 +28,7 @@ export function hashValue(
   return readSource(request, hashOn) ?? readSource(request, hashFallback)
 }
 
-/** Only plugins vouch for these headers, so a client's copy that they have removed does not count. */
+/** Only plugins may set these headers, so a client's copy that they have removed is ignored. */
 const identityHeader = /^x[-_](?:consumer|credential|anonymous|authenticated)[-_]/i
 
 /**
@@ -61,7 +61,7 @@ function readSource(request: HashedRequest, { kind, name }: HashSource): string 
   }
 }
 
-/** The ring hashes a text in UTF-8, which gives it the bytes of the header again. */
+/** Decodes a header value. The ring hashes strings as UTF-8, which restores the header's original bytes. */
 function textOf(bytes: string | undefined): string | undefined {
   return bytes && decodeHeader(bytes)
 }
@@ -76,13 +76,13 @@ function headerOf(headers: HashedHeaders, name: string): string | undefined {
 }
 
 function queryOf(target: string): string | undefined {
-  const question = target.indexOf('?')
-  return question < 0 ? undefined : target.slice(question + 1)
+  const queryStart = target.indexOf('?')
+  return queryStart < 0 ? undefined : target.slice(queryStart + 1)
 }
 
 /**
  * As in Kong (kong/runloop/balancer/init.lua), several values are sorted, and an argument without `=` counts
- * as `true`. An empty one counts as absent, while Kong hashes it.
+ * as `true`. An empty value counts as absent, while Kong hashes it.
  */
 function argumentOf(query: string | undefined, name: string): string | undefined {
   const pairs = query?.split('&') ?? []

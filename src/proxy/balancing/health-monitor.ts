@@ -1,9 +1,9 @@
 // The main thread's part of balancing: it resolves the names of targets, probes them, and gives the workers
-// all addresses. A worker never waits for it: what changes with each request is in shared memory
-// (address-memory.ts).
+// all addresses. A worker never waits for it: the state that changes with each request is in shared memory
+// (shared-address-state.ts).
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import { prefersSameZone } from '../../model/zone-tags.ts'
-import type { BalancingEnd } from './balancing.ts'
+import type { BalancingChannel } from './balancing.ts'
 import type { MonitoredAddress } from './monitored-address.ts'
 import { MonitoredUpstream, type MonitoredUpstreamDeps, type UpstreamRows } from './monitored-upstream.ts'
 import type { NameResolver } from './srv-records.ts'
@@ -18,16 +18,16 @@ export interface HealthMonitorOptions
 /**
  * A write waits at most this long
  * - for open requests to addresses that it removes, since their servers may stop as soon as it has returned.
- *   A larger value saves longer requests;
- * - for the first DNS answer about a name that it adds, since the next request may need it.
+ *   A larger value protects longer requests;
+ * - for the first DNS response for a name that it adds, since the next request may need it.
  */
 const settleMs = 100
 /** Interval at which the open requests are counted meanwhile. */
 const settlePollMs = 1
 /**
  * Time for which the name of a removed or renamed upstream still serves the requests that were matched before
- * its services moved away. The write takes that much longer. It can't wait for these requests themselves,
- * since their plugins can take any time.
+ * its services were pointed elsewhere. The write takes that much longer. It can't wait for these requests
+ * themselves, since their plugins can take any time.
  */
 const lingerMs = 100
 
@@ -42,8 +42,11 @@ export class HealthMonitor {
   readonly #upstreams = new Map<string, MonitoredUpstream>()
   readonly #workers = new Map<number, WorkerPort>()
   /** Removed addresses with open requests, and until when writes wait for them. */
-  readonly #leaving = new Map<MonitoredAddress, number>()
-  /** Each resolves when the names that one transaction has given up are gone. */
+  readonly #draining = new Map<MonitoredAddress, number>()
+  /**
+   * Each promise resolves when the upstream names that one transaction removed or renamed stop serving
+   * requests.
+   */
   readonly #lingering = new Set<Promise<void>>()
   #lastId = 0
   #hasWarnedOfZone = false
@@ -66,22 +69,22 @@ export class HealthMonitor {
    * @param reroutes  true if it also changes services or routes
    */
   update(changed: readonly UpstreamRows[], removed: readonly string[], reroutes = false): void {
-    const ended = removed.flatMap((id) => this.#upstreams.get(id) ?? [])
-    for (const upstream of ended) {
+    const stopped = removed.flatMap((id) => this.#upstreams.get(id) ?? [])
+    for (const upstream of stopped) {
       upstream.stop()
       this.#upstreams.delete(upstream.id)
     }
-    const renamed = reroutes ? this.#keepFormerNames(changed) : []
+    const renamed = reroutes ? this.#keepPreviousNames(changed) : []
     const set = changed.map((rows) => this.#set(rows))
-    const lingers = reroutes && ended.length + renamed.length > 0
-    this.#publish(set, lingers ? [] : ended)
-    if (lingers) this.#publishLater(renamed, ended)
+    const lingers = reroutes && stopped.length + renamed.length > 0
+    this.#publish(set, lingers ? [] : stopped)
+    if (lingers) this.#publishLater(renamed, stopped)
   }
 
   /**
    * Resolves once requests to removed addresses have ended, and new names are resolved; at the latest
    * `settleMs` after removed upstreams have ended.
-   * Undefined if nothing is to be waited for.
+   * Undefined if there is nothing to wait for.
    */
   settle(): Promise<void> | undefined {
     return this.#isSettled() ? undefined : this.#waitUntilSettled()
@@ -89,9 +92,9 @@ export class HealthMonitor {
 
   /**
    * Connects a worker, or its replacement.
-   * @param worker  from 1
+   * @param worker  the worker's number, starting at 1
    */
-  connect(worker: number): BalancingEnd {
+  connect(worker: number): BalancingChannel {
     this.disconnect(worker)
     const { port1: port, port2 } = new MessageChannel()
     const sent = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)
@@ -110,7 +113,7 @@ export class HealthMonitor {
     this.#resolver.stop()
   }
 
-  /** Ends the requests of a worker that has ended. */
+  /** Clears the open requests of a worker that has exited. */
   disconnect(worker: number): void {
     const known = this.#workers.get(worker)
     if (!known) return
@@ -130,11 +133,11 @@ export class HealthMonitor {
   }
 
   /** Returns the upstreams that are about to get another name. */
-  #keepFormerNames(changed: readonly UpstreamRows[]): MonitoredUpstream[] {
+  #keepPreviousNames(changed: readonly UpstreamRows[]): MonitoredUpstream[] {
     return changed.flatMap(({ upstream: { id, name } }) => {
       const known = this.#upstreams.get(String(id))
       if (!known || known.name === name) return []
-      known.formerName = known.name
+      known.previousName = known.name
       return known
     })
   }
@@ -157,52 +160,52 @@ export class HealthMonitor {
   }
 
   /**
-   * Tells the workers, and only then closes the addresses that have left. So a worker that finds an address
-   * gone also finds the message with its successors.
+   * Notifies the workers, and only then marks the dropped addresses as removed. So a worker that sees a
+   * removed address also finds the message with its replacements.
    */
-  #publish(set: readonly MonitoredUpstream[], ended: readonly MonitoredUpstream[]): void {
+  #publish(set: readonly MonitoredUpstream[], stopped: readonly MonitoredUpstream[]): void {
     // An upstream can come back while it lingers.
-    const removed = ended.map(({ id }) => id).filter((id) => !this.#upstreams.has(id))
+    const removed = stopped.map(({ id }) => id).filter((id) => !this.#upstreams.has(id))
     const message = { set: set.map(({ state }) => state), removed }
     for (const worker of this.#workers.values()) post(worker, message)
-    // Names can change for months without any write.
+    // Clean up here too, because DNS results can change for months without any write.
     this.#deleteSettled()
     const until = this.#options.clock.monotonic() + settleMs
-    for (const address of [...set, ...ended].flatMap((upstream) => upstream.takeLeft())) {
-      address.memory.setPresence(false)
-      this.#leaving.set(address, until)
+    for (const address of [...set, ...stopped].flatMap((upstream) => upstream.takeDropped())) {
+      address.shared.setPresence(false)
+      this.#draining.set(address, until)
     }
   }
 
-  #publishLater(renamed: readonly MonitoredUpstream[], ended: readonly MonitoredUpstream[]): void {
+  #publishLater(renamed: readonly MonitoredUpstream[], stopped: readonly MonitoredUpstream[]): void {
     const published = this.#options.clock.sleep(lingerMs).then(() => {
       this.#lingering.delete(published)
       const remaining = renamed.filter((upstream) => this.#upstreams.get(upstream.id) === upstream)
-      for (const upstream of remaining) upstream.formerName = undefined
-      this.#publish(remaining, ended)
+      for (const upstream of remaining) upstream.previousName = undefined
+      this.#publish(remaining, stopped)
     })
     this.#lingering.add(published)
   }
 
-  #receive({ upstream: id, address: addressId, outcome, isNewVerdict }: FromWorker): void {
+  #receive({ upstream: id, address: addressId, outcome, hasHealthChanged }: FromWorker): void {
     const upstream = this.#upstreams.get(id)
     const address = upstream?.findAddress(addressId)
     if (!upstream || !address) return
     address.recordOutcome('request', outcome)
-    if (isNewVerdict) upstream.onVerdict(address, 'request', outcome)
+    if (hasHealthChanged) upstream.onHealthChange(address, 'request', outcome)
   }
 
   #isSettled(): boolean {
     this.#deleteSettled()
     const since = this.#options.clock.monotonic() - settleMs
-    return this.#lingering.size === 0 && this.#leaving.size === 0 && !this.#resolver.isPendingSince(since)
+    return this.#lingering.size === 0 && this.#draining.size === 0 && !this.#resolver.isPendingSince(since)
   }
 
   /** Long requests, such as WebSockets, delay no later write. */
   #deleteSettled(): void {
     const now = this.#options.clock.monotonic()
-    for (const [address, until] of this.#leaving)
-      if (address.memory.open <= 0 || now >= until) this.#leaving.delete(address)
+    for (const [address, until] of this.#draining)
+      if (address.shared.open <= 0 || now >= until) this.#draining.delete(address)
   }
 
   async #waitUntilSettled(): Promise<void> {
@@ -213,7 +216,9 @@ export class HealthMonitor {
   }
 }
 
-/** The message comes before its count, so a worker that sees the count finds the message. */
+/**
+ * The message is posted before the count is incremented, so a worker that sees the count finds the message.
+ */
 function post({ port, sent }: WorkerPort, message: ToWorker): void {
   port.postMessage(message)
   Atomics.add(sent, 0, 1)

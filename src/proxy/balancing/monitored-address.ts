@@ -1,88 +1,93 @@
-// An address of an upstream as the main thread sees it: with its probes.
+// The main thread's view of one upstream address, with its probes (active health checks). A trial is a
+// client's request that tests whether an unhealthy address has recovered.
 import type { ConnectionOptions } from 'node:tls'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ConcurrencyLimiter } from '../../base/concurrency-limiter.ts'
 import type { AddressFailure, Outage } from '../../reports/cluster-activity.ts'
-import { AddressMemory } from './address-memory.ts'
 import type { Outcome, Report } from './health.ts'
 import { probe } from './probe.ts'
+import { SharedAddressState } from './shared-address-state.ts'
 import type { ProbeSettings } from './upstream-settings.ts'
 import type { AddressState } from './upstream-state.ts'
 
-/** The upstream of an address. */
+/** What an address needs from its upstream. */
 export interface ProbeContext {
   readonly settings: ProbeSettings
   readonly tls: () => ConnectionOptions
   readonly limiter: ConcurrencyLimiter
   readonly clock: Clock
-  /** False if only probes and operators bring an address back. */
+  /** False if only probes and operators can make an address healthy again. */
   readonly hasTrials: boolean
   /** A probe or a request has failed. */
   onFailure(address: MonitoredAddress, outcome: Outcome): void
-  /** A probe has changed the verdict. */
-  onVerdict(address: MonitoredAddress, outcome: Outcome): void
-  /** A probe has got a status that is in neither list, and that differs from the last such status. */
+  /** A probe has changed the health status. */
+  onHealthChange(address: MonitoredAddress, outcome: Outcome): void
+  /**
+   * A probe received a status that is in neither the healthy nor the unhealthy list, and that differs from
+   * the last such status.
+   */
   onUnlisted(address: MonitoredAddress, status: number): void
 }
 
-/** Bounds the memory of an address that flaps. */
+/** Limits the outage history of an address that flaps. */
 const outagesMax = 20
 const hourMs = 3_600_000
 
 export class MonitoredAddress {
-  readonly memory: AddressMemory
+  readonly shared: SharedAddressState
   /** Milliseconds since 1970. */
   readonly createdAt: number
   /** Weight 0 keeps the address and its health, without requests. */
   state: AddressState
-  /** True while a verdict by hand keeps the address out. */
-  isMarked = false
-  /** It stays after the address has recovered. */
+  /** True while an operator has manually marked the address as unhealthy. */
+  isManuallyDown = false
+  /** Kept after the address has recovered. */
   lastFailure: AddressFailure | undefined
   readonly #context: () => ProbeContext
-  /** Of the memory, after the last probe that failed. */
-  #countsOfProbes = 0
+  /** The shared health counters after the last probe that failed. */
+  #countsAfterFailedProbe = 0
   #unlistedStatus: number | undefined
   #outages: readonly Outage[] | undefined
   #timer: Timer | undefined
   #isStopped = false
 
   constructor(state: Omit<AddressState, 'memory'>, workers: number, context: () => ProbeContext) {
-    const memory = AddressMemory.bufferFor(workers)
-    this.memory = new AddressMemory(memory)
+    const memory = SharedAddressState.bufferFor(workers)
+    this.shared = new SharedAddressState(memory)
     this.state = { ...state, memory }
     this.#context = context
     this.createdAt = context().clock.now()
   }
 
   /**
-   * Probes after the interval that belongs to the verdict. Called again when that changes, or the settings
-   * do.
+   * Schedules the next probe, after the interval for the current health status. Called again when the status
+   * or the settings change.
    */
   scheduleProbe(sinceMs = this.#context().clock.monotonic()): void {
     this.#timer?.cancel()
     const { clock, settings } = this.#context()
-    const intervalMs = this.memory.isDown ? settings.unhealthyMs : settings.healthyMs
+    const intervalMs = this.shared.isDown ? settings.unhealthyMs : settings.healthyMs
     if (intervalMs === 0 || this.#isStopped) return
     const delayMs = Math.max(0, sinceMs + intervalMs - clock.monotonic())
     this.#timer = clock.after(delayMs, () => void this.#probe())
   }
 
   /**
-   * Lets requests try the address if it is out and no probe would bring it back. A running schedule goes on.
+   * Enables trials if the address is unhealthy and no probe would make it healthy again. A running trial
+   * schedule continues.
    */
   scheduleTrials(): void {
     const { clock, settings, hasTrials } = this.#context()
     const { healthyMs, unhealthyMs, checks } = settings
-    const returnsByProbes = unhealthyMs > 0 && checks.limits.success > 0
+    const recoversByProbes = unhealthyMs > 0 && checks.limits.success > 0
     // A request must not overrule probes: a server can fail them on purpose, and still serve.
-    const isOutByProbes = healthyMs + unhealthyMs > 0 && this.#outages?.at(-1)?.by === 'probe'
-    const isTried = hasTrials && !this.isMarked && !returnsByProbes && !isOutByProbes
-    if (isTried && !this.memory.isOnTrial) this.memory.trials.start(clock.monotonic())
-    this.memory.setTrials(isTried)
+    const isDownByProbes = healthyMs + unhealthyMs > 0 && this.#outages?.at(-1)?.by === 'probe'
+    const allowsTrials = hasTrials && !this.isManuallyDown && !recoversByProbes && !isDownByProbes
+    if (allowsTrials && !this.shared.isOnTrial) this.shared.trials.start(clock.monotonic())
+    this.shared.setTrials(allowsTrials)
   }
 
-  /** Those of the last hour, oldest first. */
+  /** The outages of the last hour, oldest first. */
   get outages(): readonly Outage[] {
     const sinceMs = this.#context().clock.now() - hourMs
     return this.#outages?.filter(({ to }) => to === null || to > sinceMs) ?? []
@@ -95,11 +100,11 @@ export class MonitoredAddress {
     this.#context().onFailure(this, outcome)
   }
 
-  /** Begins or ends an outage, as the verdict says. */
-  recordVerdict(by: string, report: Report | undefined): void {
+  /** Starts or ends an outage, according to the current health status. */
+  recordHealthChange(by: string, report: Report | undefined): void {
     const { outages } = this
     const now = this.#context().clock.now()
-    if (!this.memory.isDown) this.#outages = outages.map((outage) => ({ ...outage, to: outage.to ?? now }))
+    if (!this.shared.isDown) this.#outages = outages.map((outage) => ({ ...outage, to: outage.to ?? now }))
     else if (outages.at(-1)?.to !== null)
       this.#outages = [...outages, { from: now, to: null, by, failure: report ?? null }].slice(-outagesMax)
   }
@@ -115,12 +120,12 @@ export class MonitoredAddress {
     const timer = this.#timer
     const onUnlisted = (status: number) => this.#onUnlisted(status)
     const outcome = await limiter.run(() => probe({ ...this.state, settings, tls, clock, onUnlisted }))
-    // A request has changed the verdict meanwhile, which restarts the interval.
+    // A request has changed the health status meanwhile, which restarts the interval.
     if (this.#isStopped || this.#timer !== timer) return
     if (outcome) this.recordOutcome('probe', outcome)
-    if (outcome && this.#count(outcome.report)) this.#context().onVerdict(this, outcome)
+    if (outcome && this.#count(outcome.report)) this.#context().onHealthChange(this, outcome)
     else this.scheduleProbe(startedAt)
-    if (outcome?.report !== 'success') this.#countsOfProbes = this.memory.counts
+    if (outcome?.report !== 'success') this.#countsAfterFailedProbe = this.shared.counts
   }
 
   #onUnlisted(status: number): void {
@@ -128,18 +133,21 @@ export class MonitoredAddress {
     this.#unlistedStatus = status
   }
 
-  /** Returns true if the report of a probe has changed the verdict. */
+  /** Returns true if the report of a probe has changed the health status. */
   #count(report: Report): boolean {
-    if (report === 'success' && !this.#endsFailures) return false
-    return this.memory.report(report, this.#context().settings.checks.limits[report])
+    if (report === 'success' && !this.#probeMayResetFailures) return false
+    return this.shared.report(report, this.#context().settings.checks.limits[report])
   }
 
   /**
-   * False while requests fail whose count successful requests reset: a server can answer probes and fail all
-   * requests. Kong keeps such a server unless several requests fail between two probes.
+   * Whether a successful probe may reset the failure counters. False while requests are failing and
+   * successful requests reset the counters themselves: a server can pass probes and still fail all requests.
+   * Kong keeps such a server unless several requests fail between two probes.
    */
-  get #endsFailures(): boolean {
-    const { isDown, counts } = this.memory
-    return isDown || !this.#context().settings.requestsReset || counts === this.#countsOfProbes
+  get #probeMayResetFailures(): boolean {
+    const { isDown, counts } = this.shared
+    return (
+      isDown || !this.#context().settings.requestsResetFailures || counts === this.#countsAfterFailedProbe
+    )
   }
 }

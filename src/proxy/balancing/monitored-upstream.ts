@@ -1,4 +1,4 @@
-// An upstream as the main thread sees it: which addresses its targets have, and how these are.
+// The main thread's view of an upstream: the addresses of its targets, and their health.
 
 import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
@@ -29,7 +29,7 @@ import {
 } from './upstream-state.ts'
 import { createZoneMemory } from './zone-memory.ts'
 
-/** An upstream with its targets, and the row that its `client_certificate` names. */
+/** An upstream with its targets, and the row that its `client_certificate` refers to. */
 export interface UpstreamRows {
   readonly upstream: UpstreamRow
   readonly targets: readonly TargetRow[]
@@ -47,7 +47,7 @@ export interface MonitoredUpstreamDeps {
   readonly nextId: () => number
   /** Called for each probe over TLS: a context takes long to create. */
   readonly tlsFor: (certificate: BalancerSettings['clientCertificate']) => ConnectionOptions
-  /** The names of targets have other addresses. */
+  /** Called when the name of a target resolves to different addresses. */
   readonly onAddresses: (upstream: MonitoredUpstream) => void
 }
 
@@ -75,18 +75,18 @@ export interface TargetHealth {
   readonly health: Health
   readonly host: string
   readonly port: number
-  /** The type of record that gave the addresses. */
+  /** The type of DNS record that gave the addresses. */
   readonly dns: 'A' | 'SRV' | undefined
   readonly addresses: readonly AddressHealth[]
 }
 
 export interface AddressReport {
-  /** Id and text of its target. */
+  /** The id and the `host:port` string of its target. */
   readonly id: string
   readonly target: string
   /** `ip:port`; null for a target whose name has no address. */
   readonly address: string | null
-  /** Workers count requests under it. */
+  /** The id under which workers count the address's requests. */
   readonly addressId: number | null
   readonly weight: number
   readonly standby?: StandbyUse
@@ -102,13 +102,16 @@ export interface AddressReport {
 export class MonitoredUpstream {
   readonly id: string
   /** Workers also find the upstream under this name, for a moment after a transaction has renamed it. */
-  formerName: string | undefined
+  previousName: string | undefined
   readonly #deps: MonitoredUpstreamDeps
   readonly #epoch = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)
-  /** By the text of the target: what is deleted and made again in one transaction stays. */
+  /**
+   * Keyed by the target's `host:port` string, so that a target that is deleted and recreated in one
+   * transaction keeps its state.
+   */
   readonly #targets = new Map<string, MonitoredTarget>()
-  /** See `takeLeft`. */
-  #left: MonitoredAddress[] = []
+  /** See `takeDropped`. */
+  #dropped: MonitoredAddress[] = []
   #row!: UpstreamRow
   #settings!: UpstreamSettings
   #probes: ProbeContext | undefined
@@ -136,7 +139,7 @@ export class MonitoredUpstream {
       epoch: this.#epoch,
       settings: this.#settings.balancer,
       addresses: addresses.filter(({ weight }) => weight > 0),
-      formerName: this.formerName,
+      previousName: this.previousName,
       targets: this.#targets.size,
       isResolving: this.#targets.values().some(isResolving),
       standbys: this.#standbyState,
@@ -155,7 +158,7 @@ export class MonitoredUpstream {
     this.#settings = upstreamSettings(upstream, certificate)
     const { probe, balancer } = this.#settings
     this.#preference = this.#preferenceOf(upstream)
-    const isNew = !isDeepStrictEqual(this.#probes?.settings, probe)
+    const haveProbeSettingsChanged = !isDeepStrictEqual(this.#probes?.settings, probe)
     this.#probes = {
       settings: probe,
       clock,
@@ -163,7 +166,7 @@ export class MonitoredUpstream {
       limiter: new ConcurrencyLimiter(probe.concurrency),
       tls: () => tlsFor(balancer.clientCertificate),
       onFailure: ({ state }, outcome) => this.#deps.resolver.onFailure(state.host, outcome),
-      onVerdict: (address, outcome) => this.onVerdict(address, 'probe', outcome),
+      onHealthChange: (address, outcome) => this.onHealthChange(address, 'probe', outcome),
       onUnlisted: (address, status) =>
         this.#deps.logger.warn('a probe got a status that is in neither list of http_statuses', {
           ...this.#fieldsOf(address),
@@ -171,11 +174,11 @@ export class MonitoredUpstream {
         }),
     }
     const targets = balancer.unusable ? [] : stored
-    const texts = new Set(targets.map(({ target }) => target))
-    for (const [text, target] of this.#targets) if (!texts.has(text)) this.#removeTarget(text, target)
+    const targetNames = new Set(targets.map(({ target }) => target))
+    for (const [text, target] of this.#targets) if (!targetNames.has(text)) this.#removeTarget(text, target)
     for (const row of targets) this.#setTarget(row)
-    // Otherwise the intervals go on, or frequent changes would prevent all probes.
-    if (isNew) for (const address of this.#addresses()) address.scheduleProbe()
+    // Reschedule only if the probe settings changed. Otherwise frequent updates would prevent all probes.
+    if (haveProbeSettingsChanged) for (const address of this.#addresses()) address.scheduleProbe()
     for (const address of this.#addresses()) {
       this.#restoreUnchecked(address)
       address.scheduleTrials()
@@ -197,27 +200,27 @@ export class MonitoredUpstream {
 
   /**
    * Returns the addresses that were removed, or got the weight 0, since the last call. They take requests
-   * until the caller ends their presence.
+   * until the caller calls `setPresence(false)`.
    */
-  takeLeft(): readonly MonitoredAddress[] {
-    const left = this.#left
-    this.#left = []
-    return left
+  takeDropped(): readonly MonitoredAddress[] {
+    const dropped = this.#dropped
+    this.#dropped = []
+    return dropped
   }
 
-  /** Logs a new verdict, and lets the workers see it. */
-  onVerdict(address: MonitoredAddress, by: 'probe' | 'request' | 'admin', outcome?: Outcome): void {
-    address.recordVerdict(by, outcome?.report)
-    // A worker's message about its verdict can arrive after a mark.
-    address.isMarked &&= address.memory.isDown
+  /** Logs a change of health status, and makes it visible to the workers. */
+  onHealthChange(address: MonitoredAddress, by: 'probe' | 'request' | 'admin', outcome?: Outcome): void {
+    address.recordHealthChange(by, outcome?.report)
+    // A worker's message about a status change can arrive after a manual override.
+    address.isManuallyDown &&= address.shared.isDown
     address.scheduleProbe()
     address.scheduleTrials()
     this.raiseEpoch()
     const fields = { ...this.#fieldsOf(address), by }
     const cause = outcome && outcome.report !== 'success' && { reason: outcome.reason }
-    if (address.memory.isDown) this.#deps.logger.warn('a target is unhealthy', { ...fields, ...cause })
+    if (address.shared.isDown) this.#deps.logger.warn('a target is unhealthy', { ...fields, ...cause })
     else this.#deps.logger.info('a target is healthy again', fields)
-    // A worker can give its verdict just before it learns that the checks are off.
+    // A worker can mark an address as unhealthy just before it receives the update that turns the checks off.
     this.#restoreUnchecked(address)
   }
 
@@ -229,14 +232,14 @@ export class MonitoredUpstream {
     return this.#addresses().find(({ state }) => state.id === id)
   }
 
-  /** Forgets the requests of a worker that has ended. */
+  /** Clears the open requests of a worker that has exited. */
   clearOpen(worker: number): void {
-    for (const { memory } of this.#addresses()) memory.clearOpen(worker)
+    for (const { shared } of this.#addresses()) shared.clearOpen(worker)
     this.raiseEpoch()
   }
 
   /**
-   * Sets a verdict by hand, which holds until a probe or a request says otherwise. Returns false for an
+   * Sets the health status manually. It applies until a probe or a request changes it. Returns false for an
    * unknown target.
    * @param address  `ip:port`, or any `name:port` for the addresses with that port; undefined for all
    */
@@ -246,16 +249,18 @@ export class MonitoredUpstream {
     const port = parsed && isIP(parsed.host) === 0 ? parsed.port : undefined
     for (const [key, one] of monitored?.addresses ?? []) {
       if (address !== undefined && address !== key && port !== one.state.port) continue
-      one.isMarked = !isHealthy
-      if (one.memory.setVerdict(isHealthy)) this.onVerdict(one, 'admin')
+      one.isManuallyDown = !isHealthy
+      if (one.shared.setHealthy(isHealthy)) this.onHealthChange(one, 'admin')
     }
     return monitored !== undefined
   }
 
-  /** Addresses that a verdict by hand keeps out, in the form that `setHealth` takes. */
+  /** Addresses that are manually marked as unhealthy, in the form that `setHealth` takes. */
   get marked(): readonly (readonly [target: string, address: string])[] {
     return [...this.#targets].flatMap(([target, { addresses }]) =>
-      [...addresses].filter(([, { isMarked }]) => isMarked).map(([address]) => [target, address] as const),
+      [...addresses]
+        .filter(([, { isManuallyDown }]) => isManuallyDown)
+        .map(([address]) => [target, address] as const),
     )
   }
 
@@ -276,7 +281,7 @@ export class MonitoredUpstream {
 
   #hasEnough(group: readonly MonitoredAddress[]): boolean {
     const all = group.map(({ state }) => state)
-    const available = group.filter(({ memory }) => memory.isAvailable).map(({ state }) => state)
+    const available = group.filter(({ shared }) => shared.isAvailable).map(({ state }) => state)
     return isEnough(shareOf(available, all), this.#settings.balancer)
   }
 
@@ -290,11 +295,11 @@ export class MonitoredUpstream {
 
   get targets(): readonly TargetHealth[] {
     return [...this.#targets.values()].map(({ row, host, port, resolved, addresses }) => {
-      const all = [...addresses.values()].map(({ memory, state }) => ({
+      const all = [...addresses.values()].map(({ shared, state }) => ({
         ip: state.address,
         port: state.port,
         weight: state.weight,
-        health: this.#healthOf(state.weight, memory.isDown),
+        health: this.#healthOf(state.weight, shared.isDown),
       }))
       const healths = all.map(({ health }) => health)
       const health = healths.find((one) => one !== 'UNHEALTHY') ?? healths[0] ?? 'DNS_ERROR'
@@ -324,26 +329,26 @@ export class MonitoredUpstream {
             outages: [],
           },
         ]
-      return [...addresses].map(([address, { state, memory, outages, lastFailure, createdAt: since }]) => ({
+      return [...addresses].map(([address, { state, shared, outages, lastFailure, createdAt: since }]) => ({
         ...common,
         ...useOf(state.tier),
         ...(state.zone && { zone: state.zone }),
         address,
         weight: state.weight,
-        open: memory.open,
+        open: shared.open,
         since,
         outages,
         addressId: state.id,
-        isHealthy: state.weight === 0 || !memory.isDown,
+        isHealthy: state.weight === 0 || !shared.isDown,
         ...(lastFailure && { lastFailure }),
       }))
     })
   }
 
-  /** Without checks, nothing else would bring the address back. A verdict by hand holds. */
+  /** Without health checks, nothing else would make the address healthy again. A manual override is kept. */
   #restoreUnchecked(address: MonitoredAddress): void {
-    if (this.#settings.isChecked || address.isMarked) return
-    if (address.memory.setVerdict(true)) this.onVerdict(address, 'admin')
+    if (this.#settings.isChecked || address.isManuallyDown) return
+    if (address.shared.setHealthy(true)) this.onHealthChange(address, 'admin')
   }
 
   #fieldsOf({ state: { host, port, address } }: MonitoredAddress) {
@@ -377,7 +382,7 @@ export class MonitoredUpstream {
       unfollow: () => undefined,
     }
     this.#targets.set(text, target)
-    let isNew = true
+    let haveProbeSettingsChanged = true
     target.unfollow = this.#deps.resolver.follow(host, (resolved) => {
       const isChange = target.resolved !== undefined
       target.resolved = resolved
@@ -385,9 +390,9 @@ export class MonitoredUpstream {
       const fields = { upstream: this.name, target: text, addresses: resolved.map(({ address }) => address) }
       if (resolved.length === 0) this.#deps.logger.warn('a target has no address in DNS', fields)
       else if (isChange) this.#deps.logger.info('a target has other addresses', fields)
-      if (!isNew) this.#deps.onAddresses(this)
+      if (!haveProbeSettingsChanged) this.#deps.onAddresses(this)
     })
-    isNew = false
+    haveProbeSettingsChanged = false
   }
 
   #removeTarget(text: string, target: MonitoredTarget): void {
@@ -398,14 +403,14 @@ export class MonitoredUpstream {
 
   #updateAddresses(target: MonitoredTarget): void {
     const { host, addresses, row } = target
-    const before = new Map(addresses)
+    const stale = new Map(addresses)
     for (const { address, service, tier } of rankAddresses(target.resolved ?? [], target.port)) {
       const port = service?.port || target.port
       const rowWeight = row.weight ?? 100
       const weight = rowWeight > 0 && service ? service.weight : rowWeight
       const name = service && this.#settings.usesServiceNames ? service.name : host
       const key = formatAddress({ host: address, port })
-      before.delete(key)
+      stale.delete(key)
       const zone = taggedZone(row) ?? this.#deps.zones?.ofAddress(address)
       const monitored =
         addresses.get(key) ?? this.#addAddress(key, target, { host: name, address, port, weight })
@@ -418,10 +423,10 @@ export class MonitoredUpstream {
         zone,
         tier: firstTierOf(row) + tier,
       }
-      if (weight > 0) monitored.memory.setPresence(true)
-      else if (!monitored.memory.isGone) this.#left.push(monitored)
+      if (weight > 0) monitored.shared.setPresence(true)
+      else if (!monitored.shared.isRemoved) this.#dropped.push(monitored)
     }
-    for (const [key, address] of before) {
+    for (const [key, address] of stale) {
       addresses.delete(key)
       this.#removeAddress(address)
     }
@@ -443,10 +448,10 @@ export class MonitoredUpstream {
     return address
   }
 
-  /** Late reports of requests find memory that nobody reads any more. */
+  /** Late reports from requests write to shared state that is no longer read, which is harmless. */
   #removeAddress(address: MonitoredAddress): void {
     address.stop()
-    this.#left.push(address)
+    this.#dropped.push(address)
   }
 }
 

@@ -1,4 +1,4 @@
-// Asks one address whether it is healthy. Plain sockets take half the CPU time of node:http.
+// Runs one active health check against one address. Plain sockets take half the CPU time of node:http.
 import http2, { type ClientHttp2Stream } from 'node:http2'
 import net, { type Socket } from 'node:net'
 import tls, { type ConnectionOptions } from 'node:tls'
@@ -13,22 +13,22 @@ import type { ProbeSettings } from './upstream-settings.ts'
 export interface ProbedAddress {
   readonly address: string
   readonly port: number
-  /** The target's name, which goes into `Host` and TLS unless the settings name another one. */
+  /** The target's name, which goes into `Host` and TLS unless the settings specify another name. */
   readonly host: string
 }
 
 export interface ProbeOptions extends ProbedAddress {
   readonly settings: ProbeSettings
-  /** Authorities and client certificate. */
+  /** The trusted CAs and the client certificate. */
   readonly tls: () => ConnectionOptions
   readonly clock: Clock
-  /** The response has a status that is in neither list. */
+  /** Called if the status is in neither the healthy nor the unhealthy list. */
   readonly onUnlisted: (status: number) => void
 }
 
 type OnOutcome = (outcome: Outcome | undefined) => void
 
-/** No status line is longer. */
+/** The longest accepted status line. */
 const lineBytesMax = 8192
 /** Informational heads, such as 103, can precede the response (RFC 9110, 15.2). 101 is final. */
 const interimStatus = /^HTTP\/1\.1 1(?!01)\d\d/
@@ -36,7 +36,7 @@ const interimHeads = /^(?:HTTP\/1\.1 1(?!01)\d\d[^\n]*\n(?:[^\r\n][^\n]*\n)*\r?\
 /** Fields that a gRPC call sets itself, or that HTTP/2 forbids (RFC 9113, 8.2.2). */
 const notMetadata = connectionHeadersAnd('content-.*', 'proxy-connection', 'te')
 
-/** Returns undefined for a result that says nothing about health. Never rejects. */
+/** Returns undefined for a result that does not indicate the address's health. Never rejects. */
 export async function probe(options: ProbeOptions): Promise<Outcome | undefined> {
   const { clock, settings } = options
   const { promise, resolve } = Promise.withResolvers<Outcome | undefined>()
@@ -91,7 +91,7 @@ function watchFailures(socket: Socket, onOutcome: OnOutcome): void {
   })
   socket.on('error', (error) => {
     const reason = `${isInHandshake ? 'TLS failed: ' : ''}${describeError(error)}`
-    // A node without free descriptors says nothing about the address.
+    // If this node is out of file descriptors, that is not a failure of the address.
     onOutcome(isOutOfFiles(error) ? undefined : { report: 'tcp', reason })
   })
   socket.once('close', () => onOutcome({ report: 'tcp', reason: 'the connection was closed' }))
@@ -135,7 +135,7 @@ function checkGrpc(socket: Socket, options: ProbeOptions, onOutcome: OnOutcome):
   const emptyMessage = Buffer.alloc(5)
   const { host, fields } = headersOf(options)
   const scheme = isEncrypted(options.settings) ? 'https' : 'http'
-  // The session uses the open socket, and the request names the host.
+  // The session uses the open socket, and the request carries the host.
   const session = http2.connect('http://unused.invalid', { createConnection: () => socket })
   session.on('error', (error) => onOutcome({ report: 'tcp', reason: describeError(error) }))
   try {
@@ -157,7 +157,7 @@ function checkGrpc(socket: Socket, options: ProbeOptions, onOutcome: OnOutcome):
     readGrpcHealth(stream, onOutcome)
     stream.end(emptyMessage)
   } catch {
-    // HTTP/2 can't carry the configured headers, which is no fault of the address.
+    // HTTP/2 can't carry the configured headers, which is not a failure of the address.
     onOutcome(undefined)
   }
 }
@@ -181,7 +181,7 @@ function readGrpcHealth(stream: ClientHttp2Stream, onOutcome: OnOutcome): void {
 function grpcOutcome(status: unknown, body: Buffer): Outcome {
   /** A message whose field 1 is SERVING (1). */
   const serving = Buffer.from([0, 0, 0, 0, 2, 8, 1])
-  /** Servers without health checks answer UNIMPLEMENTED, which gRPC's own clients take for healthy. */
+  /** Servers without health checks return UNIMPLEMENTED, which gRPC's own clients treat as healthy. */
   const unimplemented = '12'
   if (status === unimplemented) return success
   if (status === undefined) return { report: 'http', reason: 'the response is not gRPC' }

@@ -1,72 +1,72 @@
 // How quickly an address responds, for `algorithm: latency`. All threads write these numbers, and a lost
 // update does no harm.
 
-/** Indices. All numbers are in ms, and moments are on the monotonic clock. */
-const averageAt = 0
-const measuredAt = 1
+/** Indices into the shared numbers. All values are in ms, and timestamps are on the monotonic clock. */
+const averageIndex = 0
+const measuredAtIndex = 1
 /** When the first request after the last outcome was sent, or `notWaiting`. */
-const waitingSinceAt = 2
-const sentAt = 3
+const waitingSinceIndex = 2
+const sentAtIndex = 3
 
 const notWaiting = 0
-/** Stands for 0 in a number where 0 means that there is no value. */
-const leastMs = 0.001
-/** Least weight of the newest time in the average. */
-const newest = 0.1
+/** Stored instead of 0 in a field where 0 means that there is no value. */
+const minMs = 0.001
+/** The minimum weight of the newest sample in the moving average. */
+const newestWeightMin = 0.1
 /**
- * Old times fade, so that a slow address is tried again: one that took 100 times as long as the others after
- * 33 s. A shorter half-life notices a recovery sooner, and sends more requests to an address that is still
- * slow.
+ * Old samples decay, so that a slow address is tried again: an address that took 100 times as long as the
+ * others is tried after 33 s. A shorter half-life detects a recovery sooner, but sends more requests to an
+ * address that is still slow.
  */
 const halfLifeMs = 5000
 
 export class ResponseTimes {
-  static readonly bytes = (sentAt + 1) * Float64Array.BYTES_PER_ELEMENT
+  static readonly bytes = (sentAtIndex + 1) * Float64Array.BYTES_PER_ELEMENT
   readonly #numbers: Float64Array
 
   /** Uses the first `bytes` of the buffer. */
   constructor(buffer: SharedArrayBuffer) {
-    this.#numbers = new Float64Array(buffer, 0, sentAt + 1)
+    this.#numbers = new Float64Array(buffer, 0, sentAtIndex + 1)
   }
 
   get isMeasured(): boolean {
-    return this.#at(averageAt) > 0
+    return this.#at(averageIndex) > 0
   }
 
   /**
-   * Returns the time that a request is expected to take. An address that hangs gives no times, so its silence
-   * counts too.
+   * Returns the time that a request is expected to take. An address that hangs produces no samples, so the
+   * time since its oldest unanswered request (its silence) counts too.
    */
   expectedMs(now: number): number {
-    const average = this.#at(averageAt) * fading(now - this.#at(measuredAt))
-    const since = this.#at(waitingSinceAt)
-    const silence = since === notWaiting ? 0 : (now - since) * fading(now - this.#at(sentAt))
-    return Math.max(average, silence, leastMs)
+    const average = this.#at(averageIndex) * decay(now - this.#at(measuredAtIndex))
+    const since = this.#at(waitingSinceIndex)
+    const silence = since === notWaiting ? 0 : (now - since) * decay(now - this.#at(sentAtIndex))
+    return Math.max(average, silence, minMs)
   }
 
   onRequest(now: number): void {
-    this.#numbers[sentAt] = now
-    if (this.#at(waitingSinceAt) === notWaiting) this.#numbers[waitingSinceAt] = Math.max(now, leastMs)
+    this.#numbers[sentAtIndex] = now
+    if (this.#at(waitingSinceIndex) === notWaiting) this.#numbers[waitingSinceIndex] = Math.max(now, minMs)
   }
 
   onResponse(ms: number, now: number): void {
-    const before = this.#at(averageAt)
-    const weight = before === 0 ? 1 : Math.max(newest, 1 - fading(now - this.#at(measuredAt)))
-    this.#numbers[averageAt] = Math.max(leastMs, before + (ms - before) * weight)
-    this.#numbers[measuredAt] = now
+    const average = this.#at(averageIndex)
+    const weight = average === 0 ? 1 : Math.max(newestWeightMin, 1 - decay(now - this.#at(measuredAtIndex)))
+    this.#numbers[averageIndex] = Math.max(minMs, average + (ms - average) * weight)
+    this.#numbers[measuredAtIndex] = now
     this.endSilence()
   }
 
   /**
-   * A request that has failed, or was given up, can show that the address is slow, but never that it is fast.
+   * A request that has failed, or was aborted, can show that the address is slow, but never that it is fast.
    */
   onFailure(ms: number, now: number): void {
-    if (ms > this.#at(averageAt)) this.onResponse(ms, now)
+    if (ms > this.#at(averageIndex)) this.onResponse(ms, now)
     else this.endSilence()
   }
 
   endSilence(): void {
-    this.#numbers[waitingSinceAt] = notWaiting
+    this.#numbers[waitingSinceIndex] = notWaiting
   }
 
   #at(index: number): number {
@@ -74,7 +74,7 @@ export class ResponseTimes {
   }
 }
 
-/** Returns the share of a time that still counts at this age. */
-function fading(ageMs: number): number {
+/** Returns the weight that a sample still has at this age. */
+function decay(ageMs: number): number {
   return Math.exp((-ageMs * Math.LN2) / halfLifeMs)
 }

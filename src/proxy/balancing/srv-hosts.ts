@@ -1,11 +1,11 @@
-// Balances services whose host is found by SRV records, as those of Consul are. A worker asks for records
-// only after a host has failed, so a service that works by its address and port never causes such a query,
-// and never waits for one. It returns to its address as soon as that accepts connections, so a restart moves
-// its requests no longer than it takes.
+// Balances services whose host is resolved by SRV records, as Consul's are. A worker queries the records only
+// after a host has failed, so a service that works with its own address and port never causes or waits for
+// such a query. The service returns to its own address as soon as that accepts connections, so its requests
+// are redirected only for the duration of a restart.
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
-import { AddressMemory } from './address-memory.ts'
 import { Balancer } from './balancer.ts'
+import { SharedAddressState } from './shared-address-state.ts'
 import { type NameResolver, type RankedAddress, rankAddresses, resolveRecords } from './srv-records.ts'
 import { upstreamSettings } from './upstream-settings.ts'
 import type { AddressState } from './upstream-state.ts'
@@ -32,28 +32,31 @@ export interface SrvHostsOptions {
 }
 
 interface FollowedHost {
-  /** Resolves with the first answer, at the latest after `answerMs`. */
-  answered: Promise<void> | undefined
-  /** Undefined while the service goes by its own address and port. */
+  /** Resolves with the first DNS result, at the latest after `lookupWaitMs`. */
+  firstResult: Promise<void> | undefined
+  /** Undefined while the service uses its own address and port. */
   balancer: Balancer | undefined
   /** Refreshes since the last request. */
   idleRefreshes: number
 }
 
 /** Some name servers drop SRV queries. This bounds the delay for a request that would fail anyway. */
-const answerMs = 500
-/** The resolver answers from its cache until a record expires. */
+const lookupWaitMs = 500
+/** The resolver responds from its cache until a record expires. */
 const refreshMs = 1000
-/** A host is forgotten after ten minutes without requests, since its service may be deleted. */
+/** A host is dropped after ten minutes without requests, since its service may be deleted. */
 const idleRefreshesMax = 600
 
 export class SrvHosts {
   readonly #options: SrvHostsOptions
-  /** By `keyOf`, so that all routes to a host share its records, also after their plugins have changed. */
+  /** By `keyOf`, so that all routes to a host share its records, even after their plugins have changed. */
   readonly #hosts = new Map<string, FollowedHost>()
   /** Round-robin by weight, without health checks. */
   readonly #settings = upstreamSettings({}, null).balancer
-  /** Ids are negative, since connections are found by them and those of targets are positive. */
+  /**
+   * These address ids are negative, since connections are looked up by id, and the ids of upstream targets
+   * are positive.
+   */
   #lastId = 0
   #isStopped = false
 
@@ -61,7 +64,7 @@ export class SrvHosts {
     this.#options = options
   }
 
-  /** Returns undefined unless `lookUp` has found records that the service goes by. */
+  /** Returns undefined unless `lookUp` has found records that the service uses. */
   find(service: NamedService): Balancer | undefined {
     const followed = this.#hosts.size === 0 ? undefined : this.#hosts.get(keyOf(service))
     if (followed) followed.idleRefreshes = 0
@@ -70,20 +73,20 @@ export class SrvHosts {
 
   /**
    * Looks for records after a service could not be reached, and resolves when `find` has them. Returns
-   * undefined if records would not count.
+   * undefined if records would not be used.
    * @param hasAddress  true if the host was resolved, and the connection failed
    */
   lookUp(service: NamedService, hasAddress: boolean): Promise<void> | undefined {
-    if (hasAddress && hasOwnPort(service)) return undefined
+    if (hasAddress && hasExplicitPort(service)) return undefined
     const known = this.#hosts.get(keyOf(service))
-    if (known) return known.answered
-    const followed: FollowedHost = { answered: undefined, balancer: undefined, idleRefreshes: 0 }
+    if (known) return known.firstResult
+    const followed: FollowedHost = { firstResult: undefined, balancer: undefined, idleRefreshes: 0 }
     this.#hosts.set(keyOf(service), followed)
-    followed.answered = waitAtMost(this.#options.clock, answerMs, this.#refresh(service, followed))
-    return followed.answered
+    followed.firstResult = waitAtMost(this.#options.clock, lookupWaitMs, this.#refresh(service, followed))
+    return followed.firstResult
   }
 
-  /** Ends the refreshes. Open requests still find their addresses. */
+  /** Stops the refreshes. Open requests still find their addresses. */
   stop(): void {
     this.#isStopped = true
   }
@@ -100,18 +103,18 @@ export class SrvHosts {
     })
   }
 
-  /** Returns no addresses if the service goes by those of its host, with its own port. */
+  /** Returns no addresses if the service should use its host's own addresses, with its own port. */
   async #resolve(service: NamedService, { balancer }: FollowedHost): Promise<readonly RankedAddress[]> {
     const { resolver, canConnect, clock } = this.#options
     const { host, port } = service
-    const addressed = await resolver.completeName(host)
-    if (addressed && hasOwnPort(service)) return []
+    const resolvedName = await resolver.completeName(host)
+    if (resolvedName && hasExplicitPort(service)) return []
     // Without a balancer, a request has just tried the address.
-    if (addressed && balancer && (await canConnect(service))) return []
+    if (resolvedName && balancer && (await canConnect(service))) return []
     // The records of the same host in another search domain belong to another service.
-    const records = await resolver.resolveServices(addressed ?? host)
+    const records = await resolver.resolveServices(resolvedName ?? host)
     const hasStandbys = records.some(({ priority }) => priority !== records[0]?.priority)
-    if (addressed && !hasStandbys && records.some((record) => record.port === port)) return []
+    if (resolvedName && !hasStandbys && records.some((record) => record.port === port)) return []
     return rankAddresses(await resolveRecords(resolver, records, clock, balancer ? 'refresh' : 'first'), port)
   }
 
@@ -121,18 +124,18 @@ export class SrvHosts {
       followed.balancer = undefined
       return
     }
-    const before = followed.balancer?.addresses ?? []
+    const previous = followed.balancer?.addresses ?? []
     const addresses = resolved.map(({ address, service: record, tier }) => {
       const port = record?.port || service.port
-      const known = before.find((one) => one.address === address && one.port === port)
+      const known = previous.find((one) => one.address === address && one.port === port)
       // An address that stays keeps its id, and so its connections.
       const id = known?.id ?? --this.#lastId
-      const memory = known?.memory.buffer ?? AddressMemory.bufferFor(1)
+      const memory = known?.state.buffer ?? SharedAddressState.bufferFor(1)
       return { id, host: service.host, address, port, weight: record?.weight ?? 1, tier, memory }
     })
     followed.balancer = this.#balance(service, addresses, followed.balancer)
     const kept = new Set(addresses.map(({ id }) => id))
-    for (const { id, memory } of before) if (!kept.has(id)) memory.setPresence(false)
+    for (const { id, state } of previous) if (!kept.has(id)) state.setPresence(false)
   }
 
   #balance(
@@ -152,12 +155,12 @@ export class SrvHosts {
       epoch,
     }
     known?.update(state)
-    return known ?? new Balancer(state, { worker: 1, random, clock, onNews: () => undefined })
+    return known ?? new Balancer(state, { worker: 1, random, clock, onHealthEvent: () => undefined })
   }
 }
 
-/** A service that was given no port has 80, or 443 by a URL with TLS. */
-function hasOwnPort({ port, encrypted }: NamedService): boolean {
+/** True if the port was set explicitly. A service without a port has 80, or 443 if its URL uses TLS. */
+function hasExplicitPort({ port, encrypted }: NamedService): boolean {
   return port !== 80 && !(encrypted && port === 443)
 }
 

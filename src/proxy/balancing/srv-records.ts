@@ -10,7 +10,7 @@ export interface NameResolver {
   resolve(host: string): Promise<readonly LookupAddress[]>
   /** Returns the SRV records, or none. */
   resolveServices(host: string): Promise<readonly SrvRecord[]>
-  /** Lets the records of `host` expire. Returns false if it did so a moment ago. */
+  /** Expires the cached records of `host`. Returns false if it already did so a moment ago. */
   askAgain?(host: string): boolean
 }
 
@@ -25,8 +25,9 @@ export interface RankedAddress extends ResolvedAddress {
 }
 
 /**
- * Time for the names of standbys, whose name servers may be lost with their datacenter. Requests wait for
- * the first lookup. A refresh outlasts the resolver's wait before it falls back on expired addresses.
+ * How long to wait for the names of standbys, whose name servers may be down with their datacenter. Requests
+ * wait for the first lookup, so it is short. A refresh waits longer than the resolver does before it falls
+ * back on expired addresses.
  */
 const standbyWaitMs = { first: 200, refresh: 1000 }
 
@@ -40,7 +41,7 @@ export async function resolveRecords(
   const found: ResolvedAddress[][] = records.map(() => [])
   const lookups = records.map(async ({ name, port, weight, priority }, i) => {
     const service = { name, port, priority, weight: Math.max(1, weight) }
-    // The name in a record is complete, and the dot keeps search domains away.
+    // The name in a record is fully qualified, and the final dot prevents the use of search domains.
     const addresses = await resolver.resolve(`${name}.`).catch(() => [])
     found[i] = preferredAddresses(addresses).map(({ address }) => ({ address, service }))
   })
@@ -54,7 +55,7 @@ export async function resolveRecords(
 
 /**
  * Returns the addresses to use. Those of the lowest priority get the tier 0, and each further priority is the
- * next tier of standbys. A server with several priorities keeps its lowest one.
+ * next tier of standbys. A server with several priorities keeps its lowest priority.
  * @param port  the port of the target or the service
  */
 export function rankAddresses(resolved: readonly ResolvedAddress[], port: number): RankedAddress[] {

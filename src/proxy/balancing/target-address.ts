@@ -1,6 +1,7 @@
 // An address of an upstream as a worker uses it.
-import { AddressMemory } from './address-memory.ts'
+
 import type { RingEntry } from './hash-ring.ts'
+import { SharedAddressState } from './shared-address-state.ts'
 import type { AddressState } from './upstream-state.ts'
 
 export class TargetAddress implements RingEntry {
@@ -16,9 +17,10 @@ export class TargetAddress implements RingEntry {
   zone: string | undefined
   readonly target: string | undefined
   isFromSrv = false
-  readonly memory: AddressMemory
-  /** When this worker last told the main thread about a request, on the monotonic clock. */
-  toldAt = Number.NEGATIVE_INFINITY
+  /** Health, latency and open requests, shared by all threads. */
+  readonly state: SharedAddressState
+  /** When this worker last notified the main thread about a request, on the monotonic clock. */
+  notifiedAt = Number.NEGATIVE_INFINITY
   /** The value of `Balancer.served` after the last request that this address has served. */
   servedAt = 0
   /** Its consecutive responses with a status in `proxy.retry_on`. Undefined until it has responded. */
@@ -31,7 +33,7 @@ export class TargetAddress implements RingEntry {
     this.port = port
     this.weight = weight
     this.target = target
-    this.memory = new AddressMemory(memory)
+    this.state = new SharedAddressState(memory)
   }
 
   get isStandby(): boolean {

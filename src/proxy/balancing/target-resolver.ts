@@ -1,5 +1,5 @@
-// Follows the names of targets in DNS: SRV records first, then addresses. Answers of before stay while name
-// servers fail.
+// Tracks the names of targets in DNS: SRV records first, then addresses. The previous results are kept while
+// name servers fail.
 import { isIP } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -14,7 +14,7 @@ interface FollowedName {
   readonly listeners: Set<(addresses: readonly ResolvedAddress[]) => void>
 }
 
-/** The resolver answers from its cache until a record expires, so a look-up takes microseconds. */
+/** The resolver responds from its cache until a record expires, so a look-up takes microseconds. */
 const refreshMs = 1000
 const lookupsPerSecondMax = 1000
 
@@ -30,14 +30,14 @@ export class TargetResolver {
     this.#clock = clock
   }
 
-  /** True if no answer has come yet for a name that is followed since `ms` or later. */
+  /** True if no result has arrived yet for a name that has been tracked since `ms` or later. */
   isPendingSince(ms: number): boolean {
     return this.#names.values().some(({ addresses, followedAt }) => !addresses && followedAt >= ms)
   }
 
   /**
    * Calls `onChange` with the addresses of `host` now, unless it is a name that was not looked up yet, and
-   * after each change. Returns a function that ends this.
+   * after each change. Returns a function that unsubscribes.
    */
   follow(host: string, onChange: (addresses: readonly ResolvedAddress[]) => void): () => void {
     if (isIP(host) !== 0) {
@@ -91,26 +91,27 @@ export class TargetResolver {
     if (this.#pending.has(name)) return
     this.#pending.add(name)
     const found = await this.#lookUp(host, name).catch((error) => {
-      // Only an answer that the name does not exist replaces what was known.
+      // Only a response that the name does not exist replaces the known addresses.
       return codeOf(error) === 'ENOTFOUND' ? [] : (name.addresses ?? [])
     })
     this.#pending.delete(name)
     const sorted = found.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
-    const before = name.addresses
-    if (before && before.map(keyOf).join() === sorted.map(keyOf).join()) return
+    const previous = name.addresses
+    if (previous && previous.map(keyOf).join() === sorted.map(keyOf).join()) return
     name.addresses = sorted
     for (const onChange of name.listeners) onChange(sorted)
   }
 
-  async #lookUp(host: string, { addresses: before }: FollowedName): Promise<readonly ResolvedAddress[]> {
+  async #lookUp(host: string, { addresses: previous }: FollowedName): Promise<readonly ResolvedAddress[]> {
     const [services, addresses] = await Promise.allSettled([
       this.#resolver.resolveServices(host),
       this.#resolver.resolve(host),
     ])
     if (services.status === 'fulfilled' && services.value.length > 0)
-      return resolveRecords(this.#resolver, services.value, this.#clock, before?.[0] ? 'refresh' : 'first')
-    // The name may have plain addresses, too, where nothing listens on the target's own port.
-    if (services.status === 'rejected' && before?.[0]?.service) throw services.reason
+      return resolveRecords(this.#resolver, services.value, this.#clock, previous?.[0] ? 'refresh' : 'first')
+    // Do not fall back if an SRV query fails: the name may also have plain addresses, where nothing listens
+    // on the target's own port.
+    if (services.status === 'rejected' && previous?.[0]?.service) throw services.reason
     if (addresses.status === 'rejected') throw addresses.reason
     return preferredAddresses(addresses.value).map(({ address }) => ({ address, service: undefined }))
   }

@@ -1,4 +1,4 @@
-// Reads how to balance and to check from the row of an upstream (Kong 3's fields).
+// Reads the balancing and health check settings from the row of an upstream (Kong 3's fields).
 
 import type { Row } from '../../base/json.ts'
 import { isSealed, undecryptableReason } from '../../base/sealed-row.ts'
@@ -10,25 +10,25 @@ export interface ProbeSettings {
   readonly type: 'http' | 'https' | 'tcp' | 'grpc' | 'grpcs'
   readonly path: string
   readonly headers: Readonly<Record<string, readonly string[]>>
-  /** For connecting, and then again for the response. */
+  /** The timeout for connecting, and then again for the response. */
   readonly timeoutMs: number
   readonly concurrency: number
-  /** The host that requests name in place of the target's own, and so probes do. */
+  /** The `Host` header that requests send instead of the target's own name. Probes send it too. */
   readonly hostHeader: string | undefined
   readonly serverName: string | undefined
   readonly verifiesTls: boolean
-  /** Between two probes of a healthy address; 0 for none. */
+  /** The interval between two probes of a healthy address; 0 for none. */
   readonly healthyMs: number
   readonly unhealthyMs: number
   readonly checks: Checks
-  /** True if a successful request ends a row of failed ones. */
-  readonly requestsReset: boolean
+  /** True if a successful request resets the count of consecutive failures. */
+  readonly requestsResetFailures: boolean
 }
 
 export interface UpstreamSettings {
   readonly balancer: BalancerSettings
   readonly probe: ProbeSettings
-  /** False if no probe and no request can change a verdict. */
+  /** False if no probe and no request can change an address's health status. */
   readonly isChecked: boolean
   /** An address from an SRV record gets the name of that record as its host. */
   readonly usesServiceNames: boolean
@@ -37,16 +37,16 @@ export interface UpstreamSettings {
 type ActiveChecks = UpstreamRow['healthchecks']['active']
 type PassiveChecks = UpstreamRow['healthchecks']['passive']
 
-/** @param certificate  the row that `client_certificate` names */
+/** @param certificate  the row that `client_certificate` refers to */
 export function upstreamSettings(row: Partial<UpstreamRow>, certificate: Row | null): UpstreamSettings {
-  const unusable = findSealedValue(row as Row, certificate)
+  const unusable = findUndecryptableValue(row as Row, certificate)
   const { active, passive, threshold } = objectOf(unusable ? null : row.healthchecks)
   const passiveChecks = checksOf(objectOf(passive))
   const hostHeader = row.host_header ?? undefined
   const probe = {
     ...probeSettings(objectOf(active)),
     hostHeader,
-    requestsReset: passiveChecks.limits.success > 0,
+    requestsResetFailures: passiveChecks.limits.success > 0,
   }
   const { http, tcp, timeout } = passiveChecks.limits
   const hashOn = sourceOf(row, 'hash_on')
@@ -73,7 +73,10 @@ export function upstreamSettings(row: Partial<UpstreamRow>, certificate: Row | n
   }
 }
 
-function findSealedValue({ id, name, healthchecks }: Row, certificate: Row | null): string | undefined {
+function findUndecryptableValue(
+  { id, name, healthchecks }: Row,
+  certificate: Row | null,
+): string | undefined {
   if (isSealed(healthchecks)) return `upstream ${name} (${id}): healthchecks ${undecryptableReason}`
   const column = ['cert', 'key'].find((one) => isSealed(certificate?.[one]))
   return column && `certificate ${certificate?.id}: ${column} ${undecryptableReason}`
@@ -81,16 +84,18 @@ function findSealedValue({ id, name, healthchecks }: Row, certificate: Row | nul
 
 function sourceOf(row: Partial<UpstreamRow>, field: 'hash_on' | 'hash_fallback'): HashSource {
   const kind = row[field] ?? 'none'
-  // Both use the same cookie.
+  // `hash_on` and `hash_fallback` use the same cookie.
   if (kind === 'cookie') return { kind, name: row.hash_on_cookie ?? '' }
   const isNamed = kind === 'header' || kind === 'query_arg' || kind === 'uri_capture'
   return { kind, name: isNamed ? (row[`${field}_${kind}`] ?? '') : '' }
 }
 
-/** For a timeout of 0. */
+/** The timeout that is used if the configured timeout is 0. */
 const unlimitedMs = 60_000
 
-function probeSettings(active: Partial<ActiveChecks>): Omit<ProbeSettings, 'hostHeader' | 'requestsReset'> {
+function probeSettings(
+  active: Partial<ActiveChecks>,
+): Omit<ProbeSettings, 'hostHeader' | 'requestsResetFailures'> {
   const seconds = (value: number | null | undefined) => (value ?? 0) * 1000
   return {
     type: active.type ?? 'http',

@@ -3,7 +3,7 @@ import type { Checks, Outcome } from './health.ts'
 
 export type Algorithm = 'round-robin' | 'least-connections' | 'latency' | 'consistent-hashing'
 
-/** What a request is hashed by; `name` says which header, cookie, argument or capture. */
+/** What a request is hashed by; `name` is the name of the header, cookie, argument or capture. */
 export interface HashSource {
   readonly kind: 'none' | 'consumer' | 'ip' | 'header' | 'cookie' | 'path' | 'query_arg' | 'uri_capture'
   readonly name: string
@@ -15,16 +15,16 @@ export interface BalancerSettings {
   readonly hashFallback: HashSource
   /** Path of the cookie that a client gets if it has none. */
   readonly cookiePath: string
-  /** Of the ring for consistent hashing. */
+  /** The number of slots in the ring for consistent hashing. */
   readonly slots: number
   /** Percentage of the weight that must be available, or no request is served. */
   readonly threshold: number
   /** `Host` for all targets, in place of their own names. */
   readonly hostHeader: string | undefined
   readonly clientCertificate: { readonly certificate: string; readonly key: string } | undefined
-  /** Judge requests. */
+  /** The passive health checks, which evaluate real requests. */
   readonly passive: Checks
-  /** Names a damaged row, because of which the upstream uses none of its targets. */
+  /** Describes a row that cannot be decrypted. If set, the upstream uses none of its targets. */
   readonly unusable?: string
 }
 
@@ -32,7 +32,7 @@ export interface BalancerSettings {
 export const failoverTier = 2 ** 16
 
 export interface AddressState {
-  /** The same as long as the address has the same memory. */
+  /** Stays the same as long as the address keeps its shared state. */
   readonly id: number
   /** The target's name, or its address. */
   readonly host: string
@@ -42,11 +42,11 @@ export interface AddressState {
   /** An address serves only if no lower tier can. Primaries have 0, the default; all others are standbys. */
   readonly tier?: number
   readonly zone?: string | undefined
-  /** The text of the target that has this address. */
+  /** The `host:port` string of the target that has this address. */
   readonly target?: string
   /** True if an SRV record has given the address, and so its weight. */
   readonly isFromSrv?: boolean
-  /** See address-memory.ts. */
+  /** The buffer of a `SharedAddressState`. */
   readonly memory: SharedArrayBuffer
 }
 
@@ -57,16 +57,16 @@ export interface UpstreamState {
   readonly settings: BalancerSettings
   readonly addresses: readonly AddressState[]
   /** The upstream is also found under this name, unless another one has it. */
-  readonly formerName?: string | undefined
-  /** Number of targets, with those that have no address or the weight 0. */
+  readonly previousName?: string | undefined
+  /** Number of targets, including those that have no address or the weight 0. */
   readonly targets: number
-  /** True while the name of a target awaits its first answer from DNS. */
+  /** True while the name of a target awaits its first DNS result. */
   readonly isResolving: boolean
   /** Undefined if no target is a standby. */
   readonly standbys?: StandbyState | undefined
   /** Undefined unless the upstream prefers the zone of this node. */
   readonly preference?: ZonePreference | undefined
-  /** One number, raised after each change of a verdict. */
+  /** A shared counter, incremented after each change of an address's health status. */
   readonly epoch: SharedArrayBuffer
 }
 
@@ -81,7 +81,7 @@ export interface ZonePreference {
 export interface StandbyState {
   /** The number of targets that are standbys. */
   readonly targets: number
-  /** True while no primary has an address, and the name of one awaits its first answer from DNS. */
+  /** True while no primary has an address, and the name of a primary awaits its first DNS result. */
   readonly awaitsPrimaries: boolean
 }
 
@@ -113,18 +113,18 @@ function weightOf(addresses: readonly Weighted[]): number {
 /** The changes of one transaction. */
 export interface ToWorker {
   readonly set: readonly UpstreamState[]
-  /** Ids. */
+  /** The ids of the removed upstreams. */
   readonly removed: readonly string[]
 }
 
-/** What a worker tells about a request that has failed, or has changed the verdict of an address. */
-export interface RequestNews {
+/** A worker's report about a request that has failed, or has changed the health status of an address. */
+export interface HealthEvent {
   readonly outcome: Outcome
-  readonly isNewVerdict: boolean
+  readonly hasHealthChanged: boolean
 }
 
-export interface FromWorker extends RequestNews {
-  /** Ids. */
+export interface FromWorker extends HealthEvent {
+  /** The ids of the upstream and of the address. */
   readonly upstream: string
   readonly address: number
 }

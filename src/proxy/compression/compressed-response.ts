@@ -1,5 +1,5 @@
-// The last step of a response, after all plugins. The head waits for the end of the current turn of the event
-// loop:
+// The last step of a response, after all plugins. The head waits for the end of the current event loop
+// iteration:
 //
 //   the body is small and complete by then    it is compressed at once, and needs no open compressor
 //   otherwise                                 a compressor takes the chunks as they come, and flushes after
@@ -16,8 +16,8 @@ import type { Headers } from '../http/headers.ts'
 import type { Compressors } from './compressors.ts'
 
 /**
- * A body of this size blocks the thread for about a millisecond. The source pauses while more than this
- * waits.
+ * A body of this size blocks the thread for about a millisecond. The source pauses while more than this is
+ * buffered.
  */
 const batchBytesMax = 128 * 1024
 
@@ -28,14 +28,14 @@ export interface CompressionSink {
   write(chunk: Uint8Array): boolean
   end(trailers: readonly string[]): void
   onError(error: unknown): void
-  /** Asks for more of the body. */
+  /** Requests more of the body. */
   resume(): void
 }
 
 export interface CompressionPlan {
   readonly coding: Coding
   readonly level: number | undefined
-  /** They are changed if the body is compressed. */
+  /** The response headers, which are modified if the body is compressed. */
   readonly headers: Headers
 }
 
@@ -49,14 +49,14 @@ export class CompressedResponse {
   #batchBytes = 0
   /** Set once the body is complete. */
   #trailers: readonly string[] | undefined
-  /** Set once the service has broken the body off. */
+  /** Set once the service has aborted the body. */
   #abort: (() => void) | undefined
 
   constructor(compressors: Compressors, plan: CompressionPlan, sink: CompressionSink) {
     this.#compressors = compressors
     this.#plan = plan
     this.#sink = sink
-    void yieldToEventLoop().then(() => this.#guard(() => this.#startStream()))
+    void yieldToEventLoop().then(() => this.#catchErrors(() => this.#startStream()))
   }
 
   /** Keeps `chunk`. Returns false to pause until `CompressionSink.resume`. */
@@ -73,7 +73,7 @@ export class CompressedResponse {
     this.#trailers = trailers
     if (this.#state === 'plain') this.#sink.end(trailers)
     else if (this.#state === 'idle') this.#compressBatch()
-    else if (this.#state === 'undecided' && this.#batchBytes <= batchBytesMax) this.#sendWhole()
+    else if (this.#state === 'undecided' && this.#batchBytes <= batchBytesMax) this.#sendComplete()
   }
 
   /** Sends the bytes that have arrived, and then calls `abort`. */
@@ -95,7 +95,7 @@ export class CompressedResponse {
   }
 
   /**
-   * Frees the compressor. A head that still waits is sent, so that the client can tell that the body is
+   * Frees the compressor. A head that still waits is sent, so that the client can detect that the body is
    * incomplete.
    */
   destroy(): void {
@@ -103,10 +103,10 @@ export class CompressedResponse {
     this.#state = 'closed'
     this.#batch = []
     this.#compressor?.destroy()
-    if (isHeadWaiting) this.#guard(() => this.#sink.writeHead())
+    if (isHeadWaiting) this.#catchErrors(() => this.#sink.writeHead())
   }
 
-  #sendWhole(): void {
+  #sendComplete(): void {
     const body = this.#compressors.compress(this.#takeBatch(), this.#plan.coding, this.#plan.level)
     this.#state = 'closed'
     this.#sendCompressedHead()
@@ -124,9 +124,9 @@ export class CompressedResponse {
   #sendThrough(compressor: Transform): void {
     this.#state = 'idle'
     compressor.on('error', (error) => this.#sink.onError(error))
-    compressor.on('end', () => this.#guard(() => this.#endCompressed()))
+    compressor.on('end', () => this.#catchErrors(() => this.#endCompressed()))
     compressor.on('data', (chunk) =>
-      this.#guard(() => {
+      this.#catchErrors(() => {
         if (this.#sink.write(chunk)) this.#abortIfSent()
         else compressor.pause()
       }),
@@ -138,15 +138,15 @@ export class CompressedResponse {
   #sendPlain(): void {
     this.#state = 'plain'
     this.#sink.writeHead()
-    const hasRoom = this.#sink.write(this.#takeBatch())
+    const hasCapacity = this.#sink.write(this.#takeBatch())
     if (this.#trailers) this.#sink.end(this.#trailers)
-    else if (hasRoom && !this.#abort) this.#sink.resume()
+    else if (hasCapacity && !this.#abort) this.#sink.resume()
   }
 
-  /** Each flush adds bytes, so the chunks of one turn share one. */
+  /** Each flush adds bytes, so the chunks of one event loop iteration share a flush. */
   #scheduleBatch(): void {
     this.#state = 'compressing'
-    void yieldToEventLoop().then(() => this.#guard(() => this.#compressBatch()))
+    void yieldToEventLoop().then(() => this.#catchErrors(() => this.#compressBatch()))
   }
 
   #compressBatch(): void {
@@ -154,7 +154,7 @@ export class CompressedResponse {
     const compressor = this.#compressor as Transform
     const bytes = this.#batchBytes
     this.#state = bytes > 0 ? 'compressing' : 'idle'
-    if (bytes > 0) compressor.write(this.#takeBatch(), () => this.#guard(() => this.#compressBatch()))
+    if (bytes > 0) compressor.write(this.#takeBatch(), () => this.#catchErrors(() => this.#compressBatch()))
     else if (this.#abort) this.#abortIfSent()
     else if (this.#trailers) compressor.end()
     if (bytes > batchBytesMax && !this.#abort) this.#sink.resume()
@@ -176,8 +176,8 @@ export class CompressedResponse {
     this.#sink.end(withoutDigests(this.#trailers ?? []))
   }
 
-  /** An error in a callback would end the thread. */
-  #guard(act: () => void): void {
+  /** An uncaught error in a callback would terminate the thread. */
+  #catchErrors(act: () => void): void {
     try {
       act()
     } catch (error) {

@@ -1,4 +1,4 @@
-// The three formats, and the bound on a worker's open compressors.
+// Creates gzip, Brotli and Zstandard compressors, and limits how many a worker has open.
 
 import type { Transform } from 'node:stream'
 import {
@@ -24,7 +24,7 @@ const openCompressorsMaxUnderPressure = 8
 /** Each full buffer of output costs a further trip to the thread pool. */
 const chunkSize = 64 * 1024
 
-const usualGzipLevel = 1
+const defaultGzipLevel = 1
 
 export class Compressors {
   readonly #memory: Memory
@@ -37,7 +37,7 @@ export class Compressors {
   /** Compresses on this thread, so `body` must be small. */
   compress(body: Uint8Array, coding: Coding, level: number | undefined): Buffer {
     const chunkSize = outputBytesFor(body)
-    if (coding === 'gzip') return gzipSync(body, { level: level ?? usualGzipLevel, chunkSize })
+    if (coding === 'gzip') return gzipSync(body, { level: level ?? defaultGzipLevel, chunkSize })
     if (coding === 'br') return brotliCompressSync(body, { params: brotliParams(level), chunkSize })
     return zstdCompressSync(body, { params: zstdParams(level), chunkSize })
   }
@@ -62,7 +62,7 @@ export class Compressors {
 function createCompressor(coding: Coding, level: number | undefined): Transform {
   switch (coding) {
     case 'gzip':
-      return createGzip({ level: level ?? usualGzipLevel, chunkSize, flush: constants.Z_SYNC_FLUSH })
+      return createGzip({ level: level ?? defaultGzipLevel, chunkSize, flush: constants.Z_SYNC_FLUSH })
     case 'br':
       return createBrotliCompress({
         params: brotliParams(level),
@@ -75,8 +75,8 @@ function createCompressor(coding: Coding, level: number | undefined): Transform 
 }
 
 /**
- * Most texts shrink to a third. Node takes a small buffer from its pool, which is cheaper than the usual 16
- * KiB.
+ * Most text bodies shrink to a third. Node takes a small buffer from its pool, which is cheaper than the
+ * default 16 KiB.
  */
 function outputBytesFor(body: Uint8Array): number {
   return 256 + Math.ceil(body.length / 3)
@@ -89,7 +89,7 @@ function brotliParams(level = 4): Record<number, number> {
   return { [constants.BROTLI_PARAM_QUALITY]: level, [constants.BROTLI_PARAM_LGWIN]: 16 }
 }
 
-/** The window of 128 KiB bounds the memory. Browsers refuse a window above 8 MB (RFC 9659). */
+/** The window of 128 KiB bounds the memory. Browsers reject a window above 8 MB (RFC 9659). */
 function zstdParams(level = 3): Record<number, number> {
   return { [constants.ZSTD_c_compressionLevel]: level, [constants.ZSTD_c_windowLog]: 17 }
 }

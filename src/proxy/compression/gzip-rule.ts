@@ -3,7 +3,7 @@ import type { PluginHeaders } from '../../plugins/api/request.ts'
 import type { CompressionRule } from '../../plugins/api/shipped.ts'
 
 export interface GzipOptions {
-  /** Beside `text/html`. */
+  /** The media types to compress in addition to `text/html`. */
   readonly types: readonly string[]
   readonly bytesMin: number
   readonly level: number

@@ -1,4 +1,4 @@
-// Decides from the two heads whether a response is compressed, and in which coding.
+// Decides from the request and response headers whether a response is compressed, and in which coding.
 import type { Coding, CompressionRule } from '../../plugins/api/shipped.ts'
 import { codedTag } from '../http/coded-tags.ts'
 import type { Headers } from '../http/headers.ts'
@@ -21,12 +21,12 @@ export function negotiate(
 ): Coding | undefined {
   const type = mediaTypeOf(headers)
   const isListed = rule.types.some((pattern) => matchesType(pattern, type))
-  // A 304 seldom names its type, and its Vary replaces the one that a cache has stored. If it has none, the
-  // stored one must stay, since that may name more, such as Cookie.
+  // A 304 seldom has a Content-Type, and its Vary replaces the Vary that a cache has stored. If the 304 has
+  // no Vary, none is added: the stored Vary must stay, since it may list more headers, such as Cookie.
   const replacesVary = status === 304 && type === '' && headers.has('vary')
   if (rule.addsVary && (isListed || replacesVary)) addVary(headers, 'Accept-Encoding')
-  if (status === 304) repeatHeldTag(rule, request, headers)
-  if (!isListed || !hasWholeBody(request, status, headers) || mustStay(request, type, headers))
+  if (status === 304) echoCachedEtag(rule, request, headers)
+  if (!isListed || !hasCompleteBody(request, status, headers) || mustStayUncompressed(request, type, headers))
     return undefined
   const length = Number(headers.get('content-length') ?? Number.POSITIVE_INFINITY)
   if (length === 0 || length < rule.bytesMin || rule.allows?.(request, headers) === false) return undefined
@@ -48,10 +48,11 @@ function matchesType(pattern: string, type: string): boolean {
 }
 
 /**
- * A cache ignores a 304 with another ETag than that of its body (RFC 9111, 4.3.4). It may hold several
- * codings, and gives its client the one that the 304 names. It may also hold a weak tag from version 0.4.0.
+ * Sets the ETag of a 304 to the tag that the client's cache holds. A cache ignores a 304 whose ETag differs
+ * from that of its body (RFC 9111, 4.3.4). It may hold several codings, and serves the coding that the 304
+ * identifies. It may also hold a weak tag from Troop 0.4.0.
  */
-function repeatHeldTag({ codings }: CompressionRule, request: IncomingRequest, headers: Headers): void {
+function echoCachedEtag({ codings }: CompressionRule, request: IncomingRequest, headers: Headers): void {
   const etag = headers.get('etag')
   if (!etag?.startsWith('"')) return
   const held = request.headers.all('if-none-match').join()
@@ -61,12 +62,12 @@ function repeatHeldTag({ codings }: CompressionRule, request: IncomingRequest, h
   else if (held.includes(`W/${etag}`)) headers.set('ETag', `W/${etag}`)
 }
 
-function hasWholeBody({ method }: IncomingRequest, status: number, headers: Headers): boolean {
+function hasCompleteBody({ method }: IncomingRequest, status: number, headers: Headers): boolean {
   const isFinal = status >= 200 && status <= 599
   return isFinal && method !== 'HEAD' && !plainStatuses.includes(status) && !headers.has('content-range')
 }
 
-function mustStay(request: IncomingRequest, type: string, headers: Headers): boolean {
+function mustStayUncompressed(request: IncomingRequest, type: string, headers: Headers): boolean {
   return (
     headers.has('content-encoding') ||
     type === 'text/event-stream' ||

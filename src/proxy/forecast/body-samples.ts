@@ -1,5 +1,6 @@
-// Copies small JSON bodies for a shadow run, as the real requests receive them. A copy never reads, pauses or
-// delays its stream, so it stays incomplete if the real request does not need the body.
+// Copies small JSON bodies for a shadow run (which replays live requests against a planned configuration), as
+// the real requests receive them. A copy never reads, pauses or delays its stream, so it stays incomplete if
+// the real request does not need the body.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Balance, BodyBudget } from '../http/body-budget.ts'
 import type { BodyWatcher, IncomingRequest } from '../http/request.ts'
@@ -8,7 +9,7 @@ import type { BodyWatcher, IncomingRequest } from '../http/request.ts'
 const bytesMax = 64 * 1024
 /** These copies take at most 8 MiB. */
 const samplesMax = 128
-/** A stalled upload keeps its place for this long. */
+/** A stalled upload keeps its slot for this long. */
 export const bodyWaitMs = 2000
 
 export class BodySamples {
@@ -22,7 +23,7 @@ export class BodySamples {
     this.#budget = budget
   }
 
-  /** Returns undefined if the body is too large, or finds no room. */
+  /** Returns undefined if the body is too large, or if there is no capacity for it. */
   start({ body, headers }: IncomingRequest): BodySample | undefined {
     if (!body?.watch) return undefined
     const isJson = /json/i.test(headers.get('content-type') ?? '')
@@ -36,7 +37,7 @@ export class BodySamples {
     })
     this.#held.add(sample)
     body.watch(sample)
-    body.once('close', () => sample.whole ?? sample.release())
+    body.once('close', () => sample.body ?? sample.release())
     return sample
   }
 
@@ -47,10 +48,10 @@ export class BodySamples {
 
 export class BodySample implements BodyWatcher {
   /** Undefined until the body has ended, and once the copy is released. */
-  whole: Buffer | undefined
-  /** True once a byte has arrived, even if the copy was given up. */
+  body: Buffer | undefined
+  /** True once a byte has arrived, even if the copy was abandoned. */
   hasContent = false
-  /** Undefined once the copy is whole or released. */
+  /** Undefined once the copy is complete or released. */
   #buffer: Buffer | undefined
   #bytes = 0
   #onSettled: (() => void) | undefined
@@ -63,7 +64,7 @@ export class BodySample implements BodyWatcher {
     this.#onRelease = onRelease
   }
 
-  /** Calls `listener` once, as soon as the copy is whole or can no longer become so. */
+  /** Calls `listener` once, as soon as the copy is complete or can no longer be completed. */
   whenSettled(listener: () => void): void {
     if (this.#buffer) this.#onSettled = listener
     else listener()
@@ -77,12 +78,12 @@ export class BodySample implements BodyWatcher {
   }
 
   onEnd(): void {
-    this.whole ??= this.#buffer?.subarray(0, this.#bytes)
+    this.body ??= this.#buffer?.subarray(0, this.#bytes)
     this.#settle()
   }
 
   release(): void {
-    this.whole = undefined
+    this.body = undefined
     this.#onRelease()
     this.#settle()
   }

@@ -1,4 +1,4 @@
-// The configuration of a plugin for people to read: without secrets.
+// A plugin's configuration for display, with its secrets masked.
 import { isObject, type JsonObject, mapObject } from '../../base/json.ts'
 import { maskConfig } from '../../model/secrets/masked-row.ts'
 import { configForReaders } from '../../model/secrets/masked-table.ts'
@@ -11,8 +11,8 @@ export function maskedConfig(
   config: JsonObject,
   isReader = true,
 ): JsonObject {
-  const own = schema?.fields.config?.fields
-  if (own) return withoutNulls(maskConfig(traits, own, config, isReader))
+  const schemaFields = schema?.fields.config?.fields
+  if (schemaFields) return withoutNulls(maskConfig(traits, schemaFields, config, isReader))
   return maskTable(isReader ? configForReaders(traits, fields) : fields, config)
 }
 

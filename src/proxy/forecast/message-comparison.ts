@@ -1,5 +1,5 @@
-// Compares the outgoing request and the added response headers under two configurations. The results
-// have names only, since a value can be a secret.
+// Compares the outgoing request and the added response headers under two configurations. The results contain
+// only names, since a value can be a secret.
 import { isDeepStrictEqual } from 'node:util'
 import { traitsKey } from '../../plugins/api/shipped.ts'
 import type { MessageDifference } from '../../reports/shadow-report.ts'
@@ -11,23 +11,23 @@ import type { PluginStep } from '../pipeline/plugin-chains.ts'
 import type { Resolution } from '../pipeline/request-resolver.ts'
 
 export interface Resolved extends Resolution {
-  /** Undefined if the gateway answers the request itself. */
+  /** Undefined if the gateway responds to the request itself. */
   readonly upstream: Upstream | undefined
 }
 
 type Values = Readonly<Record<string, unknown>>
 
-/** @param again  a second copy under the present configuration, which shows random values such as IDs */
+/** @param again  a second copy under the current configuration, which reveals random values such as IDs */
 export function compareMessages(before: Resolved, after: Resolved, again = before): MessageDifference {
   const differing = (valuesOf: (side: Resolved) => Values) =>
     differingNames(valuesOf(before), valuesOf(after), valuesOf(again))
   const edited = [...before.steps, ...after.steps].flatMap(editedHeaders)
   // The service may or may not send the headers that a plugin edits, so both cases are tried.
-  const ofResponse = [[], edited].flatMap((sent) => differing((side) => responseHeaders(side, sent)))
+  const responseDifferences = [[], edited].flatMap((sent) => differing((side) => responseHeaders(side, sent)))
   return {
     parts: differing(partsOf),
     headers: differing(requestHeaders),
-    response_headers: [...new Set(ofResponse)],
+    response_headers: [...new Set(responseDifferences)],
   }
 }
 
@@ -65,12 +65,15 @@ function editedHeaders({ plugin, config }: PluginStep): readonly string[] {
   return plugin[traitsKey]?.editedResponseHeaders?.(config) ?? []
 }
 
-/** @param sent  the names of the headers in the stand-in for the service's response */
+/** @param sent  the names of the headers in the simulated service response */
 function responseHeaders({ request, response, steps }: Resolved, sent: readonly string[]): Values {
-  const own = Object.entries(response?.headers ?? {}).flatMap(([name, value]) => [name, String(value)])
-  const headers = Headers.read(response ? own : sent.flatMap((name) => [name, name]))
-  const standIn = new MutableResponse(response?.status ?? 200, headers, response ? 'exit' : 'service')
-  if (request) for (const { phases, config } of steps) phases.headers?.(standIn, config, request)
+  const gatewayHeaders = Object.entries(response?.headers ?? {}).flatMap(([name, value]) => [
+    name,
+    String(value),
+  ])
+  const headers = Headers.read(response ? gatewayHeaders : sent.flatMap((name) => [name, name]))
+  const simulated = new MutableResponse(response?.status ?? 200, headers, response ? 'exit' : 'service')
+  if (request) for (const { phases, config } of steps) phases.headers?.(simulated, config, request)
   return valuesByName(headers)
 }
 

@@ -7,16 +7,16 @@ import { andThen } from '../../plugins/api/plugin.ts'
 export class PlannedCatalog implements Catalog {
   readonly position: Catalog['position']
   readonly waitForPosition: Catalog['waitForPosition']
-  readonly #present: Catalog
+  readonly #current: Catalog
   /** The planned rows by table and id; null for a removed one. */
   readonly #tables = new Map<string, Map<unknown, Row | null>>()
   /** The planned rows by the prefix of a lookup, and by their keys. */
   readonly #indexes = new Map<string, ReadonlyMap<string, readonly Row[]>>()
 
-  constructor(present: Catalog) {
-    this.#present = present
-    this.position = () => present.position()
-    this.waitForPosition = (...args) => present.waitForPosition(...args)
+  constructor(current: Catalog) {
+    this.#current = current
+    this.position = () => current.position()
+    this.waitForPosition = (...args) => current.waitForPosition(...args)
   }
 
   /** All patches must come before the first lookup. */
@@ -25,7 +25,7 @@ export class PlannedCatalog implements Catalog {
   }
 
   view(onLookup?: () => void): View {
-    const view = this.#present.view(onLookup)
+    const view = this.#current.view(onLookup)
     return {
       position: view.position,
       holds: () => view.holds(),

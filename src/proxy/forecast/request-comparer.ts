@@ -1,5 +1,7 @@
-// Resolves the copy of a request with the present and with a planned configuration.
-// Both sides are forecasts, so only the change can make them differ.
+// Resolves a copy of a request with the current and with a planned configuration. Both sides are dry runs, so
+// only the change can make them differ.
+//
+// A guard is a plugin that can reject a request.
 import { Readable } from 'node:stream'
 import { threadCpuMs } from '../../base/clock.ts'
 import type { Row } from '../../base/json.ts'
@@ -15,18 +17,18 @@ import type { PluginChains, PluginStep } from '../pipeline/plugin-chains.ts'
 import type { ProxyRequest } from '../pipeline/proxy-request.ts'
 import type { RequestResolver, Resolution } from '../pipeline/request-resolver.ts'
 import type { BodySample } from './body-samples.ts'
-import { type Configured, type ForecastDeps, Forecasts, roleOf } from './forecasts.ts'
+import { type Configured, DryRun, type DryRunDeps, roleOf } from './dry-run.ts'
 import { compareMessages } from './message-comparison.ts'
 import {
   type Difference,
-  describe,
+  describeDifference,
   differsByChance,
   isGuard,
-  isRefusal,
+  isRejection,
   kindOf,
   nameOf,
   type Side,
-  stepsBeyond,
+  stepsNotIn,
   unseenEdits,
 } from './side-difference.ts'
 import { canServe } from './upstream-capacity.ts'
@@ -40,15 +42,18 @@ export interface SampledRequest {
 
 export interface ComparedRequest {
   readonly difference: Difference | undefined
-  /** The names of the plugins that could not tell their answer. */
+  /** The names of the plugins whose outcome is unknown. */
   readonly unknown: readonly string[]
-  /** The names of those that the change brings to the request, and that can refuse it. */
+  /**
+   * The names of the plugins with an unknown outcome that the change adds to the request, and that can reject
+   * it.
+   */
   readonly unjudged: readonly string[]
   /** The ids of the new and changed limits that would count the request. */
   readonly limits: readonly string[]
   /** The ids of the request's routes on both sides. */
   readonly routes: readonly string[]
-  /** The results of the validators that the change brings to the request, and that can refuse it. */
+  /** The results of the validators that the change adds to the request, and that can reject it. */
   readonly validations: readonly ValidatorResult[]
   /** The name of the request's planned route. */
   readonly routeName: string | null
@@ -57,7 +62,7 @@ export interface ComparedRequest {
 export interface Planned extends Configured {
   /** The upstreams whose targets change, by their names. */
   readonly upstreams: ReadonlyMap<string, PlannedUpstream>
-  /** The present and the planned rows of the validators that change. Without any, no bodies are copied. */
+  /** The current and the planned rows of the validators that change. Without any, no bodies are copied. */
   readonly validators: readonly Row[]
 }
 
@@ -65,25 +70,25 @@ export interface Planned extends Configured {
 const slowMs = 100
 
 export class RequestComparer {
-  readonly #forecasts: Forecasts
+  readonly #dryRun: DryRun
   readonly #client: Client
   readonly #routeChains: PluginChains
-  readonly #present: RequestResolver
+  readonly #current: RequestResolver
   readonly #planned: RequestResolver
   readonly #plan: Planned
-  readonly #outbound: ForecastDeps['outbound']
+  readonly #outbound: DryRunDeps['outbound']
 
   constructor(
-    { host, plugins: [routes, apis], connect, outbound }: ForecastDeps,
-    present: Configured,
+    { host, plugins: [routes, apis], connect, outbound }: DryRunDeps,
+    current: Configured,
     planned: Planned,
   ) {
-    const forecasts = new Forecasts(host, 'shadow')
-    const chains = [forecasts.chainsOf(routes, undefined), forecasts.chainsOf(apis, undefined)] as const
-    this.#forecasts = forecasts
+    const dryRun = new DryRun(host, 'shadow')
+    const chains = [dryRun.chainsOf(routes, undefined), dryRun.chainsOf(apis, undefined)] as const
+    this.#dryRun = dryRun
     this.#client = { abortSignal: new AbortController().signal, parseMemory: host.memory }
     this.#routeChains = chains[0]
-    this.#present = connect(present, ...chains).resolver
+    this.#current = connect(current, ...chains).resolver
     this.#planned = connect(planned, ...chains).resolver
     this.#plan = planned
     this.#outbound = outbound
@@ -91,27 +96,31 @@ export class RequestComparer {
 
   /** Lets a validator read its document, which would otherwise use up the time for comparisons. */
   async prepare(validator: Row): Promise<void> {
-    for (const { phases, config } of this.#routeChains.makeChain([validator], this.#plan.tables.vaults).steps)
+    for (const { phases, config } of this.#routeChains.buildChain([validator], this.#plan.tables.vaults)
+      .steps)
       await (phases as ShippedPhases).prepare?.(config)
   }
 
   /** Returns undefined if the request cannot be compared now. Calls must not overlap. */
   async compare(sampled: SampledRequest): Promise<ComparedRequest | undefined> {
-    this.#forecasts.assumed.clear()
+    this.#dryRun.skippedPlugins.clear()
     const sides = await this.#resolveBoth(sampled)
     if (!sides) return undefined
     const [before, planned] = sides
     const after = this.#losesTargets(before, planned) ? withoutTarget(planned) : planned
     const differs = await this.#compareMessages(before, after, sampled)
     const kind = kindOf(before, after, differs, this.#plan.tables)
-    const newGuards = stepsBeyond(after.guards, before.guards)
+    const newGuards = stepsNotIn(after.guards, before.guards)
     const limits = newGuards.filter(({ plugin }) => plugin[traitsKey]?.allowance)
     const isServed = after.shown.status === null
     return {
-      difference: kind && { ...describe(kind, before, after, sampled.incoming), ...(differs && { differs }) },
+      difference: kind && {
+        ...describeDifference(kind, before, after, sampled.incoming),
+        ...(differs && { differs }),
+      },
       unknown: [...before.unknown, ...after.unknown].map(nameOf),
       unjudged: isServed
-        ? stepsBeyond(after.unknown, before.unknown)
+        ? stepsNotIn(after.unknown, before.unknown)
             .filter((step) => mayFail(step, after))
             .map(nameOf)
         : [],
@@ -129,20 +138,22 @@ export class RequestComparer {
   }
 
   async #resolveBoth(sampled: SampledRequest): Promise<readonly [Side, Side] | undefined> {
-    const before = await this.#resolve(this.#present, sampled)
+    const before = await this.#resolve(this.#current, sampled)
     let after = await this.#resolve(this.#planned, sampled)
-    // The first request also compiles patterns and waits for rows, so only a second slow one counts.
+    // The first request also compiles patterns and waits for rows, so only a second slow run counts.
     if (after.isSlow) after = await this.#resolve(this.#planned, sampled)
     if (before.isUndecided || after.isUndecided) return undefined
     if (before.shown.status !== after.shown.status) {
       // A credential may have expired or changed between the two sides.
-      const again = await this.#resolve(this.#present, sampled)
+      const again = await this.#resolve(this.#current, sampled)
       if (again.shown.status !== before.shown.status) return undefined
     }
-    const { assumed } = this.#forecasts
-    const doubted = isRefusal(after) ? doubtedRefuser(before) : askedOnlyBefore(before, after)
-    if (!doubted || assumed.has(doubted)) return [before, after]
-    assumed.add(doubted)
+    const { skippedPlugins } = this.#dryRun
+    const uncertainPlugin = isRejection(after)
+      ? uncertainRejectingPlugin(before)
+      : evaluatedOnlyBefore(before, after)
+    if (!uncertainPlugin || skippedPlugins.has(uncertainPlugin)) return [before, after]
+    skippedPlugins.add(uncertainPlugin)
     return this.#resolveBoth(sampled)
   }
 
@@ -162,7 +173,7 @@ export class RequestComparer {
     if (before.shown.status !== after.shown.status || differsByChance(before, after)) return undefined
     let found = compareMessages(before, after)
     if (found.headers.length + found.response_headers.length > 0)
-      found = compareMessages(before, after, await this.#resolve(this.#present, sampled))
+      found = compareMessages(before, after, await this.#resolve(this.#current, sampled))
     const parts = [...found.parts, ...(after.upstream ? unseenEdits(before, after) : [])]
     if (after.upstream && this.#plan.upstreams.has(after.upstream.host)) parts.push('targets')
     return parts.length + found.headers.length + found.response_headers.length > 0
@@ -172,8 +183,8 @@ export class RequestComparer {
 
   async #resolve(resolver: RequestResolver, sampled: SampledRequest): Promise<Side> {
     const onBodyRead = (bytesMax: number) => {
-      const isKnown = sampled.sample?.whole || (bytesMax === 0 && sampled.sample?.hasContent)
-      if (!isKnown || !this.#forecasts.isValidating) this.#forecasts.missBody()
+      const isKnown = sampled.sample?.body || (bytesMax === 0 && sampled.sample?.hasContent)
+      if (!isKnown || !this.#dryRun.isValidating) this.#dryRun.failBodyRead()
     }
     const startMs = threadCpuMs()
     const resolution = await resolver.resolve(copyOf(sampled), { ...this.#client, onBodyRead })
@@ -196,15 +207,16 @@ export class RequestComparer {
     const { body, headers } = request.incoming
     // Only the end of a body without a length shows whether it is too large.
     if (nameOf(step) === 'request-size-limiting' && body && !headers.has('content-length')) return true
-    // A run that copies bodies counts the skipped ones, since a few of them leave the validator judged.
-    if (this.#copiesBodies && this.#forecasts.validationOf(request, step)) return false
-    return !step.plugin.foresees || this.#forecasts.of(request, step).outcome === 'unknown'
+    // A run that copies bodies counts the skipped bodies separately, since a few of them do not make the
+    // validator's result unknown.
+    if (this.#copiesBodies && this.#dryRun.validationOf(request, step)) return false
+    return !step.plugin.foresees || this.#dryRun.of(request, step).outcome === 'unknown'
   }
 
   #validationOf(request: ProxyRequest, step: PluginStep): ValidatorResult | undefined {
-    const result = this.#forecasts.validationOf(request, step)
+    const result = this.#dryRun.validationOf(request, step)
     if (!result) return undefined
-    const lacksBody = this.#forecasts.of(request, step).outcome === 'unknown'
+    const lacksBody = this.#dryRun.of(request, step).outcome === 'unknown'
     // A validator may report the failed read as a violation.
     const { violation, ...subject } = result
     return { ...(lacksBody ? subject : result), step, lacksBody }
@@ -214,10 +226,10 @@ export class RequestComparer {
 /** Plugins keep their state by the request's object, so each side needs its own. */
 function copyOf({ incoming, sample }: SampledRequest): IncomingRequest {
   const headers = incoming.headers.copy()
-  // A wait for a position that never comes would hold up all comparisons.
+  // A wait for a log position that never arrives would block all comparisons.
   headers.remove(minPositionHeader)
-  // Without a whole copy, one byte shows that the body is not empty.
-  const body = incoming.body && (sample ? streamOf(sample.whole ?? Buffer.of(0)) : new Readable())
+  // Without a complete copy, one byte shows that the body is not empty.
+  const body = incoming.body && (sample ? streamOf(sample.body ?? Buffer.of(0)) : new Readable())
   return { ...incoming, headers, body, trailers: () => [] }
 }
 
@@ -231,12 +243,13 @@ function destinationOf({
   const upstream =
     request && !response && (service || !request.substitute) ? match?.upstreamOf(request) : undefined
   const isServed = upstream || request?.substitute
-  const own = response ?? (request && !isServed ? match?.dialect.withoutUpstream(request) : undefined)
+  const gatewayResponse =
+    response ?? (request && !isServed ? match?.dialect.withoutUpstream(request) : undefined)
   return {
     shown: {
       route: match?.subject.id ? referenceTo(match.subject) : null,
       service: service ? referenceTo(service) : null,
-      status: own?.status ?? null,
+      status: gatewayResponse?.status ?? null,
       plugin: plugin ?? null,
     },
     address: service
@@ -251,25 +264,30 @@ function withoutTarget(side: Side): Side {
 }
 
 /**
- * Returns the name of a guard that may let the real request pass, although it refuses the copy. An earlier
- * plugin that was not asked may give it the consumer or the header that it needs.
+ * Returns the name of a plugin that rejects the copy, but may allow the real request. An earlier plugin with
+ * an unknown outcome may provide the consumer or the header that it needs.
  */
-function doubtedRefuser(side: Side): string | undefined {
-  const refuser = isRefusal(side) ? side.guards.find((step) => nameOf(step) === side.plugin) : undefined
-  return refuser && side.unknown.some(({ order }) => order < refuser.order) ? nameOf(refuser) : undefined
+function uncertainRejectingPlugin(side: Side): string | undefined {
+  const rejecting = isRejection(side) ? side.guards.find((step) => nameOf(step) === side.plugin) : undefined
+  return rejecting && side.unknown.some(({ order }) => order < rejecting.order)
+    ? nameOf(rejecting)
+    : undefined
 }
 
-/** Names a changed guard that only the present side could ask. Its headers would seem to be lost. */
-function askedOnlyBefore(before: Side, after: Side): string | undefined {
+/**
+ * Returns the name of a changed guard that could be evaluated only on the current side. Its headers would
+ * otherwise seem to be lost.
+ */
+function evaluatedOnlyBefore(before: Side, after: Side): string | undefined {
   if (!before.upstream || !after.upstream) return undefined
-  const asked = before.guards.filter((step) => !before.unknown.includes(step)).map(nameOf)
-  return stepsBeyond(after.unknown, before.guards)
+  const evaluated = before.guards.filter((step) => !before.unknown.includes(step)).map(nameOf)
+  return stepsNotIn(after.unknown, before.guards)
     .map(nameOf)
-    .find((name) => asked.includes(name))
+    .find((name) => evaluated.includes(name))
 }
 
 /** An error in the Lua of a template fails the request, and so can a server that replaces the service. */
 function mayFail(step: PluginStep, { request }: Side): boolean {
-  const standsIn = request?.substitute?.plugin === nameOf(step)
-  return isGuard(step) || standsIn || step.plugin[traitsKey]?.runsLua?.(step.config) === true
+  const replacesService = request?.substitute?.plugin === nameOf(step)
+  return isGuard(step) || replacesService || step.plugin[traitsKey]?.runsLua?.(step.config) === true
 }

@@ -1,5 +1,5 @@
-// Says what the gateway would do with a request. It is resolved like all others, but plugins only tell what
-// they would answer: nothing is sent or counted.
+// Explains what the gateway would do with a request, for `troop explain`. The request is resolved like any
+// other, but plugins run in dry-run mode: nothing is sent or counted.
 
 import { Readable } from 'node:stream'
 import { http } from '../../base/http/http.ts'
@@ -27,37 +27,39 @@ import type { ProxyRequest } from '../pipeline/proxy-request.ts'
 import type { Resolution } from '../pipeline/request-resolver.ts'
 import { isGrpcType } from '../routing/dialect/error-message.ts'
 import type { Comparison } from '../routing/route-comparison.ts'
-import { type Holder, holderName } from '../stats/holder.ts'
-import { type ForecastDeps, Forecasts } from './forecasts.ts'
+import { holderName, type ShareHolder } from '../stats/holder.ts'
+import { DryRun, type DryRunDeps } from './dry-run.ts'
 import { maskedConfig } from './masked-config.ts'
 
-/** A request, with what this thread can't find out about it. */
+/** The request to explain, with the data that this thread cannot look up itself. */
 export interface ExplainedRequest extends Omit<RequestToExplain, 'consumer'>, ExplainCaller {
-  /** The consumer as services and as APIs know it; null for no consumer of that model. */
+  /**
+   * The consumer's row for services and for legacy Kong 0.8 APIs; null if that model has no such consumer.
+   */
   readonly consumers: { readonly service: Row | null; readonly api: Row | null } | undefined
   /** Ports of the listeners. */
   readonly ports: { readonly plain: number; readonly tls: number }
 }
 
-export interface RequestExplainerDeps extends ForecastDeps {
+export interface RequestExplainerDeps extends DryRunDeps {
   readonly fairShare: FairShare
 }
 
 export async function explainRequest(
   { catalog, plugins: [routes, apis], tables, connect, host, outbound, fairShare }: RequestExplainerDeps,
-  question: ExplainedRequest,
+  explained: ExplainedRequest,
 ): Promise<RequestExplanation> {
-  const { consumers, isReader = false } = question
+  const { consumers, isReader = false } = explained
   const { clock } = host
-  const forecasts = new Forecasts(host, isReader ? 'reader' : 'admin')
+  const dryRun = new DryRun(host, isReader ? 'reader' : 'admin')
   const { resolver, routing } = connect(
     { catalog, tables },
-    forecasts.chainsOf(routes, consumers?.service),
-    forecasts.chainsOf(apis, consumers?.api),
+    dryRun.chainsOf(routes, consumers?.service),
+    dryRun.chainsOf(apis, consumers?.api),
   )
-  const incoming = incomingRequest(question, clock.now())
+  const incoming = incomingRequest(explained, clock.now())
   const position = catalog.position()
-  const admission = new AdmissionForecast(fairShare, http2ConnectionOf(incoming))
+  const admission = new DryRunAdmission(fairShare, http2ConnectionOf(incoming))
   const resolution = await resolver.resolve(
     incoming,
     { abortSignal: new AbortController().signal },
@@ -71,9 +73,9 @@ export async function explainRequest(
   const { route, service, consumer } = request ?? {}
   const api = request && !route && resolution.match?.subject.id ? resolution.match.subject : null
   const outcome = outcomeOf(resolution, outbound, (upstream, sent) =>
-    question.show_secrets
+    explained.show_secrets
       ? upstreamTarget(upstream, sent.path, sent.query)
-      : maskedTarget(upstream, sent, steps, forecasts.secretParts),
+      : maskedTarget(upstream, sent, steps, dryRun.secretParts),
   )
   const cache = !resolution.response && request?.substitute?.kind === 'cache' && request.substitute.plugin
   const disabled = route
@@ -81,7 +83,7 @@ export async function explainRequest(
     : []
   return {
     ...outcome,
-    ...(!question.show_secrets && { message: maskStraySecrets(outcome.message) as string | null }),
+    ...(!explained.show_secrets && { message: maskStraySecrets(outcome.message) as string | null }),
     ...(admission.crowdedBy && { crowded_by: holderName(admission.crowdedBy) }),
     // The URL of an API can have a secret in its query.
     ...(isReader && api && outcome.url && { url: String(maskUrl(outcome.url)) }),
@@ -96,9 +98,9 @@ export async function explainRequest(
       name: step.plugin.name,
       on: scopeOf(step.row),
       ...groupOf(step.row, resolution.match),
-      ...forecasts.of(request as ProxyRequest, step),
+      ...dryRun.of(request as ProxyRequest, step),
       ...(step.plugin.name === cache && { outcome: 'answers' }),
-      config: maskedConfig(step.plugin, step.config, isReader || !question.show_secrets),
+      config: maskedConfig(step.plugin, step.config, isReader || !explained.show_secrets),
     })),
     ...(disabled.length > 0 && {
       disabled_plugins: disabled.map((row) => ({ id: row.id, name: row.name, on: scopeOf(row) })),
@@ -108,9 +110,9 @@ export async function explainRequest(
   }
 }
 
-/** Tells whether this worker would shed a request, without counting it as open. */
-class AdmissionForecast implements Admission {
-  crowdedBy: Holder | undefined
+/** Checks whether this worker would shed a request, without counting it as open. */
+class DryRunAdmission implements Admission {
+  crowdedBy: ShareHolder | undefined
   readonly #fairShare: FairShare
   readonly #http2Connection: object | undefined
 
@@ -119,8 +121,8 @@ class AdmissionForecast implements Admission {
     this.#http2Connection = http2Connection
   }
 
-  admit(_kind: Holder['kind'], row: NamedRow, variant?: string): boolean {
-    this.crowdedBy = this.#fairShare.hasRoomFor(shareKey(row, variant), this.#http2Connection)
+  admit(_kind: ShareHolder['kind'], row: NamedRow, variant?: string): boolean {
+    this.crowdedBy = this.#fairShare.hasCapacityFor(shareKey(row, variant), this.#http2Connection)
       ? undefined
       : this.#fairShare.largest
     return this.crowdedBy === undefined
@@ -128,18 +130,18 @@ class AdmissionForecast implements Admission {
 }
 
 function outcomeOf(
-  { match, request, response: own, error }: Resolution,
+  { match, request, response: gatewayResponse, error }: Resolution,
   outbound: RequestExplainerDeps['outbound'],
   targetOf: (upstream: UpstreamUrl, request: ProxyRequest) => string,
 ): Pick<RequestExplanation, 'outcome' | 'status' | 'message' | 'target' | 'url' | 'targets'> {
-  const standIn = own ? undefined : request?.substitute
-  const response = standIn?.kind === 'cache' ? standIn.answer() : own
-  if (standIn && !response) {
-    const target = `the server of ${standIn.plugin}`
+  const substitute = gatewayResponse ? undefined : request?.substitute
+  const response = substitute?.kind === 'cache' ? substitute.answer() : gatewayResponse
+  if (substitute && !response) {
+    const target = `the server of ${substitute.plugin}`
     return { outcome: 'served', status: null, message: null, target, url: null, targets: [] }
   }
   const configured = match && request && !response ? match.upstreamOf(request) : undefined
-  const forecast = configured && request ? outbound.forecast?.(configured, request) : undefined
+  const forecast = configured && request ? outbound.previewTargets?.(configured, request) : undefined
   const targets = forecast?.targets ?? []
   const upstream = forecast ? forecast.next : configured
   if (forecast && !upstream) {
@@ -158,12 +160,12 @@ function outcomeOf(
       targets,
     }
   }
-  const answer = response ?? (match as Match).dialect.withoutUpstream(request as ProxyRequest)
-  const { status } = answer
+  const finalResponse = response ?? (match as Match).dialect.withoutUpstream(request as ProxyRequest)
+  const { status } = finalResponse
   const isUnmatched = status === 404 && !match?.subject.id
   const outcome = isUnmatched ? 'unmatched' : status < 400 ? 'answered' : 'refused'
-  // The response does not name the row, as any client gets it.
-  const message = unusableRowOf(error)?.message ?? messageOf(answer)
+  // The response does not identify the unusable row, because any client can receive it.
+  const message = unusableRowOf(error)?.message ?? messageOf(finalResponse)
   return { outcome, status, message, target: null, url: null, targets }
 }
 
@@ -181,8 +183,8 @@ function maskedTarget(
     .map((pair) =>
       secretParts.has(pair) ? pair.replace(/(?<==).*|^[^=]*$/s, mask) : credentials.mask(`?${pair}`).slice(1),
     )
-  const own = { ...upstream, query: upstream.query && mask }
-  return upstreamTarget(own, secretParts.has(path) ? `/${mask}` : path, pairs?.join('&'))
+  const gatewayResponse = { ...upstream, query: upstream.query && mask }
+  return upstreamTarget(gatewayResponse, secretParts.has(path) ? `/${mask}` : path, pairs?.join('&'))
 }
 
 function messageOf({ status, body }: GatewayResponse): string {
@@ -203,7 +205,7 @@ function groupOf(
   return group ? { consumer_group: String(group.name) } : {}
 }
 
-/** Columns of both models. */
+/** Returns what a plugin row applies to. Reads the columns of both route plugins and legacy API plugins. */
 function scopeOf({
   consumer,
   consumer_id,
@@ -219,12 +221,12 @@ function scopeOf({
   return api_id ? 'api' : 'all'
 }
 
-function incomingRequest(question: ExplainedRequest, receivedAt: number): IncomingRequest {
-  const { method, url, headers: given, body, from, ports } = question
+function incomingRequest(explained: ExplainedRequest, receivedAt: number): IncomingRequest {
+  const { method, url, headers: headerValues, body, from, ports } = explained
   const [, scheme = '', authority = '', rest = ''] = /^(https?):\/\/([^/?#]+)([^#]*)/i.exec(url) ?? []
   const encrypted = scheme.toLowerCase() === 'https'
   const headers = Headers.from(
-    Object.entries(given).flatMap(([name, values]) =>
+    Object.entries(headerValues).flatMap(([name, values]) =>
       [values].flat().flatMap((value) => [name, bytesOf(value)]),
     ),
   )
@@ -247,7 +249,7 @@ function incomingRequest(question: ExplainedRequest, receivedAt: number): Incomi
   }
 }
 
-/** The text in UTF-8, one character for each byte. */
+/** Encodes a string as UTF-8, with one character per byte. */
 function bytesOf(text: string): string {
   return Buffer.from(text).toString('latin1')
 }

@@ -1,17 +1,19 @@
-// A worker's part of a shadow run: it copies the tables, and chooses the requests to compare.
+// A worker's part of a shadow run, which compares live requests under the current and a planned
+// configuration. It copies the routing tables, and chooses the requests to compare.
 //
-// Invariants: one comparison is under way at a time, after its real request has begun. Comparisons take at
-// most `timeShare` of the time. A request is held only until its turn.
+// Invariants: one comparison runs at a time, after its real request has begun. Comparisons take at most
+// `timeShare` of the time. A request is held only until it is compared.
 //
-// Each request of a lane has the same chance to be compared at the lane's next turn, and the chosen one
-// stands for all of them. So the shares do not depend on the size, the speed or the rhythm of requests.
+// Requests are grouped by route and method. Each request in a group has the same probability of being the
+// group's next compared request, and the chosen request represents all of them. So the reported shares do not
+// depend on the size, speed or timing of requests.
 import type { Row } from '../../base/json.ts'
 import { traitsKey } from '../../plugins/api/shipped.ts'
 import type { PlannedUpstream, ShadowFindings } from '../../reports/shadow-report.ts'
 import type { BodyBudget } from '../http/body-budget.ts'
 import type { IncomingRequest } from '../http/request.ts'
 import { type BodySample, BodySamples } from './body-samples.ts'
-import type { ForecastDeps } from './forecasts.ts'
+import type { DryRunDeps } from './dry-run.ts'
 import { PlannedCatalog } from './planned-catalog.ts'
 import { type ComparedRequest, RequestComparer, type SampledRequest } from './request-comparer.ts'
 import { ShadowTally } from './shadow-tally.ts'
@@ -20,19 +22,19 @@ import { operationOf } from './validator-results.ts'
 export interface ShadowOrder {
   /** One `RowPatch` in each line, as JSON. The table `planned_targets` has `Planned.upstreams`. */
   readonly patches: string
-  /** The ids of routes that get their first turn however many other routes wait. */
+  /** The ids of routes that get their first comparison however many other routes are waiting. */
   readonly urgentRoutes: readonly string[]
 }
 
 type RowPatch = readonly [table: string, old: Row | null, next: Row | null]
 
 /** The requests with the same route and method. */
-interface Lane {
-  /** The requests for which no comparison stands yet. */
+interface RequestGroup {
+  /** The requests that no comparison represents yet. */
   requests: number
-  /** The requests among which the waiting one was chosen. */
+  /** The requests among which the waiting request was chosen. */
   candidates: number
-  hadTurn: boolean
+  wasCompared: boolean
 }
 
 const timeShare = 0.05
@@ -40,23 +42,26 @@ const timeShare = 0.05
 const creditMsMax = 25
 /** A longer comparison has waited for the document of an unchanged validator, which is read only once. */
 const validationMsMax = 100
-/** So many requests may wait. The further places are for rare routes, which busy ones would crowd out. */
-const waitingMax = { usual: 16, first: 128 }
+/**
+ * The most requests that may wait. The higher limit is for groups without a comparison yet, so that busy
+ * routes do not crowd out rare routes.
+ */
+const waitingMax = { normal: 16, first: 128 }
 /** Copying 10,000 routes takes 200 ms, so the copy pauses for real requests. */
 const copying = { sliceMs: 0.5, pauseMs: 1 }
 
 export class ShadowRun {
-  readonly #deps: ForecastDeps
+  readonly #deps: DryRunDeps
   readonly #urgentRoutes: ReadonlySet<string>
-  readonly #lanes = new Map<string, Lane>()
-  readonly #waiting = new Map<Lane, SampledRequest>()
+  readonly #groups = new Map<string, RequestGroup>()
+  readonly #waiting = new Map<RequestGroup, SampledRequest>()
   readonly #samples: BodySamples
   #copiesBodies = false
   #state: 'preparing' | 'running' | 'ended' | 'failed' = 'preparing'
   #tally = new ShadowTally()
   #wake: (() => void) | undefined
 
-  constructor(deps: ForecastDeps, { patches, urgentRoutes }: ShadowOrder, budget: BodyBudget | undefined) {
+  constructor(deps: DryRunDeps, { patches, urgentRoutes }: ShadowOrder, budget: BodyBudget | undefined) {
     this.#deps = deps
     this.#samples = new BodySamples(deps.host.clock, budget)
     this.#urgentRoutes = new Set(urgentRoutes)
@@ -105,37 +110,37 @@ export class ShadowRun {
   }
 
   #enter(candidate: SampledRequest, route: string): void {
-    const lane = this.#laneOf(candidate.incoming.method + route)
-    lane.requests++
-    if (!lane.hadTurn) this.#tally.counts.waiting++
-    const rival = this.#waiting.get(lane)
-    const mayWait = rival !== undefined || this.#hasRoom(lane, route)
-    // Reservoir sampling: the nth candidate replaces the waiting one with a chance of 1 in n.
-    const isChosen = mayWait && this.#deps.host.random.fraction() * ++lane.candidates < 1
-    const loser = isChosen ? rival : candidate
-    loser?.sample?.release()
+    const group = this.#groupOf(candidate.incoming.method + route)
+    group.requests++
+    if (!group.wasCompared) this.#tally.counts.waiting++
+    const waitingRequest = this.#waiting.get(group)
+    const mayWait = waitingRequest !== undefined || this.#hasCapacity(group, route)
+    // Reservoir sampling: the nth candidate replaces the waiting request with a probability of 1 in n.
+    const isChosen = mayWait && this.#deps.host.random.fraction() * ++group.candidates < 1
+    const discarded = isChosen ? waitingRequest : candidate
+    discarded?.sample?.release()
     if (!isChosen) return
-    this.#waiting.set(lane, candidate)
+    this.#waiting.set(group, candidate)
     this.#wake?.()
   }
 
-  #laneOf(key: string): Lane {
-    const lane = this.#lanes.get(key) ?? { requests: 0, candidates: 0, hadTurn: false }
-    if (!lane.hadTurn) this.#lanes.set(key, lane)
-    return lane
+  #groupOf(key: string): RequestGroup {
+    const group = this.#groups.get(key) ?? { requests: 0, candidates: 0, wasCompared: false }
+    if (!group.wasCompared) this.#groups.set(key, group)
+    return group
   }
 
-  #hasRoom({ hadTurn }: Lane, route: string): boolean {
+  #hasCapacity({ wasCompared }: RequestGroup, route: string): boolean {
     const { size } = this.#waiting
-    return hadTurn ? size < waitingMax.usual : size < waitingMax.first || this.#urgentRoutes.has(route)
+    return wasCompared ? size < waitingMax.normal : size < waitingMax.first || this.#urgentRoutes.has(route)
   }
 
   async #run(patches: string): Promise<void> {
     const { catalog, tables } = this.#deps
-    // Asking for the position brings the tables up to the newest change.
+    // Reading the position brings the tables up to the newest change.
     catalog.position()
-    const [present, planned] = [tables.fork(), tables.fork()]
-    for (const { tables, rows } of [present, planned])
+    const [current, planned] = [tables.fork(), tables.fork()]
+    for (const { tables, rows } of [current, planned])
       for (const [table, some] of Object.entries(rows))
         await this.#inSlices(some, (row) => tables.projections[table]?.patch(null, row))
     const plannedCatalog = new PlannedCatalog(catalog)
@@ -145,21 +150,21 @@ export class ShadowRun {
       const [table, old, next]: RowPatch = JSON.parse(line)
       if (table === 'planned_targets') upstreams.set(String(next?.id), plannedUpstreamOf(next))
       else plannedCatalog.patch(table, old, next)
-      const plugin = table === 'gateway_plugins' && (next ?? present.tables.plugins.get(String(old?.id)))
+      const plugin = table === 'gateway_plugins' && (next ?? current.tables.plugins.get(String(old?.id)))
       if (plugin && this.#isValidator(plugin)) validators.push(plugin)
       // The plugins of a consumer are looked up with that consumer, and so are in no table.
       if (!next?.consumer) planned.tables.projections[table]?.patch(old, next)
     })
     const comparer = new RequestComparer(
       this.#deps,
-      { catalog, tables: present.tables },
+      { catalog, tables: current.tables },
       { catalog: plannedCatalog, tables: planned.tables, upstreams, validators },
     )
     await this.#inSlices(validators, (row) => comparer.prepare(row))
     if (this.#hasEnded) return
     this.#copiesBodies = validators.length > 0
     this.#state = 'running'
-    await this.#takeTurns(comparer)
+    await this.#runComparisons(comparer)
   }
 
   #isValidator({ name, enabled }: Row): boolean {
@@ -180,9 +185,9 @@ export class ShadowRun {
     }
   }
 
-  async #takeTurns(comparer: RequestComparer): Promise<void> {
+  async #runComparisons(comparer: RequestComparer): Promise<void> {
     const { clock } = this.#deps.host
-    /** At this time, the pauses have made up for all comparisons. */
+    /** The earliest start of the next comparison that keeps all comparisons within `timeShare`. */
     let dueMs = Number.NEGATIVE_INFINITY
     while (!this.#hasEnded) {
       if (this.#waiting.size === 0) await this.#nextOffer()
@@ -204,23 +209,23 @@ export class ShadowRun {
   async #compareNext(comparer: RequestComparer): Promise<ComparedRequest | undefined> {
     const [next] = this.#waiting
     if (!next) return undefined
-    const [lane, { incoming, sample }] = next
-    const { requests } = lane
-    this.#waiting.delete(lane)
-    lane.candidates = 0
+    const [group, { incoming, sample }] = next
+    const { requests } = group
+    this.#waiting.delete(group)
+    group.candidates = 0
     const compared = await comparer.compare({ incoming, sample })
     sample?.release()
     if (!compared) return undefined
-    const waiting = lane.hadTurn ? 0 : -lane.requests
+    const waiting = group.wasCompared ? 0 : -group.requests
     this.#tally.add({ ...findingsOf(compared, requests, incoming.body !== null), waiting })
-    lane.hadTurn = true
-    lane.requests -= requests
+    group.wasCompared = true
+    group.requests -= requests
     if (compared.difference?.kind === 'slow') this.stop()
     return compared
   }
 }
 
-/** @param requests  the requests for which the compared one stands */
+/** @param requests  the number of requests that the compared request represents */
 function findingsOf(compared: ComparedRequest, requests: number, hasBody: boolean): Partial<ShadowFindings> {
   const { difference, unknown, unjudged, routes, limits, validations, routeName } = compared
   return {

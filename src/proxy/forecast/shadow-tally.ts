@@ -1,12 +1,13 @@
-// Sums the findings of a shadow run: in a worker, in a node, and for the cluster.
+// Sums the findings of a shadow run (a comparison of live requests against a planned configuration): in a
+// worker, in a node, and for the cluster.
 import type { ShadowFindings, ShadowGroup, ValidatedRequests } from '../../reports/shadow-report.ts'
 
 /**
- * A global plugin can make a group of each of 10,000 routes. Beyond this number, the groups of one kind are
- * joined, so that no kind is lost and an answer fits into a frame.
+ * A global plugin can produce a group for each of 10,000 routes. Beyond this number, the groups of one kind
+ * are merged, so that no kind is lost and the reply fits in one message between nodes.
  */
 const groupsMax = 100
-/** Further operations are counted together, so that an answer fits into a frame. */
+/** Further operations are counted together, so that the reply fits in one message between nodes. */
 const operationsMax = 200
 
 export class ShadowTally {
@@ -30,7 +31,7 @@ export class ShadowTally {
     for (const id of findings.routes ?? []) this.#routes.add(id)
   }
 
-  /** Returns the sums. It forgets only the routes, which can be too many to send again and again. */
+  /** Returns the sums. It resets only the routes, which can be too many to send again and again. */
   report(): ShadowFindings {
     const routes = [...this.#routes]
     this.#routes.clear()
@@ -48,10 +49,10 @@ export class ShadowTally {
 
   #addGroup(group: ShadowGroup): void {
     const { kind, before, after, without, differs, validation, is_certain } = group
-    const own = JSON.stringify([kind, before, after, without, differs, validation])
-    const isMixed = group.is_mixed || (this.#groups.size >= groupsMax && !this.#groups.has(own))
-    // A joined group keeps all that decides whether it stops the run.
-    const key = isMixed ? [kind, before.status === null, without.length > 0].join() : own
+    const exactKey = JSON.stringify([kind, before, after, without, differs, validation])
+    const isMixed = group.is_mixed || (this.#groups.size >= groupsMax && !this.#groups.has(exactKey))
+    // The key of a merged group keeps everything that determines whether the group stops the run.
+    const key = isMixed ? [kind, before.status === null, without.length > 0].join() : exactKey
     const known = this.#groups.get(key) ?? { ...group, requests: 0, is_mixed: isMixed }
     this.#groups.set(key, {
       ...known,
@@ -62,8 +63,8 @@ export class ShadowTally {
 
   #addValidated(counts: ValidatedRequests): void {
     const keyOf = ({ plugin, route, operation }: ValidatedRequests) => [plugin, route, operation].join('\n')
-    const hasRoom = this.#validated.size < operationsMax || this.#validated.has(keyOf(counts))
-    const sums = hasRoom ? { ...counts } : { ...counts, route: null, operation: null }
+    const hasCapacity = this.#validated.size < operationsMax || this.#validated.has(keyOf(counts))
+    const sums = hasCapacity ? { ...counts } : { ...counts, route: null, operation: null }
     const known = this.#validated.get(keyOf(sums))
     for (const name of ['compared', 'requests', 'bodies', 'skipped'] as const)
       sums[name] += known?.[name] ?? 0

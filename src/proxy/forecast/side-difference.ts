@@ -1,4 +1,5 @@
-// Names the difference between the present and the planned handling of one request.
+// Classifies the difference between how the current and the planned configuration handle one request. A guard
+// is a plugin that can reject a request.
 import { isDeepStrictEqual } from 'node:util'
 import { isSecurityRole } from '../../model/plugin-traits.ts'
 import { traitsKey } from '../../plugins/api/shipped.ts'
@@ -9,25 +10,27 @@ import type { IncomingRequest } from '../http/request.ts'
 import { parseTarget } from '../http/url.ts'
 import type { PluginStep } from '../pipeline/plugin-chains.ts'
 import type { RouteTables } from '../routing/plans/route-tables.ts'
-import { roleOf } from './forecasts.ts'
+import { roleOf } from './dry-run.ts'
 import type { Resolved } from './message-comparison.ts'
 import { decidingRule, newViolation, pathTemplate, type Validated } from './validator-results.ts'
 
 export type Difference = Omit<ShadowGroup, 'requests'>
 
-/** Of these members, only `shown`, the names of plugins and the texts of validators may leave the worker. */
+/**
+ * Of these members, only `shown`, the names of plugins and the messages of validators may leave the worker.
+ */
 export interface Side extends Resolved, Validated {
   readonly shown: ShadowSide
   readonly guards: readonly PluginStep[]
   readonly unknown: readonly PluginStep[]
   /** The URL of the service. */
   readonly address: string | undefined
-  /** True if the node could not decide, as while the datastore is unreachable. */
+  /** True if the node could not decide, for example while the datastore is unreachable. */
   readonly isUndecided: boolean
   readonly isSlow: boolean
 }
 
-/** Returns the gravest difference. */
+/** Returns the most severe difference. */
 export function kindOf(
   before: Side,
   after: Side,
@@ -35,12 +38,12 @@ export function kindOf(
   planned: RouteTables,
 ): Difference['kind'] | undefined {
   const [was, is] = [before.shown, after.shown]
-  // A file renames a service by deleting it and creating another one.
+  // A configuration file renames a service by deleting it and creating another one.
   const isRenamed = !planned.service(was.service?.id ?? null) && before.address === after.address
   if (after.isSlow && !before.isSlow) return 'slow'
   if (was.route && !is.route) return 'unrouted'
   if (was.route && was.service?.id !== is.service?.id && !isRenamed) return 'moved'
-  if (isRefusal(before) !== isRefusal(after)) return isRefusal(after) ? 'refused' : 'admitted'
+  if (isRejection(before) !== isRejection(after)) return isRejection(after) ? 'refused' : 'admitted'
   if (was.status !== is.status || (is.status !== null && differs)) return 'status'
   if (is.status === null) {
     if (before.guards.some(identifies) && !after.guards.some(identifies)) return 'unauthenticated'
@@ -51,7 +54,7 @@ export function kindOf(
   return was.route?.id === is.route?.id ? undefined : 'rerouted'
 }
 
-export function describe(
+export function describeDifference(
   kind: Difference['kind'],
   before: Side,
   after: Side,
@@ -85,17 +88,17 @@ export function differsByChance(before: Side, after: Side): boolean {
   )
 }
 
-/** Names the changed plugins whose edits of the request a copy does not show, such as those of a body. */
+/** Lists the changed plugins whose edits of the request a copy does not show, such as those of a body. */
 export function unseenEdits(before: Side, after: Side): string[] {
   const editorsOf = ({ steps, unknown }: Side) =>
     steps.filter((step) => !isGuard(step) && (unknown.includes(step) || step.plugin[traitsKey]?.usesChance))
   const [was, is] = [editorsOf(before), editorsOf(after)]
-  const changed = [...stepsBeyond(was, is), ...stepsBeyond(is, was)]
+  const changed = [...stepsNotIn(was, is), ...stepsNotIn(is, was)]
   return [...new Set(changed.map((step) => `the edits of ${nameOf(step)}`))]
 }
 
 /** Returns the steps for which `others` has no step with the same plugin and settings. */
-export function stepsBeyond(steps: readonly PluginStep[], others: readonly PluginStep[]): PluginStep[] {
+export function stepsNotIn(steps: readonly PluginStep[], others: readonly PluginStep[]): PluginStep[] {
   return steps.filter(
     ({ plugin, config }) =>
       !others.some((other) => other.plugin === plugin && isDeepStrictEqual(other.config, config)),
@@ -106,13 +109,13 @@ function lostGuards(before: Side, after: Side): string[] {
   return [...new Set(before.guards.map(nameOf)).difference(new Set(after.guards.map(nameOf)))]
 }
 
-/** A redirect to a sign-in is a refusal too. */
-export function isRefusal({ shown: { status, plugin }, guards }: Side): boolean {
+/** A redirect to a sign-in counts as a rejection too. */
+export function isRejection({ shown: { status, plugin }, guards }: Side): boolean {
   const isByAuthentication = guards.some((step) => nameOf(step) === plugin && identifies(step))
   return status !== null && status >= (isByAuthentication ? 300 : 400)
 }
 
-/** A session alone lets every request pass. */
+/** The session plugin does not count, since it rejects no request by itself. */
 function identifies(step: PluginStep): boolean {
   return (
     nameOf(step) !== 'session' && (step.plugin.authenticates !== undefined || roleOf(step) === 'identifies')

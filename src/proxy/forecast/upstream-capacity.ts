@@ -1,4 +1,5 @@
-// Tells a shadow run whether an upstream has enough healthy weight to serve requests, now or after a plan.
+// Determines for a shadow run whether an upstream has enough healthy weight to serve requests, now or after a
+// plan.
 import type { PlannedUpstream } from '../../reports/shadow-report.ts'
 import type { Balancer } from '../balancing/balancer.ts'
 import type { TargetAddress } from '../balancing/target-address.ts'
@@ -13,7 +14,7 @@ interface Server {
 }
 
 /**
- * A host that is no upstream counts as usable.
+ * A host that is not an upstream counts as usable.
  * @param planned  undefined if the targets stay as they are
  */
 export function canServe(live: LiveUpstream | undefined, planned?: PlannedUpstream): boolean {
@@ -28,7 +29,9 @@ function hasServingTier(servers: readonly Server[], settings: { readonly thresho
   })
 }
 
-/** A target keeps the health of its addresses. A new one counts as healthy, as it does after the change. */
+/**
+ * A target keeps the health of its addresses. A new target counts as healthy, as it does after the change.
+ */
 function plannedServers(addresses: readonly TargetAddress[], { targets }: PlannedUpstream): Server[] {
   const byTarget = Map.groupBy(addresses, ({ target }) => target)
   return targets.flatMap(({ target, weight, isStandby, isNew }) => {
@@ -38,11 +41,11 @@ function plannedServers(addresses: readonly TargetAddress[], { targets }: Planne
     return known.map((address) => ({
       weight: address.isFromSrv ? address.weight : weight,
       tier: firstTier + (address.tier % failoverTier),
-      isHealthy: address.memory.isAvailable,
+      isHealthy: address.state.isAvailable,
     }))
   })
 }
 
-function serverOf({ weight, tier, memory }: TargetAddress): Server {
-  return { weight, tier, isHealthy: memory.isAvailable }
+function serverOf({ weight, tier, state }: TargetAddress): Server {
+  return { weight, tier, isHealthy: state.isAvailable }
 }

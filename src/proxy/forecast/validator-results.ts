@@ -1,4 +1,4 @@
-// What the validators have found in one request, under the present and under the planned configuration.
+// What the validators have found in one request, under the current and under the planned configuration.
 import { recordText } from '../../reports/record-text.ts'
 import type { ValidationResult } from '../../reports/request-violation.ts'
 import type { ShadowValidation } from '../../reports/shadow-report.ts'
@@ -11,7 +11,7 @@ export interface ValidatorResult extends ValidationResult {
 }
 
 export interface Validated {
-  /** The plugin that has answered the request. */
+  /** The plugin that has responded to the request. */
   readonly plugin?: string | undefined
   /** In the order in which the validators ran. */
   readonly validations: readonly ValidatorResult[]

@@ -1,5 +1,6 @@
-// The bodies of one request within its worker's budget. The request closes its account when it ends, so no
-// holder of a body has to think of every ending.
+// Tracks the memory that the bodies of one request use in its worker's budget. A hold is the reservation for
+// one body. The request closes its account when it ends, so the holder of a body does not have to handle
+// every way in which a request can end.
 
 import assert from 'node:assert/strict'
 import { chunkBytesMax } from '../../base/threads/memory-budget.ts'
@@ -10,9 +11,10 @@ import { type BodyDisk, BodyFile } from './body-disk.ts'
 import type { Waiter } from './body-queue.ts'
 
 /**
- * Time that a request may wait for room in all, while the queue moves. Many clients give up after this time.
+ * The total time that a request may wait for memory, even while the queue moves. Many clients time out after
+ * this long.
  */
-export const roomWaitMs = 30_000
+export const memoryWaitMs = 30_000
 
 /** An incomplete upload of this size is not counted, since its connection takes more memory. */
 export const tinyBodyBytes = 4096
@@ -25,11 +27,14 @@ export interface UploadHold extends BodyHold {
   readonly hasDisk: boolean
   /** See `Memory.chunkBytes`. */
   readonly chunkBytes: number
-  /** Chooses the room in which the body counts; see `Intake.canStream`. A change empties the hold. */
+  /**
+   * Chooses the part of the budget in which the body counts; see `Intake.canStream`. A change empties the
+   * hold.
+   */
   setStreamable(canStream: boolean): void
   /** While a body arrives, it counts from `tinyBodyBytes` on. */
   setArriving(isArriving: boolean): void
-  /** Like `keep`, for a body that otherwise goes to disk. */
+  /** Like `keep`, but uses only spare memory, for a body that otherwise goes to disk. */
   keepSpare(bytes: number): boolean
   /** Needs `hasDisk`. The caller has to close the file. */
   openFile(): BodyFile
@@ -52,7 +57,7 @@ export class BodyAccount implements Balance {
   readonly budget: BodyBudget
   destination: string
   bytes = 0
-  waitLeftMs = roomWaitMs
+  waitLeftMs = memoryWaitMs
   isClosed = false
   readonly #holds: Hold[] = []
 
@@ -69,7 +74,7 @@ export class BodyAccount implements Balance {
     return hold
   }
 
-  /** Releases all holds. From now on, they have room for small bodies only. */
+  /** Releases all holds. From now on, they accept only small bodies. */
   close(): void {
     this.isClosed = true
     for (const hold of this.#holds) hold.release()
@@ -78,7 +83,10 @@ export class BodyAccount implements Balance {
 
 interface Wait extends Waiter {
   bytes: number
-  /** True if the request no longer needs the room, so that the end of the wait is no refusal. */
+  /**
+   * True if the request no longer needs the memory, so that the end of the wait is not counted as a
+   * rejection.
+   */
   isWithdrawn: boolean
   readonly promise: Promise<void>
 }
@@ -86,7 +94,7 @@ interface Wait extends Waiter {
 class Hold implements UploadHold {
   readonly #account: BodyAccount
   #balance: Balance
-  /** As counted: 0 for a small body. */
+  /** The bytes that count against the budget: 0 for a small body. */
   #bytes = 0
   #uncountedBytesMax = smallBodyBytes
   #wait: Wait | undefined
@@ -185,8 +193,8 @@ class Hold implements UploadHold {
     if (account.isClosed || !account.budget.tryAdd(this.#balance, counted - this.#bytes, urgency))
       return false
     this.#bytes = counted
-    // A stream of many messages gets the whole time for each of them.
-    if (counted === 0) account.waitLeftMs = roomWaitMs
+    // A stream of many messages gets the full wait time for each of them.
+    if (counted === 0) account.waitLeftMs = memoryWaitMs
     return true
   }
 
@@ -199,15 +207,15 @@ class Hold implements UploadHold {
       destination: account.destination,
       bytes,
       isSmall: bytes <= smallBodyBytes,
-      waitedMs: roomWaitMs - account.waitLeftMs,
+      waitedMs: memoryWaitMs - account.waitLeftMs,
       isWithdrawn: false,
       promise,
       retry: () => this.#resize(wait.bytes, 'needed'),
-      onEnd: (hasRoom) => {
+      onEnd: (isGranted) => {
         this.#wait = undefined
         budget.counters.add('bodiesWaiting', -1)
         account.waitLeftMs = Math.max(0, account.waitLeftMs - (budget.clock.monotonic() - startedAt))
-        if (hasRoom) return resolve()
+        if (isGranted) return resolve()
         if (!wait.isWithdrawn) this.#record('bodiesRefused')
         reject(new BodyBudgetSpent())
       },

@@ -1,10 +1,12 @@
-// The memory that one worker may spend on bodies. Destinations share it by the rule of base/admission.ts.
+// The memory that one worker may use for bodies. Destinations (routes and APIs) share it by the rule in
+// base/admission.ts.
 //
 // One request at a time may overdraw: its bodies then count neither for its destination nor for the worker.
-// So a body that is larger than the budget passes, and half-read bodies that wait for each other's memory end
-// one after the other.
+// So a body that is larger than the budget can pass, and half-read bodies that wait for each other's memory
+// finish one after the other.
 //
-// Bodies that can stream are counted apart, in memory and on disk, so that no other body is refused for them.
+// Bodies that can stream are counted separately, in memory and on disk, so that they never cause another body
+// to be rejected.
 
 import { admits, type Capacity, capacityOf } from '../../base/admission.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -13,19 +15,19 @@ import { Pressure } from '../../base/threads/memory-pressure.ts'
 import { BodyDisk, type BodyDiskOptions, type DiskLack } from './body-disk.ts'
 import { BodyQueue } from './body-queue.ts'
 
-/** From this sum of bodies, their garbage is worth a collection of its own. */
+/** Once the held bodies reach this total, it is worth running garbage collection when they are released. */
 const burstBytes = 16 * 2 ** 20
 
-/** One turn of the event loop can read this much, so even a fast disk falls that far behind. */
+/** One event loop iteration can read this much, so even a fast disk falls that far behind. */
 const diskBacklogBytes = 64 * 2 ** 20
 
-/** Larger bodies wait until the node has room to process them. */
+/** Larger bodies wait until the node has enough free memory to process them. */
 const largeBodyBytes = 512 * 1024
 
 /** A plugin that joins, decodes, parses and encodes a body allocates this many times its size. */
 const processingFactor = 6
 
-/** ProxyCounters explains the names. */
+/** See `ProxyCounters` for the meaning of each counter. */
 type BodyCounter = 'heldBodyBytes' | 'diskBodyBytes' | 'bodiesWaiting' | 'bodiesNotHeld' | 'bodiesRefused'
 
 export interface BodyCounters {
@@ -38,7 +40,10 @@ export interface DiskSpace {
   /** A worker's share bounds its bodies that can stream. Other bodies may exceed it while space is free. */
   readonly shareBytes: number
   readonly isMemory: boolean
-  /** A slow download in the file of the uploads would keep that file from shrinking. */
+  /**
+   * A separate file for bodies that can stream. A slow download in the uploads' file would keep that file
+   * from shrinking.
+   */
   readonly streamableFile: BodyDiskOptions['file']
   /** True if `bytes` may be written, after which their destination has `heldBytes`. */
   admits(canStream: boolean, heldBytes: number, bytes: number): Promise<boolean>
@@ -56,20 +61,20 @@ export interface BodyBudgetOptions {
   readonly space?: DiskSpace
   readonly clock: Clock
   readonly counters: BodyCounters
-  /** Called when the worker holds no body any more, after it held many. */
+  /** Called when the worker has released all bodies after a burst. */
   readonly onBurstEnd?: () => void
 }
 
 /** The bodies of one request. */
 export interface Balance {
-  /** Names the route or API, and its canary if the request goes there. */
+  /** Identifies the route or API, and its canary if the request goes there. */
   readonly destination: string
   /** Changed by the budget only. */
   bytes: number
 }
 
 /**
- * The request can do without an `optional` body, and a `movable` one can go to disk. A `generated` one is
+ * The request can do without an `optional` body, and a `movable` body can go to disk. A `generated` body is
  * needed too, but is a response that the gateway has already built.
  */
 export type Urgency = 'needed' | 'generated' | 'optional' | 'movable'
@@ -90,8 +95,8 @@ export class BodyBudget {
   readonly #reducedCapacity: Capacity
   readonly #bytesByDestination = new Map<string, number>()
   /**
-   * Sum over the destinations. Copies can take a destination beyond the limit, and the others do not pay for
-   * that excess.
+   * Sum over the destinations. Copies can take a destination beyond the limit, and that excess is not charged
+   * to the other destinations.
    */
   #sharedBytes = 0
   #heldBytes = 0
@@ -116,7 +121,7 @@ export class BodyBudget {
     this.counters = counters
     this.queue = new BodyQueue(clock, bytesMax)
     memory.onPressure(() => {
-      if (memory.isFilledBy(counters.get('open'))) this.queue.refuseOverdue()
+      if (memory.isFilledBy(counters.get('open'))) this.queue.rejectOverdue()
       this.queue.wake()
     })
     this.#capacity = capacityOf(bytesMax)
@@ -124,7 +129,8 @@ export class BodyBudget {
     this.uploadBytesMax = uploadBytesMax
     this.space = space
     this.disk = file && this.#createDisk(file, uploadBytesMax, false)
-    // A fifth and its own reserve fit into the reserve of the budget, so the other bodies keep the budget.
+    // A fifth of the disk budget, plus that fifth's reserve, fits in the budget's reserve. So other bodies
+    // can still use the entire budget.
     const streamableBytesMax = Math.min(uploadBytesMax / 5, space?.shareBytes ?? uploadBytesMax)
     this.streamableDisk = file && this.#createDisk(space?.streamableFile ?? file, streamableBytesMax, true)
   }
@@ -138,8 +144,8 @@ export class BodyBudget {
       pendingBytesMax: () => this.#pendingBytesMax,
       counters: this.counters,
       hasSpace: (heldBytes, bytes) => this.space?.admits(canStream, heldBytes, bytes) ?? true,
-      // Any large download fills its buffer, which is no problem of the node.
-      onLack: (lack, isFault) => (canStream && !isFault ? undefined : this.recordLack(lack)),
+      // Any large download fills its buffer, which does not indicate a problem with the node.
+      onLack: (lack, isSystemError) => (canStream && !isSystemError ? undefined : this.recordLack(lack)),
     })
   }
 
@@ -153,23 +159,23 @@ export class BodyBudget {
     this.counters.add(lack, this.clock.now() - this.counters.get(lack))
   }
 
-  /** Adds `bytes` to `balance` if there is room for them. */
+  /** Adds `bytes` to `balance` if the budget allows it. */
   tryAdd(balance: Balance, bytes: number, urgency: Urgency): boolean {
     this.memory.check()
     const isNeeded = urgency === 'needed' || urgency === 'generated'
     if (this.memory.pressure >= Pressure.moderate && !isNeeded && bytes > 0 && this.#isBeyondShare(bytes))
       return false
     if (balance === this.streamable) {
-      const isOwned = this.#heldBytes + balance.bytes + bytes <= this.#capacity.limit / 4
-      if (isOwned) this.add(balance, bytes)
-      return isOwned
+      const isGranted = this.#heldBytes + balance.bytes + bytes <= this.#capacity.limit / 4
+      if (isGranted) this.add(balance, bytes)
+      return isGranted
     }
     // Uploads can stall for minutes, so they leave memory to the bodies that cannot go to disk.
     if (urgency === 'movable' && this.#heldBytes + bytes > this.#capacity.limit / 2) return false
     if (bytes > 0 && !this.#canProcess(balance.bytes + bytes, urgency)) return false
-    const hasRoom = bytes <= 0 || balance === this.#overdrawn || this.#fits(balance.destination, bytes)
+    const hasCapacity = bytes <= 0 || balance === this.#overdrawn || this.#fits(balance.destination, bytes)
     const mayOverdraw = isNeeded || balance.bytes === this.#heldBytes
-    if (!hasRoom && !(mayOverdraw && this.#overdraw(balance))) return false
+    if (!hasCapacity && !(mayOverdraw && this.#overdraw(balance))) return false
     this.add(balance, bytes)
     return true
   }
@@ -189,7 +195,7 @@ export class BodyBudget {
     if (balance !== this.#overdrawn) this.#addToDestination(balance.destination, bytes)
     else if (balance.bytes === 0) this.#overdrawn = undefined
     if (bytes < 0) this.queue.wake()
-    this.#followBurst()
+    this.#trackBurst()
   }
 
   #fits(destination: string, bytes: number): boolean {
@@ -204,16 +210,18 @@ export class BodyBudget {
     return this.memory.admitsSpike(this.counters.get('open'), spikeBytes)
   }
 
-  /** Under memory pressure, a few optional bodies still stay in it, so that light traffic avoids the disk. */
+  /**
+   * Under memory pressure, a few optional bodies still stay in memory, so that light traffic avoids the disk.
+   */
   #isBeyondShare(bytes: number): boolean {
     return this.#heldBytes + this.streamable.bytes + bytes > this.#capacity.limit / 16
   }
 
-  /** Returns false if another request overdraws, and the budget has no room to take it back. */
+  /** Returns false if another request overdraws, and the budget cannot absorb that request's bodies again. */
   #overdraw(balance: Balance): boolean {
-    const before = this.#overdrawn
-    if (before && !this.#fits(before.destination, before.bytes)) return false
-    if (before) this.#addToDestination(before.destination, before.bytes)
+    const previous = this.#overdrawn
+    if (previous && !this.#fits(previous.destination, previous.bytes)) return false
+    if (previous) this.#addToDestination(previous.destination, previous.bytes)
     this.#overdrawn = balance
     this.#addToDestination(balance.destination, -balance.bytes)
     this.queue.wake()
@@ -228,7 +236,7 @@ export class BodyBudget {
     this.#sharedBytes += Math.min(after, this.#capacity.limit) - Math.min(before, this.#capacity.limit)
   }
 
-  #followBurst(): void {
+  #trackBurst(): void {
     this.#isInBurst ||= this.#heldBytes >= burstBytes
     if (!this.#isInBurst || this.#heldBytes > 0) return
     this.#isInBurst = false

@@ -1,4 +1,5 @@
-// The room that one worker has on disk for one kind of bodies, and the part of each body in it.
+// One worker's disk budget for one kind of bodies (streamable or not), and the blocks that each body
+// occupies.
 import { admits, type Capacity, capacityOf } from '../../base/admission.ts'
 import { codeOf } from '../../base/errors.ts'
 import { type BlockFile, blockBytes } from '../../base/os/block-file.ts'
@@ -14,21 +15,21 @@ const onlyReserveLeft = Object.assign(new Error('working_dir has only its reserv
   code: 'ENOSPC',
 })
 
-/** ProxyCounters explains the names. */
+/** See `ProxyCounters` for the meaning of each counter. */
 export type DiskLack = 'diskBudgetSpentAt' | 'diskFailedAt'
 
 export interface BodyDiskOptions {
   readonly file: BlockFile
   readonly bytesMax: number
-  /** Bounds the bodies of both kinds together. */
+  /** Bounds the bodies that can stream and those that cannot, together. */
   readonly workerBytesMax: number
   /** Bounds the memory of the bytes that wait for a slow disk. */
   readonly pendingBytesMax: () => number
   readonly counters: { add(name: 'diskBodyBytes', amount: number): void; get(name: 'diskBodyBytes'): number }
   /** See `DiskSpace.admits`. */
   hasSpace(heldBytes: number, bytes: number): Promise<boolean> | boolean
-  /** @param isFault  true for an error of the system, and false for a bound of the gateway */
-  onLack(lack: DiskLack, isFault: boolean): void
+  /** @param isSystemError  true for an operating system error, and false for a limit of the gateway */
+  onLack(lack: DiskLack, isSystemError: boolean): void
 }
 
 export class BodyDisk {
@@ -97,7 +98,10 @@ export class BodyFile {
   /** The position of the first block, which `dropBefore` moves. */
   #start = 0
   #isClosed = false
-  /** Settles after the last operation. They run in turn, so that no block is freed while it is in use. */
+  /**
+   * Settles after the last operation. Operations run one at a time, so that no block is freed while it is in
+   * use.
+   */
   #idle: Promise<void> = Promise.resolve()
 
   constructor(disk: BodyDisk, destination: string) {
@@ -107,10 +111,10 @@ export class BodyFile {
 
   /**
    * Writes `chunks` at `position`. After a failure, the bytes before `position` can still be read.
-   * @throws {DiskCrowded}, and the errors of the system
+   * @throws {DiskCrowded}, and operating system errors
    */
   write(position: number, chunks: readonly Buffer[]): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const disk = this.#disk
       const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
       const before = this.#blocks.length
@@ -139,15 +143,15 @@ export class BodyFile {
 
   /** Fills `target` from `position`. */
   read(position: number, target: Buffer): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       for (const { block, from, to } of this.#runs(position, position + target.length))
         await this.#disk.file.read(block, from % blockBytes, target.subarray(from - position, to - position))
     })
   }
 
-  /** Frees the whole blocks before `position`, or keeps them for the next writes. */
+  /** Frees the complete blocks before `position`, or keeps them for the next writes. */
   dropBefore(position: number, keepsBlocks: boolean): void {
-    this.#inTurn(async () => {
+    this.#enqueue(async () => {
       const blocks = this.#blocks.splice(0, this.#indexOf(position))
       this.#start += blocks.length * blockBytes
       if (keepsBlocks) this.#blocks.push(...blocks)
@@ -174,7 +178,7 @@ export class BodyFile {
     }
   }
 
-  #inTurn(operation: () => Promise<void>): Promise<void> {
+  #enqueue(operation: () => Promise<void>): Promise<void> {
     if (this.#isClosed) return Promise.reject(new Error('the request has ended'))
     const done = this.#idle.then(operation)
     this.#idle = done.catch(ignore)

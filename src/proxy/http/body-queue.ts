@@ -1,37 +1,38 @@
-// The bodies that wait for room in a worker's budget. A burst of quick uploads keeps the queue of its
-// destination moving, and is served. Behind stalled uploads it stands still, and its bodies are refused soon.
+// The bodies that wait for memory in a worker's budget. A burst of fast uploads keeps the queue of its
+// destination (route or API) moving, and is served. Behind stalled uploads the queue stands still, and its
+// bodies are soon rejected.
 import type { Clock, Timer } from '../../base/clock.ts'
 import { smallBodyBytes } from '../../plugins/api/body-hold.ts'
 
 /**
- * A body is refused when no body of its destination has got room for this long. Longer delays the 503 of a
- * stalled destination.
+ * A body is rejected when no body of its destination has been granted memory for this long. A longer time
+ * would delay the 503 of a stalled destination.
  */
 export const standstillMs = 5000
 
-/** A waiting body has read up to this much, which no hold counts. */
+/** A waiting body has read up to this much, which the budget does not count. */
 const waiterBytes = 2 * smallBodyBytes
 
-/** The least bound on the waiting bodies of a destination. An HTTP/2 connection can bring 100 at once. */
+/** The lowest limit for the waiting bodies of a destination. An HTTP/2 connection can bring 100 at once. */
 export const waitersMin = 128
 
 export interface Waiter {
-  /** Names the route or API, and its canary if the request goes there. */
+  /** Identifies the route or API, and its canary if the request goes there. */
   readonly destination: string
-  /** True for an upload that would need no room if it ended now. Such uploads have a queue of their own. */
+  /** True for an upload that would need no budget if it ended now. Such uploads have a queue of their own. */
   readonly isSmall: boolean
-  /** The time that its request has waited before. A body in chunks waits for each of them. */
+  /** The time that its request has waited before. A chunked body can wait once per chunk. */
   readonly waitedMs: number
-  /** Returns true if the body has got its room. */
+  /** Returns true if the body has been granted its memory. */
   retry(): boolean
   /** Called once, when the body has left the queue. */
-  onEnd(hasRoom: boolean): void
+  onEnd(isGranted: boolean): void
 }
 
 interface DestinationQueue {
   /** Oldest first. */
   readonly waiters: Set<Waiter>
-  /** When a body last got its room. */
+  /** When a body was last granted memory. */
   movedAt: number
 }
 
@@ -39,7 +40,7 @@ export class BodyQueue {
   readonly #clock: Clock
   readonly #destinationLengthMax: number
   readonly #destinations = new Map<string, DestinationQueue>()
-  /** Oldest first, each with the timer that refuses it. */
+  /** Oldest first, each with the timer that rejects it. */
   readonly #waiters = new Map<Waiter, { readonly since: number; readonly timer: Timer }>()
   #isWakeScheduled = false
 
@@ -76,25 +77,25 @@ export class BodyQueue {
     waitUntil(now + (waiter.isSmall ? ms : standstillMs))
   }
 
-  remove(waiter: Waiter, hasRoom: boolean): void {
+  remove(waiter: Waiter, isGranted: boolean): void {
     this.#waiters.get(waiter)?.timer.cancel()
     this.#waiters.delete(waiter)
     const queue = this.#destinations.get(keyOf(waiter)) as DestinationQueue
-    if (hasRoom) queue.movedAt = this.#clock.monotonic()
+    if (isGranted) queue.movedAt = this.#clock.monotonic()
     queue.waiters.delete(waiter)
     if (queue.waiters.size === 0) this.#destinations.delete(keyOf(waiter))
-    waiter.onEnd(hasRoom)
+    waiter.onEnd(isGranted)
   }
 
-  /** Refuses the large bodies that have waited for `standstillMs` in all, even if their queue moves. */
-  refuseOverdue(): void {
+  /** Rejects the large bodies that have waited for `standstillMs` in total, even if their queue moves. */
+  rejectOverdue(): void {
     const now = this.#clock.monotonic()
     for (const [waiter, { since }] of this.#waiters)
       if (!waiter.isSmall && now - since >= standstillMs) this.remove(waiter, false)
   }
 
   /**
-   * The bodies ask for room later, so that none of them changes the budget in the middle of another change.
+   * The bodies retry in a microtask, so that none of them changes the budget in the middle of another change.
    */
   wake(): void {
     if (this.#isWakeScheduled || this.#waiters.size === 0) return

@@ -1,5 +1,6 @@
-// The bytes of a body that the gateway holds: their beginning may be on disk, and the rest is in memory.
-// While a body arrives, it takes spare memory, or else the disk, or else it streams or waits for memory.
+// The bytes of a body that the gateway holds: the first part may be on disk, and the rest is in memory. An
+// arriving body uses spare memory if there is any, or else the disk. Failing both, it streams or waits for
+// memory. A hold is the body's reservation in the worker's memory budget.
 import { blockBytes } from '../../base/os/block-file.ts'
 import { freeBytes } from '../../base/spare-bytes.ts'
 import { appendChunk, BodyBudgetSpent, smallBodyBytes } from '../../plugins/api/body-hold.ts'
@@ -7,23 +8,27 @@ import { tinyBodyBytes, type UploadHold } from './body-account.ts'
 import { type BodyFile, DiskCrowded, shiftBytes } from './body-disk.ts'
 import type { BodyHolder } from './request.ts'
 
-/** The reader of a body that is held. */
+/** The source that reads an arriving body into the store. */
 export interface Intake {
   /**
-   * True if the body can go on without room. It then never waits for memory, and has less room: a quarter of
-   * the memory budget, and on disk `DiskSpace.shareBytes` or a fifth of `proxy.body_disk_budget`.
+   * True if the body can be streamed instead of stored. It then never waits for memory, and has a smaller
+   * budget: a quarter of the memory budget, and on disk `DiskSpace.shareBytes` or a fifth of
+   * `proxy.body_disk_budget`.
    */
   readonly canStream: boolean
   /** A larger body can only be held on disk. */
   readonly memoryBytesMax: number
-  /** Content-Length, or 0. A large body waits for room for all of it, so that it never waits half read. */
+  /**
+   * Content-Length, or 0. A large body waits until there is memory for all of it, so that it never waits half
+   * read.
+   */
   readonly declaredBytes: number
   /** See base/spare-bytes.ts. */
   readonly ownsChunks?: boolean
   pause(): void
   resume(): void
-  /** @param error  its cause says why the disk did not take the body */
-  onNoRoom(error: BodyBudgetSpent): void
+  /** @param error  its cause explains why the disk did not take the body */
+  onNoCapacity(error: BodyBudgetSpent): void
 }
 
 const noDisk = new Error('no temporary file is used, since proxy.body_disk_budget is 0')
@@ -31,7 +36,10 @@ const noDisk = new Error('no temporary file is used, since proxy.body_disk_budge
 /** A body on disk gathers this much for one write, if memory is spare. */
 export const writeBytes = 8 * blockBytes
 
-/** No hold counts the result of a read, so it has one block for this many bytes on disk, and four at most. */
+/**
+ * The budget does not count the result of a read. So a read returns one block per this many bytes on disk,
+ * and at most four blocks.
+ */
 const fileBytesPerReadBlock = 32 * blockBytes
 
 export class BodyStore {
@@ -44,11 +52,11 @@ export class BodyStore {
   #chunks: Buffer[] = []
   #memoryBytes = 0
   #intake: Intake | undefined
-  /** True while a write for `#intake` is under way. */
+  /** True while a write for `#intake` is in progress. */
   #isWriting = false
   /** The error of the last write, if it failed. */
-  #diskFault: unknown
-  #room: Promise<void> | undefined
+  #diskError: unknown
+  #memoryWait: Promise<void> | undefined
 
   constructor(holder: BodyHolder) {
     this.#holder = holder
@@ -81,7 +89,7 @@ export class BodyStore {
     appendChunk(this.#chunks, chunk, this.#memoryBytes)
   }
 
-  /** Counts a body that the request can do without. Returns false if it has no room. */
+  /** Counts a body that the request can do without. Returns false if it does not fit in the budget. */
   keep(isArriving: boolean): boolean {
     if (!this.#hold && this.bytes <= (isArriving ? tinyBodyBytes : smallBodyBytes)) return true
     this.hold.setStreamable(false)
@@ -89,8 +97,11 @@ export class BodyStore {
     return this.hold.keep(this.#memoryBytes)
   }
 
-  /** Finds room for the bytes that were added, and pauses the `intake` of a large body meanwhile. */
-  findRoom(intake: Intake): void {
+  /**
+   * Finds memory or disk space for the bytes that were added, and pauses the `intake` of a large body
+   * meanwhile.
+   */
+  findSpace(intake: Intake): void {
     if (this.bytes <= tinyBodyBytes) return
     if (this.#isWriting) {
       this.#pauseIfLarge(intake)
@@ -101,7 +112,7 @@ export class BodyStore {
     hold.setStreamable(intake.canStream)
     hold.setArriving(true)
     const mayStay = this.#fileBytes > 0 ? this.#memoryBytes < writeBytes : this.bytes <= intake.memoryBytesMax
-    const skipsDisk = !hold.hasDisk || (this.#diskFault && this.#mayWaitForMemory(intake))
+    const skipsDisk = !hold.hasDisk || (this.#diskError && this.#mayWaitForMemory(intake))
     if (skipsDisk && !intake.canStream) this.#waitForMemory(intake)
     else if (mayStay && hold.keepSpare(this.#memoryBytes)) return
     else if (hold.hasDisk) void this.#moveToDisk(intake)
@@ -113,31 +124,36 @@ export class BodyStore {
     this.#isWriting = true
     this.#pauseIfLarge(intake)
     this.#file ??= this.hold.openFile()
-    const fault = await this.#file.write(this.#fileBytes, [...this.#chunks]).catch((error: unknown) => error)
+    const writeError = await this.#file
+      .write(this.#fileBytes, [...this.#chunks])
+      .catch((error: unknown) => error)
     if (this.#intake !== intake) return
     this.#isWriting = false
-    this.#diskFault = fault
-    if (fault && intake.canStream) return this.#giveUp(intake)
-    if (fault) intake.resume()
-    if (fault) return this.#waitForMemory(intake)
+    this.#diskError = writeError
+    if (writeError && intake.canStream) return this.#giveUp(intake)
+    if (writeError) intake.resume()
+    if (writeError) return this.#waitForMemory(intake)
     const rest = this.#memoryBytes > bytes ? Buffer.from(this.join().subarray(bytes)) : undefined
     this.#fileBytes += bytes
     if (intake.ownsChunks) this.#chunks.forEach(freeBytes)
     this.#dropChunks()
     if (rest) this.add(rest)
     intake.resume()
-    if (rest && this.#intake === intake) this.findRoom(intake)
+    if (rest && this.#intake === intake) this.findSpace(intake)
   }
 
   /**
-   * A small body is read on, since it needs no room once it is whole. A body that can stream waits only for
-   * the disk, so it can pause earlier.
+   * A small body keeps being read, since it needs no budget once it is complete. A body that can stream waits
+   * only for the disk, so it can pause earlier.
    */
   #pauseIfLarge(intake: Intake): void {
     if (this.bytes > (intake.canStream ? this.hold.chunkBytes : smallBodyBytes)) intake.pause()
   }
 
-  /** A tmpfs can be smaller than the memory budget, so memory makes up the worker's share. */
+  /**
+   * A tmpfs can be smaller than the memory budget, so memory may be used up to the worker's share of the
+   * disk.
+   */
   #mayWaitForMemory({ memoryBytesMax }: Intake): boolean {
     const { space } = this.hold
     return this.bytes <= Math.max(memoryBytesMax, space?.isMemory ? space.shareBytes : 0)
@@ -145,10 +161,10 @@ export class BodyStore {
 
   /** A body beyond the worker's share is too large by itself, even if other bodies crowd the disk. */
   #giveUp(intake: Intake): void {
-    const cause = this.#diskFault ?? noDisk
+    const cause = this.#diskError ?? noDisk
     const isTooLarge = this.bytes > (this.hold.space?.shareBytes ?? this.bytes)
     const reason = isTooLarge ? new Error('the body is too large for the disk', { cause }) : cause
-    intake.onNoRoom(new BodyBudgetSpent(reason, 'disk space'))
+    intake.onNoCapacity(new BodyBudgetSpent(reason, 'disk space'))
   }
 
   #waitForMemory(intake: Intake): void {
@@ -157,27 +173,27 @@ export class BodyStore {
       return
     }
     const isSmall = this.bytes <= smallBodyBytes
-    const room = this.hold.need(Math.max(this.#memoryBytes, isSmall ? 0 : intake.declaredBytes))
-    if (room) this.#pauseIfLarge(intake)
-    if (room === this.#room) return
-    this.#room = room
-    const isCurrent = () => this.#intake === intake && this.#room === room
-    const cause = () => new DiskCrowded('the disk has no room either', this.#diskFault ?? noDisk)
-    room?.then(
+    const wait = this.hold.need(Math.max(this.#memoryBytes, isSmall ? 0 : intake.declaredBytes))
+    if (wait) this.#pauseIfLarge(intake)
+    if (wait === this.#memoryWait) return
+    this.#memoryWait = wait
+    const isCurrent = () => this.#intake === intake && this.#memoryWait === wait
+    const cause = () => new DiskCrowded('the disk has no room either', this.#diskError ?? noDisk)
+    wait?.then(
       () => isCurrent() && intake.resume(),
-      () => isCurrent() && intake.onNoRoom(new BodyBudgetSpent(cause())),
+      () => isCurrent() && intake.onNoCapacity(new BodyBudgetSpent(cause())),
     )
   }
 
-  /** Ends the search for room. A write that is under way is ignored, since its bytes are still in memory. */
+  /** Stops looking for space. A write that is in progress is ignored, since its bytes are still in memory. */
   stopIntake(): void {
     this.#intake = undefined
     this.#isWriting = false
-    this.#room = undefined
+    this.#memoryWait = undefined
     this.#hold?.setArriving(false)
   }
 
-  /** Counts the bytes in memory whether there is room or not, and ends a wait. */
+  /** Counts the bytes in memory whether or not they fit in the budget, and ends a wait. */
   count(): void {
     this.#hold?.release()
     this.#hold?.count(this.#memoryBytes)
@@ -195,7 +211,8 @@ export class BodyStore {
 
   /**
    * Removes the first bytes, for a store that serves as a queue. Calls must not overlap.
-   * @returns  undefined if there are none, or if they are being written, whose end the intake is told
+   * @returns  undefined if there are none, or if they are being written. The intake is resumed when that
+   *   write ends
    */
   take(): Buffer | Promise<Buffer> | undefined {
     if (this.#takenBytes < this.#fileBytes) return this.#takeFromFile()
@@ -211,12 +228,12 @@ export class BodyStore {
     const bytes = await this.readBlock(this.#takenBytes)
     this.#takenBytes += bytes.length
     // If other bodies got the blocks of a full queue, its intake would have to wait until it is empty.
-    this.#file?.dropBefore(this.#takenBytes, Boolean(this.#intake && this.#diskFault))
+    this.#file?.dropBefore(this.#takenBytes, Boolean(this.#intake && this.#diskError))
     return bytes
   }
 
   /**
-   * Brings all bytes into memory, once there is room.
+   * Brings all bytes into memory, once the budget allows it.
    * @throws {BodyBudgetSpent}
    */
   async load(): Promise<void> {
@@ -224,17 +241,17 @@ export class BodyStore {
     else this.#hold?.release()
     if (this.#fileBytes === 0) this.closeFile()
     if (!this.#file) return
-    const whole = Buffer.allocUnsafe(this.bytes)
+    const complete = Buffer.allocUnsafe(this.bytes)
     let at = this.#fileBytes
-    for (const chunk of this.#chunks) at += chunk.copy(whole, at)
-    await this.#file.read(0, whole.subarray(0, this.#fileBytes)).catch((error) => {
+    for (const chunk of this.#chunks) at += chunk.copy(complete, at)
+    await this.#file.read(0, complete.subarray(0, this.#fileBytes)).catch((error) => {
       throw new BodyBudgetSpent(error)
     })
     // The body can have been released meanwhile.
     if (!this.#file) return
     this.closeFile()
-    this.#chunks = [whole]
-    this.#memoryBytes = whole.length
+    this.#chunks = [complete]
+    this.#memoryBytes = complete.length
   }
 
   /** Returns the bytes in memory as one buffer. */
@@ -252,7 +269,7 @@ export class BodyStore {
   #dropChunks(): void {
     this.#chunks = []
     this.#memoryBytes = 0
-    this.#room = undefined
+    this.#memoryWait = undefined
     this.#hold?.release()
   }
 

@@ -1,4 +1,4 @@
-// A request's body, buffered for a plugin that needs it as a whole. Bytes read this way still go upstream.
+// A request's body, buffered for a plugin that needs the entire body. Bytes read this way still go upstream.
 
 import { Readable } from 'node:stream'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
@@ -18,10 +18,10 @@ export class BufferedBody {
   readonly #source: RequestStream
   readonly #store: BodyStore
   #bytes = 0
-  #isWhole = false
+  #isComplete = false
   #isDropped = false
   #isReading = false
-  /** True if all bytes read so far are in memory, and have their room. */
+  /** True if all bytes read so far are in memory, and counted in the budget. */
   #isLoaded = false
   #isPassedOn = false
   /** True if the source has handed over a short body in one piece. It goes upstream in the same way. */
@@ -32,9 +32,9 @@ export class BufferedBody {
   private constructor(source: Readable, holder: BodyHolder) {
     this.#source = source
     this.#store = new BodyStore(holder)
-    // A paused source ends too, if it has given its last chunk.
+    // A paused source ends too, if it has emitted its last chunk.
     source.once('end', () => {
-      if (!this.#isText) this.#isWhole = !this.#isDropped && (this.#isReading || source.isPaused())
+      if (!this.#isText) this.#isComplete = !this.#isDropped && (this.#isReading || source.isPaused())
     })
   }
 
@@ -54,8 +54,8 @@ export class BufferedBody {
     return this.#bytes
   }
 
-  get isWhole(): boolean {
-    return this.#isWhole
+  get isComplete(): boolean {
+    return this.#isComplete
   }
 
   /**
@@ -65,7 +65,7 @@ export class BufferedBody {
    */
   read(bytesMax: number, declaredBytes: number): Promise<Buffer | undefined> {
     const reading = this.#idle.then(() => this.#read(bytesMax, Math.min(bytesMax, declaredBytes)))
-    // The promise must not keep the body.
+    // The promise must not keep the body in memory.
     this.#idle = reading.then(ignore, ignore)
     return reading
   }
@@ -73,7 +73,7 @@ export class BufferedBody {
   async #read(bytesMax: number, declaredBytes: number): Promise<Buffer | undefined> {
     this.#takeText()
     if (this.#bytes > bytesMax) return undefined
-    if (!this.#isWhole && !this.#isDropped) await this.#receive(bytesMax, declaredBytes)
+    if (!this.#isComplete && !this.#isDropped) await this.#receive(bytesMax, declaredBytes)
     if (!this.#isLoaded) await this.#store.load()
     this.#isLoaded = true
     if (this.#isDropped) throw new Error('the body is no longer held')
@@ -88,7 +88,7 @@ export class BufferedBody {
     this.#store.add(Buffer.from(text, 'latin1'))
     this.#bytes = text.length
     this.#isText = true
-    this.#isWhole = true
+    this.#isComplete = true
   }
 
   /** Reads until the body ends or exceeds `bytesMax`. */
@@ -97,7 +97,7 @@ export class BufferedBody {
       const source = this.#source
       const settle = (error?: Error) => {
         source.off('data', take).off('end', settle).off('close', close)
-        if (!this.#isWhole && !this.#isDropped && !this.#isPassedOn) source.pause()
+        if (!this.#isComplete && !this.#isDropped && !this.#isPassedOn) source.pause()
         this.#isReading = false
         this.#store.stopIntake()
         if (error) reject(error)
@@ -109,16 +109,16 @@ export class BufferedBody {
         declaredBytes,
         pause: () => source.pause(),
         resume: () => source.resume(),
-        onNoRoom: settle,
+        onNoCapacity: settle,
       }
       const take = (chunk: Buffer) => {
         if (this.#isDropped) return close()
         this.#bytes += chunk.length
         this.#store.add(chunk)
         if (this.#bytes > bytesMax) settle()
-        // A plugin that does not await the body reads beside the upstream, which sets the pace.
+        // A plugin that does not await the body reads concurrently with the upstream, which sets the pace.
         else if (this.#isPassedOn) this.#store.hold.count(this.#bytes)
-        else if (this.#bytes !== declaredBytes) this.#store.findRoom(intake)
+        else if (this.#bytes !== declaredBytes) this.#store.findSpace(intake)
       }
       const close = () => settle(new Error('the body was aborted'))
       this.#isReading = true
@@ -129,14 +129,14 @@ export class BufferedBody {
   }
 
   /**
-   * Forgets a body that plugins have not got whole. Its connection can linger long after the request has
-   * returned its hold.
+   * Drops a body that plugins have not received completely. Its connection can linger long after the request
+   * has released its memory reservation.
    */
-  dropPart(): void {
-    if (!this.#isWhole || this.#store.hasFile) this.#drop()
+  dropIncomplete(): void {
+    if (!this.#isComplete || this.#store.hasFile) this.#drop()
   }
 
-  /** Forgets the body, once the reads that have begun have got it. */
+  /** Drops the body, after the pending reads have finished. */
   release(): void {
     void this.#idle.then(() => this.#drop())
   }
@@ -149,10 +149,10 @@ export class BufferedBody {
   /** Returns the buffered bytes, then the rest of the source. The stream can fail with BodyBudgetSpent. */
   stream(): RequestStream {
     // A plugin has not awaited `read`, or has ignored its failure. Bytes on disk cannot be put back into the
-    // source, and a read that is under way would take the others a second time.
+    // source, and a read in progress would receive the remaining bytes a second time.
     if (this.#store.fileBytes > 0 || (this.#isReading && this.#bytes > 0))
       return Readable.from(this.#chunksAfterReads(), { objectMode: false }).on('error', ignore)
-    if (this.#isWhole) return (this.#isText ? textStreamOf : streamOf)(this.#store.join())
+    if (this.#isComplete) return (this.#isText ? textStreamOf : streamOf)(this.#store.join())
     this.#isPassedOn = true
     this.#store.stopIntake()
     this.#store.closeFile()
@@ -178,7 +178,7 @@ function textStreamOf(bytes: Buffer): RequestStream {
   })
 }
 
-/** Returns a stream that gives `bytes` no faster than they are read, and does not keep them afterwards. */
+/** Returns a stream that emits `bytes` no faster than they are read, and does not keep them afterwards. */
 export function streamOf(bytes: Buffer): Readable {
   const slices: Buffer[] = []
   for (let at = 0; at < bytes.length; at += sliceBytes) slices.push(bytes.subarray(at, at + sliceBytes))

@@ -34,9 +34,9 @@ export function clientAddressRule(
   return (peer, headers) => {
     let client = plainAddress(peer.remoteAddress)
     if (peer.hidesClient || !isTrusted(client)) return client
-    const claims = headers.all(name).flatMap((value) => value.split(','))
-    for (const claim of claims.reverse()) {
-      const address = plainAddress(withoutPort(claim.trim()))
+    const entries = headers.all(name).flatMap((value) => value.split(','))
+    for (const entry of entries.reverse()) {
+      const address = plainAddress(withoutPort(entry.trim()))
       // Entries left of an invalid one can't be attributed to a trusted proxy.
       if (isIP(address) === 0) return client
       client = address.includes(':') ? canonicalHost(address) : address
@@ -49,7 +49,7 @@ export function clientAddressRule(
 /** True for a peer whose forwarding headers are trusted. Undefined if no peer is. */
 export type PeerTrust = ((peer: Peer) => boolean) | undefined
 
-/** @throws {TroopError} as `clientAddressRule` */
+/** @throws {TroopError} as `clientAddressRule` does */
 export function peerTrustRule(trusted: readonly string[]): PeerTrust {
   if (trusted.length === 0) return undefined
   const isTrusted = trustRule(trusted)
@@ -58,12 +58,12 @@ export function peerTrustRule(trusted: readonly string[]): PeerTrust {
 
 /**
  * Returns a test for addresses in `trusted`.
- * @throws {TroopError} as `clientAddressRule`
+ * @throws {TroopError} as `clientAddressRule` does
  */
 export function trustRule(trusted: readonly string[]): (address: string) => boolean {
-  const wrong = trusted.find((text) => validateRange(text) !== undefined)
-  if (wrong !== undefined) {
-    throw new TroopError('trusted-ips', `trusted_ips: expected an address or a range, got "${wrong}"`, {
+  const invalid = trusted.find((text) => validateRange(text) !== undefined)
+  if (invalid !== undefined) {
+    throw new TroopError('trusted-ips', `trusted_ips: expected an address or a range, got "${invalid}"`, {
       hint: 'write 10.1.2.3, 10.0.0.0/8 or fd00::/8',
     })
   }

@@ -1,13 +1,13 @@
-// A compressed body has other bytes, so it needs a strong ETag of its own (RFC 9110, 8.8.3.3). A weak one
-// would never fit `If-Match`. The tag gets its coding as a suffix, which the service never sees. A body that
-// a plugin has changed gets a suffix too.
+// A compressed body has different bytes, so it needs a strong ETag of its own (RFC 9110, 8.8.3.3). A weak
+// ETag would never match `If-Match`. The tag gets its coding as a suffix, which the service never sees. A
+// body that a plugin has changed gets a suffix too.
 import type { Headers } from './headers.ts'
 
-/** Apache, Caddy and Jetty join their own suffixes by `-`, so these pass unchanged. */
+/** Apache, Caddy and Jetty join their own suffixes with `-`, so these pass unchanged. */
 const suffix = /~(?:gzip|br|zstd)"/g
 const changedSuffix = '~changed"'
 
-/** Returns `"a~gzip"` for `"a"`. A weak tag holds for every coding, and stays as it is. */
+/** Returns `"a~gzip"` for `"a"`. A weak tag is valid for every coding, and stays as it is. */
 export function codedTag(etag: string, coding: string): string {
   return etag.replace(/^"(.*)"$/, `"$1~${coding}"`)
 }
@@ -17,11 +17,14 @@ export function changedTag(etag: string): string | undefined {
   return etag.endsWith('"') ? `${etag.slice(0, -1)}${changedSuffix}` : undefined
 }
 
-/** Restores the service's tags in the conditions of a request, on any route: a write may have its own. */
+/**
+ * Restores the service's tags in the conditions of a request, on every route, since a write may use a
+ * different route than the read did.
+ */
 export function removeTagSuffixes(headers: Headers): void {
-  // The tag of a changed body gets no 304, since the plugin's configuration may be another by now.
+  // The tag of a changed body gets no 304, since the plugin's configuration may have changed since.
   restore(headers, 'if-none-match', (tags) => tags.replace(suffix, '"'))
-  // A range of the plain body must not continue a compressed or changed one.
+  // A range of the plain body must not continue a compressed or changed body.
   if (headers.has('range')) return
   restore(headers, 'if-match', (tags) => tags.replace(suffix, '"').replaceAll(changedSuffix, '"'))
 }

@@ -1,4 +1,4 @@
-// Content codings (RFC 9110, 8.4.1; RFC 8878 for zstd), decoded as a whole or as a stream.
+// Content codings (RFC 9110, 8.4.1; RFC 8878 for zstd), decoded from a buffer or as a stream.
 
 import type { Duplex } from 'node:stream'
 import { createBrotliDecompress, createGunzip, createInflate, createZstdDecompress } from 'node:zlib'
@@ -25,8 +25,8 @@ export function isEncoded(coding: string | undefined): coding is string {
 }
 
 /**
- * Says whether `body` begins as `coding` demands. The result is undefined for a coding without a magic
- * number.
+ * True if `body` begins with the magic number of `coding`. The result is undefined for a coding without a
+ * magic number.
  */
 export function hasMagicOf(coding: string | undefined, body: Uint8Array): boolean | undefined {
   return magicNumbers.get(nameOf(coding))?.every((byte, i) => body[i] === byte)
@@ -37,7 +37,7 @@ export function hasMagicOf(coding: string | undefined, body: Uint8Array): boolea
  * @throws {UpstreamFailed} for an unknown coding, invalid data, and more than `bytesMax` decoded bytes;
  *   {BodyBudgetSpent}
  */
-export async function decodeWhole(
+export async function decodeBuffered(
   body: Buffer,
   coding: string | undefined,
   bytesMax: number,

@@ -5,20 +5,20 @@ import { Headers } from './headers.ts'
 const digests = ['content-md5', 'digest', 'content-digest', 'repr-digest']
 /** Validators (RFC 9110, 8.8) would let a client reuse the unchanged body. */
 const validators = ['etag', 'last-modified']
-const ofOriginal = [...digests, ...validators, 'accept-ranges', 'trailer']
+const originalBodyFields = [...digests, ...validators, 'accept-ranges', 'trailer']
 
 /** The values of these fields, in order; undefined where one is missing. */
 export function readContentFields(headers: Headers): readonly (string | undefined)[] {
-  return ofOriginal.map((name) => headers.get(name))
+  return originalBodyFields.map((name) => headers.get(name))
 }
 
 /**
  * The caller sets Content-Length and Content-Encoding, which depend on the change.
- * @param original  from before the change: a field that has another value by now was set by a plugin, and
- *   stays
+ * @param original  the values from before the change: a field that now has a different value was set by a
+ *   plugin, and stays
  */
 export function removeContentFields(headers: Headers, original = readContentFields(headers)): void {
-  for (const [i, name] of ofOriginal.entries()) {
+  for (const [i, name] of originalBodyFields.entries()) {
     if (headers.get(name) === original[i]) headers.remove(name)
   }
 }
@@ -39,7 +39,7 @@ export function describeCompressed(headers: Headers, coding: string): void {
   headers.append('Content-Encoding', coding)
 }
 
-/** @param trailers  names and values in turn */
+/** @param trailers  alternating names and values */
 export function withoutDigests(trailers: readonly string[]): readonly string[] {
   if (trailers.length === 0) return trailers
   const fields = Headers.read(trailers)

@@ -1,8 +1,8 @@
 // Reads Content-Length.
 
 /**
- * Returns NaN unless `value` is one decimal number that a double can express exactly: some servers read even
- * two equal lengths as two.
+ * Returns NaN unless `value` is one decimal number that a double can express exactly: even a list of two
+ * equal lengths is rejected, since servers interpret it differently.
  */
 export function contentLengthOf(value: string): number {
   let length = value === '' ? Number.NaN : 0

@@ -1,5 +1,5 @@
 // Finds values that the keyring could not decrypt. The tables in memory keep such a row, so that its requests
-// still match it and are refused.
+// still match it and are rejected.
 import type { Row } from '../../base/json.ts'
 import { isSealed, undecryptableReason } from '../../base/sealed-row.ts'
 import { RowUnusable } from './errors.ts'

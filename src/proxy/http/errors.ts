@@ -35,9 +35,9 @@ export const upstreamFailures = {
   busy: 'unavailable',
   /** This node has no file descriptor or port left. */
   exhausted: 'unavailable',
-  /** The certificate that the gateway has to present to it is missing, or TLS refuses it. */
+  /** The certificate that the gateway has to present to it is missing, or TLS rejects it. */
   'client-certificate': 'unavailable',
-  /** It has answered with a status after which the request is sent again. */
+  /** It responded with a status that causes a retry. */
   status: 'unavailable',
 } as const
 
@@ -73,11 +73,11 @@ export class UpstreamFailed extends TroopError {
   }
 }
 
-/** One call to a gRPC service was reset, on a connection that goes on. */
+/** One call to a gRPC service was reset, on a connection that stays open. */
 export class CallReset extends UpstreamFailed {
-  /** That of RST_STREAM, from which gRPC clients derive the status. */
+  /** The error code of RST_STREAM, from which gRPC clients derive the status. */
   readonly errorCode: number
-  /** Services cancel calls whose deadlines expire, which is no failure of theirs. */
+  /** Services cancel calls whose deadlines expire, which is not a failure of the service. */
   readonly isCancellation: boolean
 
   constructor(errorCode: number, message: string, isCancellation: boolean) {
@@ -99,7 +99,7 @@ export class StatusRejected extends UpstreamFailed {
   }
 }
 
-/** Codes of OpenSSL for a certificate without a trusted authority. */
+/** OpenSSL's codes for a certificate without a trusted authority. */
 const untrusted: ReadonlySet<string> = new Set([
   'DEPTH_ZERO_SELF_SIGNED_CERT',
   'SELF_SIGNED_CERT_IN_CHAIN',
@@ -116,7 +116,7 @@ export class ListenFailed extends TroopError {
 }
 
 /**
- * A stored row that this node can't run. Requests that it could concern are refused, never proxied without
+ * A stored row that this node can't run. Requests that it could concern are rejected, never proxied without
  * it.
  */
 export class RowUnusable extends TroopError {
@@ -133,8 +133,8 @@ export class RowUnusable extends TroopError {
 }
 
 /**
- * Returns the error that names the row for which a request is refused. Lookups and reads of plugins meet a
- * damaged row on the main thread, and report it as the reason of their own failure.
+ * Returns the error that identifies the row for which a request is rejected. A plugin's lookups and reads
+ * encounter a damaged row on the main thread, and report it as the reason of their own failure.
  */
 export function unusableRowOf(error: unknown): Error | undefined {
   if (error instanceof RowUnusable) return error
@@ -143,7 +143,7 @@ export function unusableRowOf(error: unknown): Error | undefined {
   return codeOf(cause) === 'row-unopened' ? (cause as Error) : undefined
 }
 
-/** An error of a plugin. Clients don't see its text. */
+/** An error of a plugin. Clients don't see its message. */
 export class PluginFailed extends TroopError {
   readonly plugin: string
 
@@ -171,9 +171,9 @@ export class NotFresh extends TroopError {
   }
 }
 
-/** An upstream could read the path as one that has another match, or none. */
+/** An upstream could read the path as a path that matches another route, or no route. */
 export class PathAmbiguous extends TroopError {
-  /** What the path leaves. */
+  /** The scope that the decoded and normalized path escapes from. */
   readonly left: 'API' | 'match' | 'service'
 
   constructor(path: string, left: PathAmbiguous['left']) {
@@ -200,10 +200,10 @@ export function statusOf(error: unknown): number {
 }
 
 /**
- * Reasons to refuse a request or to close its connection, with the response; null where none is possible.
+ * Reasons to reject a request or to close its connection, with the response; null where none is possible.
  * These are labels of a metric: add new ones, never remove any.
  */
-const refusals = {
+const rejections = {
   syntax: [400, 'The request is not valid HTTP'],
   framing: [400, 'The length of the body is missing or ambiguous'],
   'unknown-coding': [400, 'The length of the body is missing or ambiguous'],
@@ -228,9 +228,9 @@ const refusals = {
   connections: null,
 } as const satisfies Record<string, readonly [status: number, message: string] | null>
 
-export type RefusalReason = keyof typeof refusals
+export type RejectionReason = keyof typeof rejections
 
-export const refusalReasons = Object.keys(refusals) as RefusalReason[]
+export const rejectionReasons = Object.keys(rejections) as RejectionReason[]
 
 /** Required with 405 (RFC 9110, 15.5.6). */
 const allowed = { Allow: 'GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS' }
@@ -239,11 +239,11 @@ const allowed = { Allow: 'GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS' }
  * Returns undefined where no response is possible.
  * @param accept  the client's header, if it could be read
  */
-export type RefusalPage = (reason: RefusalReason, accept?: string) => GatewayResponse | undefined
+export type RejectionPage = (reason: RejectionReason, accept?: string) => GatewayResponse | undefined
 
 /** Always JSON, since the client's `Accept` may be unreadable. */
-export function refusalPage(reason: RefusalReason): GatewayResponse | undefined {
-  const [status, message] = refusals[reason] ?? []
+export function rejectionPage(reason: RejectionReason): GatewayResponse | undefined {
+  const [status, message] = rejections[reason] ?? []
   if (status === undefined) return undefined
   return { status, body: { message }, ...(status === 405 && { headers: allowed }) }
 }
@@ -266,9 +266,10 @@ export const endedByAdmin = {
 } satisfies GatewayResponse
 
 /**
- * The answer to a request beyond the fair share of its service. The connection closes, which frees its place.
+ * The response to a request beyond the fair share of its service. The connection closes, which frees its
+ * slot.
  */
-export const overShare = new Refusal(503, 'Too many requests are in progress', {
+export const overFairShare = new Refusal(503, 'Too many requests are in progress', {
   'Retry-After': '1',
   Connection: 'close',
 })
@@ -295,7 +296,7 @@ export class BodyRefused extends Refusal {
 }
 
 /** The connection closes, since the rest of the request's body may be unread. */
-export function bodyBudgetSpent({ lack }: Pick<BodyBudgetSpent, 'lack'>): GatewayResponse {
+export function bodyBudgetExhausted({ lack }: Pick<BodyBudgetSpent, 'lack'>): GatewayResponse {
   const message =
     lack === 'memory'
       ? 'The gateway has no memory left for the bodies of this route'
@@ -310,10 +311,10 @@ export function resolutionFailed(error: unknown): GatewayResponse {
     return unavailable('This node cannot register in its cluster, and may lack changes')
   if (error instanceof NotFresh)
     return unavailable('The configuration of this node was not confirmed within cluster.max_staleness')
-  if (error instanceof PathAmbiguous) return pathRefused(error)
-  if (error instanceof BodyBudgetSpent) return bodyBudgetSpent(error)
+  if (error instanceof PathAmbiguous) return pathRejected(error)
+  if (error instanceof BodyBudgetSpent) return bodyBudgetExhausted(error)
   if (error instanceof ParseRejected)
-    return error.isTemporary ? bodyBudgetSpent({ lack: 'memory' }) : bodyTooComplex
+    return error.isTemporary ? bodyBudgetExhausted({ lack: 'memory' }) : bodyTooComplex
   if (unusableRowOf(error)) return unavailable('The configuration for this request cannot be used')
   if (codeOf(error) === 'write-failed')
     return unavailable('The changes of this request cannot be stored at the moment')
@@ -322,7 +323,7 @@ export function resolutionFailed(error: unknown): GatewayResponse {
 }
 
 /** Without the path, so that a link can't put text of its choice on the page. */
-function pathRefused({ left }: PathAmbiguous): GatewayResponse {
+function pathRejected({ left }: PathAmbiguous): GatewayResponse {
   const message = `The path is ambiguous: decoded and normalized, it leaves its ${left}`
   return { status: 400, body: { message } }
 }

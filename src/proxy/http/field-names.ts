@@ -7,7 +7,7 @@ import { connectionHeaders } from '../../base/http/connection-headers.ts'
  */
 export const minPositionHeader = 'x-troop-min-position'
 
-/** A bit each, since a name can have several. */
+/** One bit per flag, since a name can have several. */
 export const headerFlags = {
   /** Hop-by-hop: ends at the gateway (RFC 9110, 7.6.1). */
   hop: 1,
@@ -15,7 +15,9 @@ export const headerFlags = {
   identity: 2,
   /** Differs by `_` in place of `-` from a name that the gateway sets. Many servers treat both alike. */
   lookalike: 4,
-  /** Addressed to the gateway. `Expect` is: the gateway asks for the body when it needs it. */
+  /**
+   * Addressed to the gateway. That includes `Expect`, since the gateway requests the body when it needs it.
+   */
   forGateway: 8,
   /** Set by the gateway for the upstream, in place of the client's. */
   setByGateway: 16,
@@ -23,7 +25,10 @@ export const headerFlags = {
   forwardedPrefix: 64,
   contentLength: 128,
   trailer: 256,
-  /** Frames, routes or identifies. Some servers merge trailers into the headers. */
+  /**
+   * Affects framing, routing or identity, so it is removed from trailers: some servers merge trailers into
+   * the headers.
+   */
   notInTrailers: 512,
   connection: 1024,
   keepAlive: 2048,
@@ -32,12 +37,12 @@ export const headerFlags = {
   date: 16_384,
   host: 32_768,
   hostOverride: 65_536,
-  /** Needs node:http: other codings and protocols, and `Expect`. */
+  /** Needs node:http: transfer codings, protocol upgrades, and `Expect`. */
   needsNodeHttp: 131_072,
-  /** Contains credentials, or asks for them. */
+  /** Contains credentials, or requests them. */
   authentication: 262_144,
   /** Describes the client's connection. Accepted from trusted proxies only. */
-  claim: 524_288,
+  trustedProxyOnly: 524_288,
   forwardedProto: 1_048_576,
   forwardedPort: 2_097_152,
   /** Advertises another address of the upstream, which would bypass the gateway (RFC 7838, 2). */
@@ -48,10 +53,10 @@ export const headerFlags = {
   /** Ends at the gateway or is replaced by it, but only between clients and services. */
   kong: 67_108_864,
   server: 134_217_728,
-  /** Hop-by-hop, but services learn whether the client takes trailers. */
+  /** Hop-by-hop, but services are informed whether the client accepts trailers. */
   te: 268_435_456,
   /**
-   * Has other characters than letters, digits, `-` and `_`, which some servers read as `-`. Never sent to
+   * Has characters other than letters, digits, `-` and `_`, which some servers read as `-`. Never sent to
    * services.
    */
   oddName: 536_870_912,
@@ -60,8 +65,8 @@ export const headerFlags = {
 } as const
 
 /**
- * Header names by spelling. Clients choose them, so the cache is bounded, to some hundred kB. A cached name
- * does not keep its head in memory.
+ * Header names by spelling. Clients choose them, so the cache is bounded, to a few hundred kB. A cached name
+ * does not keep the message head that it came from in memory.
  */
 const namesBySpelling = new Map<string, HeaderName>()
 const namesMax = 2000
@@ -70,16 +75,16 @@ const cachedCharsMax = 64
 export interface HeaderName {
   readonly text: string
   readonly lower: string
-  /** The sum of its `kinds`. */
+  /** The sum of its `headerFlags`. */
   readonly flags: number
   /** True for a valid name (RFC 9110, 5.6.2). */
   readonly isToken: boolean
   readonly hasUnderscore: boolean
-  /** A bit of its own if only the first such line of a response counts, or else 0. */
+  /** A bit that is unique to this name if only its first line in a response is used, or else 0. */
   readonly singleBit: number
   /**
-   * The value that `makeHeaderField` was called with last, and its line if it came twice: many names always
-   * get the same.
+   * Caches the last value that `createHeaderField` was called with, and its line once that value has come
+   * twice. Many names always get the same value.
    */
   lastValue: string | undefined
   lastLine: string | undefined
@@ -89,29 +94,29 @@ export function headerNameOf(text: string): HeaderName {
   return namesBySpelling.get(text) ?? classify(text)
 }
 
-/** The sum of its `kinds`. */
+/** Returns the sum of the name's `headerFlags`. */
 export function flagsOf(name: string): number {
   return headerNameOf(name).flags
 }
 
 function classify(text: string): HeaderName {
-  const own = Buffer.from(text, 'latin1').toString('latin1')
+  const detached = Buffer.from(text, 'latin1').toString('latin1')
   // False for characters above U+00FF, which only plugins can pass.
-  const isOfBytes = own === text
-  const lower = (isOfBytes ? own : text).toLowerCase()
+  const isLatin1 = detached === text
+  const lower = (isLatin1 ? detached : text).toLowerCase()
   const found = {
-    text: isOfBytes ? own : text,
+    text: isLatin1 ? detached : text,
     lower,
     flags: flagsFor(lower),
     isToken: token.test(text),
     hasUnderscore: text.includes('_'),
-    singleBit: single.includes(lower) ? 1 << single.indexOf(lower) : 0,
+    singleBit: singleValueNames.includes(lower) ? 1 << singleValueNames.indexOf(lower) : 0,
     lastValue: undefined,
     lastLine: undefined,
   }
-  if (!isOfBytes || text.length > cachedCharsMax) return found
+  if (!isLatin1 || text.length > cachedCharsMax) return found
   if (namesBySpelling.size >= namesMax) namesBySpelling.clear()
-  namesBySpelling.set(own, found)
+  namesBySpelling.set(detached, found)
   return found
 }
 
@@ -126,14 +131,14 @@ export function hashByte(hash: number, byte: number): number {
 /** Returns the name in `bytes` without creating a string if it was read recently. */
 export function internHeaderName(bytes: Uint8Array, from: number, to: number, hash: number): HeaderName {
   const slot = hash & (recentNames.length - 1)
-  const before = recentNames[slot]
-  if (before !== undefined && isIn(before.text, bytes, from, to)) return before
+  const cached = recentNames[slot]
+  if (cached !== undefined && equalsBytes(cached.text, bytes, from, to)) return cached
   const found = headerNameOf(Buffer.from(bytes.buffer, bytes.byteOffset + from, to - from).toString('latin1'))
   if (to - from <= cachedCharsMax) recentNames[slot] = found
   return found
 }
 
-function isIn(text: string, bytes: Uint8Array, from: number, to: number): boolean {
+function equalsBytes(text: string, bytes: Uint8Array, from: number, to: number): boolean {
   if (text.length !== to - from) return false
   for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) !== bytes[from + i]) return false
   return true
@@ -141,13 +146,23 @@ function isIn(text: string, bytes: Uint8Array, from: number, to: number): boolea
 
 const token = /^[\w!#$%&'*+.^`|~-]+$/
 
-/** RFC 9110, 5.3 allows one line of each, and nginx ignores further ones. */
-const single = ['content-type', 'date', 'etag', 'expires', 'last-modified', 'location', 'refresh', 'server']
+/** RFC 9110, 5.3 allows one line of each, and nginx ignores further lines. */
+const singleValueNames = [
+  'content-type',
+  'date',
+  'etag',
+  'expires',
+  'last-modified',
+  'location',
+  'refresh',
+  'server',
+]
 
 function flagsFor(lower: string): number {
   let found = byName.get(lower) ?? 0
   if (identity.test(lower)) found |= headerFlags.identity
-  if (lower.includes('_') && imitated.has(lower.replaceAll('_', '-'))) found |= headerFlags.lookalike
+  if (lower.includes('_') && protectedFromLookalikes.has(lower.replaceAll('_', '-')))
+    found |= headerFlags.lookalike
   if (/[^\w-]/.test(lower)) found |= headerFlags.oddName
   return found
 }
@@ -159,7 +174,7 @@ const identity =
 const hop = [...connectionHeaders, 'proxy-connection']
 const setByGateway = ['host', 'x-real-ip', 'x-forwarded-for', 'x-forwarded-proto']
 /** Frameworks trust any of these: RFC 7239, Rack, gunicorn. */
-const claims = [
+const trustedProxyHeaders = [
   'forwarded',
   'x-forwarded-port',
   'x-forwarded-ssl',
@@ -185,16 +200,16 @@ const notInTrailers = [
   'x-forwarded-for',
   'x-forwarded-proto',
   ...forwardedParts,
-  ...claims,
+  ...trustedProxyHeaders,
   minPositionHeader,
 ]
-const imitated = new Set([
+const protectedFromLookalikes = new Set([
   'content-length',
   'transfer-encoding',
   ...setByGateway,
   'x-kong-request-id',
   ...forwardedParts,
-  ...claims,
+  ...trustedProxyHeaders,
   minPositionHeader,
 ])
 
@@ -206,7 +221,7 @@ const lists: readonly (readonly [names: readonly string[], kind: number])[] = [
   [['x-forwarded-prefix'], headerFlags.forwardedPrefix],
   [['x-forwarded-proto'], headerFlags.forwardedProto],
   [['x-forwarded-port'], headerFlags.forwardedPort],
-  [claims, headerFlags.claim],
+  [trustedProxyHeaders, headerFlags.trustedProxyOnly],
   [['alt-svc'], headerFlags.altSvc],
   [['x-forwarded-host'], headerFlags.forwardedHost],
   [['x-forwarded-path'], headerFlags.forwardedPath],

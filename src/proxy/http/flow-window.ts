@@ -6,15 +6,18 @@
 // there are.
 
 /**
- * A stream gets at most this part of the bound for all: by default 2 MiB, which is 40 MB/s at a round-trip
- * time of 50 ms.
+ * A stream gets at most this part of the limit for all streams: by default 2 MiB, which is 40 MB/s at a
+ * round-trip time of 50 ms.
  */
 const streamPart = 1 / 64
 
 /** The window of HTTP/2 before SETTINGS change it. */
 const streamBytesMin = 65_535
 
-/** Usual bound for all streams of a worker in one direction, unless `streamBytesMin` for each takes more. */
+/**
+ * The default limit for all streams of a worker in one direction, unless `streamBytesMin` for each takes
+ * more.
+ */
 export const windowBytesMaxDefault = 128 * 1024 * 1024
 
 /** Returns a window that suits twice as many streams, so that few changes are needed. */
@@ -34,7 +37,10 @@ export interface WindowedSession {
   announceWindow(bytes: number): void
 }
 
-/** Called when a stream begins, and by every sweep, since streams of other connections count too. */
+/**
+ * Called when a stream begins, and by every periodic sweep of the connections, since streams of other
+ * connections count too.
+ */
 export function adjustWindow(
   session: WindowedSession,
   streams: number,

@@ -8,12 +8,12 @@ export class HeaderField {
   readonly header: HeaderName
   /** `Name: value\r\n`; written as latin1, since each character is a byte. */
   readonly line: string
-  /** A line that was received whole is sliced only when its value is read. */
+  /** A line that was received in one piece is sliced only when its value is read. */
   #value: string | undefined
 
-  /** Use `makeHeaderField`, or `sliceHeaderField` for a line that a parser has validated. */
-  constructor(of: HeaderName, line: string, value?: string) {
-    this.header = of
+  /** Use `createHeaderField`, or `sliceHeaderField` for a line that a parser has validated. */
+  constructor(header: HeaderName, line: string, value?: string) {
+    this.header = header
     this.line = line
     this.#value = value
   }
@@ -38,25 +38,25 @@ const separator = ': '
 const lineEnd = '\r\n'
 
 /** @throws {TypeError} for an invalid name or value; the message contains the name, never the value */
-export function makeHeaderField(name: string, given: string): HeaderField {
-  return makeNamedField(headerNameOf(name), given)
+export function createHeaderField(name: string, rawValue: string): HeaderField {
+  return createNamedField(headerNameOf(name), rawValue)
 }
 
-/** As `makeHeaderField`, for a name that was looked up before. */
-export function makeNamedField(of: HeaderName, given: string): HeaderField {
+/** As `createHeaderField`, for a name that was looked up before. */
+export function createNamedField(header: HeaderName, rawValue: string): HeaderField {
   // Plugins in JavaScript can pass other types.
-  const value = typeof given === 'string' ? given : String(given)
-  if (of.lastValue === value) {
-    // V8 keeps a joined text as its pieces, and would go through them for each head.
-    of.lastLine ??= flatStringCopy(lineOf(of, value))
-    return new HeaderField(of, of.lastLine, value)
+  const value = typeof rawValue === 'string' ? rawValue : String(rawValue)
+  if (header.lastValue === value) {
+    // V8 keeps a concatenated string as a rope of its pieces, and would traverse them for each head.
+    header.lastLine ??= flatStringCopy(lineOf(header, value))
+    return new HeaderField(header, header.lastLine, value)
   }
-  requireValid(of, value)
+  requireValid(header, value)
   if (value.length <= lastCharsMax) {
-    of.lastValue = value
-    of.lastLine = undefined
+    header.lastValue = value
+    header.lastLine = undefined
   }
-  return new HeaderField(of, lineOf(of, value), value)
+  return new HeaderField(header, lineOf(header, value), value)
 }
 
 function lineOf({ text }: HeaderName, value: string): string {
@@ -65,39 +65,39 @@ function lineOf({ text }: HeaderName, value: string): string {
 
 /**
  * Longest value that is cached by name. A cached value can keep the head that it is part of in memory; only
- * names that the gateway and its plugins set have one.
+ * names that the gateway and its plugins set have a cached value.
  */
 const lastCharsMax = 200
 
 /**
- * Returns a field of `text` without copying it if the line has the usual form.
+ * Returns a field of `text` without copying it if the line has the canonical form `Name: value`.
  * @param text       the line starts at `from` and ends at `to`, without CRLF
  * @param valueFrom  start of the value, without white space around it
  */
 export function sliceHeaderField(
   text: string,
-  of: HeaderName,
+  header: HeaderName,
   from: number,
   valueFrom: number,
   valueTo: number,
   to: number,
 ): HeaderField {
-  const nameTo = from + of.text.length
+  const nameTo = from + header.text.length
   const isCanonical =
     valueTo === to && valueFrom === nameTo + separator.length && text.charCodeAt(nameTo + 1) === space
   const line = isCanonical
     ? text.slice(from, to + lineEnd.length)
-    : `${of.text}${separator}${text.slice(valueFrom, valueTo)}${lineEnd}`
-  return new HeaderField(of, line)
+    : `${header.text}${separator}${text.slice(valueFrom, valueTo)}${lineEnd}`
+  return new HeaderField(header, line)
 }
 
-/** @param raw  names and values in turn that a parser has validated */
+/** @param raw  alternating names and values that a parser has validated */
 export function parsedFields(raw: readonly string[]): HeaderField[] {
   const fields: HeaderField[] = []
   for (let i = 0; i < raw.length; i += 2) {
-    const of = headerNameOf(raw[i] as string)
+    const header = headerNameOf(raw[i] as string)
     const value = raw[i + 1] as string
-    fields.push(new HeaderField(of, lineOf(of, value), value))
+    fields.push(new HeaderField(header, lineOf(header, value), value))
   }
   return fields
 }
@@ -106,7 +106,7 @@ export function canBeField(name: string, value: string): boolean {
   return headerNameOf(name).isToken && !notInValue.test(value)
 }
 
-/** Returns names and values in turn. */
+/** Returns alternating names and values. */
 export function rawOf(fields: readonly HeaderField[]): string[] {
   const raw: string[] = []
   for (const { name, value } of fields) raw.push(name, value)
@@ -114,15 +114,15 @@ export function rawOf(fields: readonly HeaderField[]): string[] {
 }
 
 /** HTTP/1.1 ignores white space around a value, and HTTP/2 forbids it. */
-export function trimBlanks(value: string): string {
+export function trimWhitespace(value: string): string {
   let from = 0
   let to = value.length
-  while (from < to && isBlank(value.charCodeAt(from))) from++
-  while (from < to && isBlank(value.charCodeAt(to - 1))) to--
+  while (from < to && isWhitespace(value.charCodeAt(from))) from++
+  while (from < to && isWhitespace(value.charCodeAt(to - 1))) to--
   return to - from === value.length ? value : value.slice(from, to)
 }
 
-export function isBlank(code: number): boolean {
+export function isWhitespace(code: number): boolean {
   return code === 0x20 || code === 0x09
 }
 

@@ -9,14 +9,14 @@ import { WatchedHeaders } from './watched-headers.ts'
 
 /**
  * Returns the client's headers without hop-by-hop fields, those that only the gateway sets, and those that
- * only trusted proxies may set. Entity tags are those of the service again.
- * @param claimFlags  of the latter
- * @param dropped     of the former
+ * only trusted proxies may set. Entity tags are restored to those of the service.
+ * @param trustedProxyFlags  the flags of the fields that only trusted proxies may set
+ * @param dropped            the flags of the fields that are always removed
  */
 export function clientHeaders(
   incoming: IncomingRequest,
   peerTrust: PeerTrust,
-  claimFlags: number,
+  trustedProxyFlags: number,
   dropped: number,
 ): Headers {
   const fields = without(incoming.headers.fields, dropped)
@@ -26,8 +26,8 @@ export function clientHeaders(
     seen |= header.flags
     hasUnderscore ||= header.hasUnderscore
   }
-  const keepsAll = (seen & claimFlags) === 0 || peerTrust?.(incoming)
-  const kept = keepsAll ? fields : fields.filter((field) => (field.flags & claimFlags) === 0)
+  const keepsAll = (seen & trustedProxyFlags) === 0 || peerTrust?.(incoming)
+  const kept = keepsAll ? fields : fields.filter((field) => (field.flags & trustedProxyFlags) === 0)
   const headers = hasUnderscore ? new WatchedHeaders(kept) : new Headers(kept)
   if ((seen & headerFlags.tagCondition) !== 0) removeTagSuffixes(headers)
   return headers
@@ -45,14 +45,16 @@ export function upstreamResponseHeaders(status: number, { fields }: Headers): He
 
 const notForClient = headerFlags.hop | headerFlags.te | headerFlags.altSvc
 
-/** Removes trailers that frame, route or identify, since some servers merge them into the headers. */
+/**
+ * Removes trailers that affect framing, routing or identity, since some servers merge them into the headers.
+ */
 export function passableTrailers(raw: readonly string[]): readonly string[] {
   return raw.length === 0 ? raw : rawOf(without(parsedFields(raw), notInTrailers))
 }
 
 const notInTrailers = notForClient | headerFlags.notInTrailers | headerFlags.identity | headerFlags.lookalike
 
-/** Returns the fields that have no flag of `dropped` and that `Connection` does not name. */
+/** Returns the fields that have no flag of `dropped` and that `Connection` does not list. */
 function without(fields: readonly HeaderField[], dropped: number): HeaderField[] {
   const named = connectionOptions(fields)
   const kept: HeaderField[] = []
@@ -75,7 +77,7 @@ function connectionOptions(fields: readonly HeaderField[]): ReadonlySet<string> 
     if (value === 'keep-alive' || value === 'close') continue
     for (const token of value.split(',')) {
       const lower = token.trim().toLowerCase()
-      if (unnamed.has(lower)) continue
+      if (ignoredConnectionOptions.has(lower)) continue
       named ??= new Set()
       named.add(lower)
     }
@@ -83,4 +85,4 @@ function connectionOptions(fields: readonly HeaderField[]): ReadonlySet<string> 
   return named
 }
 
-const unnamed: ReadonlySet<string> = new Set(['close', 'keep-alive', 'te', ''])
+const ignoredConnectionOptions: ReadonlySet<string> = new Set(['close', 'keep-alive', 'te', ''])

@@ -17,23 +17,25 @@ export interface IncomingRequest {
   readonly headers: Headers
   /** Null for a request without a body. Nothing is read from the client before this stream is read. */
   readonly body: RequestStream | null
-  /** Names and values in turn. Complete once `body` has ended. */
+  /** Alternating names and values. Complete once `body` has ended. */
   readonly trailers: () => readonly string[]
   /**
    * Address of the connection's peer, which can be a proxy. With the PROXY protocol, it is the client that
-   * the header names.
+   * the PROXY header reports.
    */
   readonly remoteAddress: string
   /**
-   * True if the peer passes on the bytes of a client that it has not named. The headers are then that
-   * client's claims.
+   * True if the peer relays the bytes of a client without identifying it. The headers then come from that
+   * client, and are not trusted.
    */
   readonly hidesClient?: true
   readonly localPort: number
   /** The same object for all requests on one connection. */
   readonly connection?: object
   readonly encrypted: boolean
-  /** The protocol that the client asks for. Upstream and plugins decide whether it gets it. */
+  /**
+   * The protocol that the client requests. The upstream and the plugins decide whether the upgrade happens.
+   */
   readonly upgrade: 'websocket' | null
   /** When the head was complete, in milliseconds since 1970. */
   readonly receivedAt: number
@@ -43,7 +45,7 @@ export interface IncomingRequest {
 
 export interface RequestStream extends Readable {
   /**
-   * Returns the whole body in place of its chunks, each byte as one character. Undefined if it is long,
+   * Returns the entire body in place of its chunks, each byte as one character. Undefined if it is long,
    * incomplete or being read.
    */
   takeText?(): string | undefined
@@ -54,7 +56,7 @@ export interface RequestStream extends Readable {
 export interface BodyWatcher {
   /** @param chunk  may be overwritten after the call */
   onData(chunk: Buffer): void
-  /** Called only if the watcher has seen the whole body, and possibly more than once. */
+  /** Called only if the watcher has seen the entire body, and possibly more than once. */
   onEnd(): void
 }
 
@@ -74,7 +76,8 @@ export interface Client {
   /** Calls `Reply.endOnHalfClose`. */
   endOnHalfClose?(): void
   /**
-   * Returns an empty hold, which counts until the request ends. Default: bodies are not counted.
+   * Returns an empty hold (a reservation in the body memory budget), which counts until the request ends.
+   * Default: bodies are not counted.
    */
   holdBodyFor?(destination: string): UploadHold
   readonly parseMemory?: ParseMemory
@@ -91,7 +94,7 @@ export type MatchedRequest = RequestOwners & Pick<PluginRequest, 'cleanups'>
 
 /** A response of the gateway or a plugin, in place of the upstream's. */
 export interface GatewayResponse extends PluginAnswer {
-  /** True on the page for an invalid head if global plugins are waiting to see it. */
+  /** True on the error response for an invalid head, if global plugins still have to process it. */
   readonly isForPlugins?: boolean
   /** The message for an error template, if the body is not `{ message }`. */
   readonly errorText?: string

@@ -1,10 +1,10 @@
-// Headers and body of a response that the gateway or a plugin gives.
+// Headers and body of a response that the gateway or a plugin generates.
 import { Headers } from './headers.ts'
 import type { GatewayResponse } from './request.ts'
 
 /** @param product  for `Server`; undefined leaves that header out */
 export function encodeResponse(
-  { body, headers: given = {} }: GatewayResponse,
+  { body, headers: responseHeaders = {} }: GatewayResponse,
   product: string | undefined,
 ): { body: Buffer; headers: Headers } {
   const headers = Headers.from(product === undefined ? [] : ['Server', product])
@@ -12,7 +12,7 @@ export function encodeResponse(
   const content = isJson ? `${JSON.stringify(body)}\n` : ((body ?? '') as string | Uint8Array)
   if (isJson) headers.set('Content-Type', 'application/json; charset=utf-8')
   else if (typeof body === 'string') headers.set('Content-Type', 'text/plain; charset=utf-8')
-  for (const [name, value] of Object.entries(given)) headers.set(name, value)
+  for (const [name, value] of Object.entries(responseHeaders)) headers.set(name, value)
   return { body: Buffer.from(content), headers }
 }
 

@@ -6,7 +6,7 @@ import { addVary } from './vary.ts'
 
 /**
  * Returns the template's body and sets its type, or returns undefined if the response keeps its body.
- * @param headers  of the encoded response
+ * @param headers  the headers of the encoded response
  */
 export function templatedBody(
   templates: ErrorTemplates,
@@ -16,11 +16,11 @@ export function templatedBody(
 ): Buffer | undefined {
   const message = messageOf(response)
   if (message === undefined || headers.has('grpc-status')) return undefined
-  // Even if this client gets the usual body, another one may get a template.
+  // Even if this client gets the default body, another client may get a template.
   addVary(headers, 'Accept')
-  const usualType = headers.get('content-type')
+  const defaultType = headers.get('content-type')
   // As in Kong (kong/error_handlers.lua), the type of the request comes before the default type.
-  const sentType = usualType?.startsWith('application/json')
+  const sentType = defaultType?.startsWith('application/json')
     ? undefined
     : incoming.headers.get('content-type')
   const accept = incoming.headers.get('accept') ?? sentType
@@ -28,30 +28,31 @@ export function templatedBody(
     message,
     id: headers.get('x-kong-request-id') ?? id,
     accept,
-    originalType: usualType,
+    originalType: defaultType,
   })
   if (!page) return undefined
   headers.set('Content-Type', page.type)
   return Buffer.from(page.body)
 }
 
-/** Applies the templates to the response to a request that a parser has refused. */
-export function templatedRefusal(
+/** Applies the templates to the response to a request that a parser has rejected. */
+export function templatedRejection(
   templates: ErrorTemplates,
   response: GatewayResponse,
   accept: string | undefined,
 ): GatewayResponse {
   const headers: Record<string, string> = { ...response.headers, Vary: 'Accept' }
-  const { 'X-Kong-Request-Id': id, 'Content-Type': usualType } = headers
+  const { 'X-Kong-Request-Id': id, 'Content-Type': defaultType } = headers
   const message = messageOf(response) ?? ''
-  const page = templates.render({ message, id, accept, originalType: usualType })
+  const page = templates.render({ message, id, accept, originalType: defaultType })
   if (!page) return { ...response, headers }
   const { status } = response
   return { status, body: page.body, headers: { ...headers, 'Content-Type': page.type }, errorText: message }
 }
 
 /**
- * A body with other members than `message` has a form that clients depend on, such as the errors of OAuth.
+ * A body with members other than `message` keeps its format, because it is a format that clients depend on,
+ * such as the errors of OAuth.
  */
 function messageOf({ status, body, errorText }: GatewayResponse): string | undefined {
   if (status < 400) return undefined

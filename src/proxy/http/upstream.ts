@@ -19,8 +19,8 @@ export interface UpstreamUrl {
 /** Where requests go. Upstreams are compared by identity: the object is the key of its connection pool. */
 export interface Upstream extends UpstreamUrl {
   /**
-   * Undefined: the settings of the node apply, and a request is repeated only on a connection that was kept
-   * open.
+   * Undefined: the settings of the node apply, and a request is retried only if it failed on a reused
+   * connection.
    */
   readonly service?: ServiceConnection
   /** True if the upstream gets the connections of a stream route, and no requests. */
@@ -31,7 +31,7 @@ export interface Upstream extends UpstreamUrl {
   readonly target?: TargetAddress
 }
 
-/** How a service wants to be connected to (Kong 3). */
+/** The connection settings of a service (Kong 3). */
 export interface ServiceConnection {
   readonly connectMs: number
   /** The longest time between two successful writes. */
@@ -47,14 +47,14 @@ export interface ServiceConnection {
   readonly retries: number
   /** Null: the settings of the node apply. */
   readonly verifiesTls: boolean | null
-  /** Intermediate certificates at most. */
+  /** The maximum number of intermediate certificates. */
   readonly verifyDepth: number | null
   /** The only CA certificates that are trusted, in PEM. Undefined: the node's CA certificates apply. */
   readonly authorities: readonly string[] | undefined
   readonly clientCertificate: ClientCertificate | undefined
 }
 
-/** PEM. */
+/** A certificate and its key, in PEM. */
 export interface ClientCertificate {
   /** The id of its row, for the log. */
   readonly id?: string

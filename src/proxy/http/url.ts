@@ -16,17 +16,22 @@ export function parseTarget(target: string): Target | undefined {
   const absolute = target.startsWith('/') ? undefined : /^https?:\/\/([^/?#]+)/i.exec(target)
   if (!absolute && !target.startsWith('/')) return undefined
   const rest = absolute ? target.slice(absolute[0].length) : target
-  const mark = rest.indexOf('?')
-  const path = mark < 0 ? rest : rest.slice(0, mark)
+  const queryStart = rest.indexOf('?')
+  const path = queryStart < 0 ? rest : rest.slice(0, queryStart)
   return {
     path: path === '' ? '/' : path,
-    query: mark < 0 ? undefined : rest.slice(mark + 1),
+    query: queryStart < 0 ? undefined : rest.slice(queryStart + 1),
     authority: absolute?.[1],
   }
 }
 
 /** Returns path and query for the request line. A query of `upstream_url` itself comes first. */
-export function upstreamTarget({ query: own }: UpstreamUrl, path: string, query: string | undefined): string {
-  const both = own === undefined ? query : query === undefined ? own : `${own}&${query}`
+export function upstreamTarget(
+  { query: upstreamQuery }: UpstreamUrl,
+  path: string,
+  query: string | undefined,
+): string {
+  const both =
+    upstreamQuery === undefined ? query : query === undefined ? upstreamQuery : `${upstreamQuery}&${query}`
   return both === undefined ? path : `${path}?${both}`
 }

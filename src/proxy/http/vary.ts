@@ -1,4 +1,4 @@
-// Tells caches which headers of the request have selected a response (RFC 9110, 12.5.5).
+// Adds to `Vary`, which lists for caches the request headers that selected a response (RFC 9110, 12.5.5).
 import type { Headers } from './headers.ts'
 
 export function addVary(headers: Headers, name: string): void {

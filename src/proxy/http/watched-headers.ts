@@ -3,13 +3,14 @@ import { Headers } from './headers.ts'
 
 /**
  * Request headers that record the names which plugins set or remove. A comparison before and after would miss
- * the removal of a header that is absent, which still affects routing and the client's lookalikes.
+ * the removal of a header that is absent, which still affects routing and the client's lookalike headers
+ * (with `_` for `-`).
  *
  * A request has these headers only if a name contains `_`, or if it is routed after `rewrite`.
  */
 export class WatchedHeaders extends Headers {
   readonly #changed = new Set<string>()
-  /** The client's fields with `_` in their names. A plugin that sets such a header makes a new field. */
+  /** The client's fields with `_` in their names. A plugin that sets such a header creates a new field. */
   readonly #underscored: ReadonlySet<HeaderField>
 
   /** @param fields  as the client sent them */
@@ -43,12 +44,13 @@ export class WatchedHeaders extends Headers {
    */
   withoutLookalikes(): readonly HeaderField[] {
     const changed = [...this.#changed].filter((name) => name.includes('-'))
-    const imitates = (name: string) => changed.some((own) => own !== name && dashed(own) === dashed(name))
+    const imitates = (name: string) =>
+      changed.some((changedName) => changedName !== name && dashed(changedName) === dashed(name))
     return this.fields.filter((field) => !this.#underscored.has(field) || !imitates(field.header.lower))
   }
 
   /**
-   * Returns a copy of `received` with the same changes. Routes take `X_Role` for `X-Role`, so a change of
+   * Returns a copy of `received` with the same changes. Routes treat `X_Role` as `X-Role`, so a change of
    * `X-Role` also hides the client's `X_Role`.
    */
   appliedTo(received: Headers): Headers {

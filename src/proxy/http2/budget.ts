@@ -1,6 +1,7 @@
-// One budget for all floods, in place of a rule for each. A peer pays for every frame that moves no request
-// forward, and for every young stream that ends by a reset before its response. Useful work and time refill
-// the budget. When it is spent, the connection ends.
+// Protects an HTTP/2 connection against all kinds of frame floods with one budget, instead of a rule for
+// each. A peer pays for every frame that moves no request forward, and for every young stream that is reset
+// before its response. Useful work and time refill the budget. When it is exhausted, the connection is
+// closed.
 
 export const costs = {
   /**
@@ -8,17 +9,20 @@ export const costs = {
    * late.
    */
   frame: 1,
-  /** Each side's resets count. They are cheap, since a service that fails is no fault of the client. */
+  /** Each side's resets count. They are cheap, since a service that fails is not the client's fault. */
   reset: 1,
   /** On top of that, if the peer has cancelled the stream or opened one too many (CVE-2023-44487). */
   cancellation: 2,
-  /** Empty frames and stream errors, which a sound peer hardly ever sends (CVE-2019-9518, CVE-2025-8671). */
-  fault: 40,
+  /**
+   * Empty frames and stream errors, which a well-behaved peer hardly ever sends (CVE-2019-9518,
+   * CVE-2025-8671).
+   */
+  violation: 40,
 } as const
 
 /**
- * A stream is young for this long. Older ones are reset by the deadlines of sound clients, and the limit of
- * streams bounds their rate.
+ * A stream is young for this long. Older streams are reset by the deadlines of well-behaved clients, and the
+ * stream limit bounds their rate.
  */
 export const youngStreamMs = 10
 
@@ -28,24 +32,24 @@ const pointsPerSecond = 200
 const pointsPerRequest = 8
 
 /**
- * gRPC libraries answer each message with up to two window updates and a ping, by which they estimate
+ * gRPC libraries reply to each message with up to two window updates and a ping, by which they estimate
  * bandwidth.
  */
-const answersPerChunk = 3
+const repliesPerChunk = 3
 
 /** A peer that opens its window in smaller steps than this runs out of budget (CVE-2019-9511). */
-const bytesPerAnswer = 128
+const bytesPerReply = 128
 
 /**
- * Answers come a round trip after their data, so they are saved up apart from the points. This covers 20,000
- * messages.
+ * Replies (WINDOW_UPDATE and PING) arrive a round trip after their data, so their allowance is kept
+ * separately from the points. This covers 20,000 messages.
  */
-const answersMax = 65_536
+const freeRepliesMax = 65_536
 
 export class Budget {
   readonly #pointsMax: number
   #points: number
-  #answers = 0
+  #freeReplies = 0
   #refilledAt: number | undefined
 
   /** @param streamsMax  all these streams can be reset twice over, as they are when their service fails */
@@ -55,7 +59,7 @@ export class Budget {
     this.#points = this.#pointsMax
   }
 
-  get isSpent(): boolean {
+  get isExhausted(): boolean {
     return this.#points < 0
   }
 
@@ -63,9 +67,9 @@ export class Budget {
     this.#points -= points
   }
 
-  /** Pays for a WINDOW_UPDATE or a PING. It is free if it can be the answer to data. */
-  spendAnswer(): void {
-    if (this.#answers >= 1) this.#answers--
+  /** Pays for a WINDOW_UPDATE or a PING. It is free if it can be a reply to data. */
+  spendReply(): void {
+    if (this.#freeReplies >= 1) this.#freeReplies--
     else this.spend(costs.frame)
   }
 
@@ -80,12 +84,12 @@ export class Budget {
   }
 
   /**
-   * @param endsChunk  false if the frame has only a part of a chunk, since the peer's windows decide on their
-   *   number
+   * @param endsChunk  false if the frame has only a part of a chunk, since the peer's windows determine the
+   *   number of frames
    */
   onDataSent(bytes: number, endsChunk: boolean): void {
-    const answers = bytes / bytesPerAnswer + (endsChunk ? answersPerChunk : 0)
-    this.#answers = Math.min(answersMax, this.#answers + answers)
+    const replies = bytes / bytesPerReply + (endsChunk ? repliesPerChunk : 0)
+    this.#freeReplies = Math.min(freeRepliesMax, this.#freeReplies + replies)
   }
 
   #earn(points: number): void {

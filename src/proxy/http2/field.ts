@@ -1,14 +1,14 @@
 // The rules for a single field (RFC 9113, 8.2 and 8.3). A field is checked once, when it is decoded: the
 // HPACK table keeps the result, and all requests that refer to the entry share one `HeaderField`.
 import { type HeaderName, headerFlags, headerNameOf } from '../http/field-names.ts'
-import { HeaderField, notInValue, trimBlanks } from '../http/header-field.ts'
+import { HeaderField, notInValue, trimWhitespace } from '../http/header-field.ts'
 import { fieldBytes } from './header-table.ts'
 
 export type PseudoName = 'method' | 'scheme' | 'authority' | 'path' | 'status'
 
 /**
  * A `malformed` field makes its message malformed. A `dropped` one has characters that HTTP forbids, and is
- * left out. The RFC refuses that message too, but released versions have served it.
+ * left out. The RFC requires rejecting that message too, but released versions have served it.
  */
 export type FieldKind = PseudoName | 'regular' | 'dropped' | 'malformed'
 
@@ -31,10 +31,14 @@ const pseudoRules = new Map<string, readonly [PseudoName, RegExp]>([
   [':status', ['status', /^(?!101)[1-9]\d\d$/]],
 ])
 
-/** Removes blanks around the value, as HTTP/1.1 does. The size stays that in the peer's HPACK table. */
+/**
+ * Trims whitespace around the value, as HTTP/1.1 does. `bytes` is the untrimmed size, to match the peer's
+ * HPACK table.
+ */
 export function checkField(name: HeaderName, received: string, isSensitive = false): CheckedField {
-  const value = trimBlanks(received)
-  // `join` makes one piece, which is quick to write for each request. A template would keep four.
+  const value = trimWhitespace(received)
+  // `join` creates one flat string, which is quick to write for each request. A template literal would keep
+  // four pieces.
   const line = [name.text, ': ', value, '\r\n'].join('')
   const field = isSensitive ? new SensitiveField(name, line, value) : new HeaderField(name, line, value)
   return { field, kind: kindOf(name, received), bytes: fieldBytes(name.text, received) }
@@ -44,23 +48,23 @@ export function checkField(name: HeaderName, received: string, isSensitive = fal
  * Returns a pseudo-header field to send.
  * @throws {TypeError} for an invalid value
  */
-export function makePseudoField(name: `:${PseudoName}`, value: string): HeaderField {
+export function createPseudoField(name: `:${PseudoName}`, value: string): HeaderField {
   if (pseudoKindOf(name, value) === 'malformed') throw new TypeError(`invalid ${name}`)
   return new HeaderField(headerNameOf(name), '', value)
 }
 
 /**
- * Returns trailers to send. The gateway passes trailers on as plain texts, so all but gRPC's count as
- * sensitive.
- * @param raw  names and values in turn, validated by a parser or by `Headers`
+ * Returns trailers to send. The gateway passes trailers on as plain strings, so all except the `grpc-` fields
+ * are treated as sensitive.
+ * @param raw  alternating names and values, validated by a parser or by `Headers`
  */
-export function makeTrailerFields(raw: readonly string[]): HeaderField[] {
+export function createTrailerFields(raw: readonly string[]): HeaderField[] {
   const fields: HeaderField[] = []
   for (let i = 0; i < raw.length; i += 2) {
     const name = headerNameOf(raw[i] as string)
     const Field = name.lower.startsWith('grpc-') ? HeaderField : SensitiveField
     const field = new Field(name, '', raw[i + 1])
-    if (name.isToken && !notInValue.test(field.value) && !isOfConnection(name, '')) fields.push(field)
+    if (name.isToken && !notInValue.test(field.value) && !isConnectionSpecific(name, '')) fields.push(field)
   }
   return fields
 }
@@ -72,21 +76,22 @@ export function sectionBytes(fields: readonly HeaderField[]): number {
   return bytes
 }
 
-/** True for the fields of an HTTP/1.1 connection, which HTTP/2 forbids (RFC 9113, 8.2.2). */
-export function isOfConnection({ flags }: HeaderName, value: string): boolean {
+/** True for connection-specific (hop-by-hop) fields, which HTTP/2 forbids (RFC 9113, 8.2.2). */
+export function isConnectionSpecific({ flags }: HeaderName, value: string): boolean {
   if ((flags & headerFlags.te) !== 0) return value.toLowerCase() !== 'trailers'
   return (flags & headerFlags.hop) !== 0
 }
 
 function kindOf(name: HeaderName, value: string): FieldKind {
   if (name.text.startsWith(':')) return pseudoKindOf(name.text, value)
-  if (name.text !== name.lower || isOfConnection(name, value)) return 'malformed'
+  if (name.text !== name.lower || isConnectionSpecific(name, value)) return 'malformed'
   if ((name.flags & headerFlags.host) !== 0 && pseudoKindOf(':authority', value) === 'malformed')
     return 'malformed'
   const isValid = name.isToken && !notInValue.test(value)
   if ((name.flags & headerFlags.contentLength) === 0) return isValid ? 'regular' : 'dropped'
-  // With another length or none, the message would be framed in another way than its sender meant.
-  return isValid && trimBlanks(value) === value ? 'regular' : 'malformed'
+  // If Content-Length were changed or dropped, the message would be framed differently than its sender
+  // intended.
+  return isValid && trimWhitespace(value) === value ? 'regular' : 'malformed'
 }
 
 function pseudoKindOf(name: string, value: string): FieldKind {

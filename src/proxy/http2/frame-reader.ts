@@ -1,5 +1,6 @@
-// Cuts the input of a connection into frames, and checks all that needs no knowledge of streams (RFC 9113,
-// 3.4, 4 and 6). It removes padding and priorities, joins CONTINUATION frames, and decodes header blocks.
+// Splits a connection's input into frames, and does all validation that needs no knowledge of streams (RFC
+// 9113, 3.4, 4 and 6). It removes padding and priorities, joins CONTINUATION frames, and decodes header
+// blocks.
 import { ConnectionError, StreamError } from './errors.ts'
 import {
   clientPreface,
@@ -13,9 +14,12 @@ import {
 import type { HeaderSection, SectionLimits } from './header-section.ts'
 import { HpackDecoder } from './hpack-decoder.ts'
 
-/** Buffers are valid only during the call. Each method may throw a `ConnectionError`. */
+/**
+ * Buffers are valid only during the call. `id` is the stream id, and `isLast` is the END_STREAM flag. Each
+ * method may throw a `ConnectionError`.
+ */
 export interface FrameHandler {
-  /** @param windowBytes  the data and its padding */
+  /** @param windowBytes  the size of the data plus its padding, which counts for flow control */
   onData(id: number, data: Buffer, windowBytes: number, isLast: boolean): void
   /** @param error  set if the frame's priority is invalid */
   onHeaders(id: number, section: HeaderSection, isLast: boolean, error: StreamError | undefined): void
@@ -41,7 +45,7 @@ interface Frame {
 }
 
 /** A header block that CONTINUATION frames will complete. */
-interface OpenBlock {
+interface PartialHeaderBlock {
   readonly id: number
   readonly isLast: boolean
   readonly error: StreamError | undefined
@@ -51,14 +55,17 @@ interface OpenBlock {
 
 const priorityBytes = 5
 
-/** Fewer than ten are defined, and each can concern all streams (CVE-2020-11080). */
+/**
+ * The limit for one SETTINGS frame. Fewer than ten settings are defined, and each can affect all streams
+ * (CVE-2020-11080).
+ */
 const settingsMax = 32
 
 /**
- * A block may have this many frames, and one more for each KiB. Endless tiny frames are CVE-2024-27316 and
- * its kin.
+ * A header block may have this many frames, plus one for each KiB. This stops floods of tiny CONTINUATION
+ * frames (CVE-2024-27316 and similar).
  */
-const fragmentsFree = 9
+const baseFragmentsMax = 9
 
 export class FrameReader {
   readonly #handler: FrameHandler
@@ -67,15 +74,18 @@ export class FrameReader {
   /** The part of the client's preface that has not arrived. */
   #preface: Buffer
   #hasSettings = false
-  /** Room for a frame that has arrived in part: first for its header, then for all of it. */
+  /**
+   * Buffers a partially received frame. It is sized for the frame header first, and then for the entire
+   * frame.
+   */
   #partial: Buffer | undefined
   #partialBytes = 0
-  #block: OpenBlock | undefined
+  #block: PartialHeaderBlock | undefined
 
   constructor(handler: FrameHandler, limits: SectionLimits, expectsPreface: boolean) {
     this.#handler = handler
     this.#decoder = new HpackDecoder(limits)
-    // A block that is somewhat too large costs only its stream.
+    // A header block that is only somewhat too large resets its stream, and the connection stays open.
     this.#blockBytesMax = limits.blockBytesMax ?? limits.bytesMax + 6 * payloadBytesMax
     this.#preface = expectsPreface ? clientPreface : Buffer.alloc(0)
   }
@@ -104,7 +114,10 @@ export class FrameReader {
     return length
   }
 
-  /** Returns the number of bytes taken. Each is copied once, however small the reads are. */
+  /**
+   * Buffers a partial frame, and returns the number of bytes consumed. Each byte is copied once, however
+   * small the reads are.
+   */
   #readPart(bytes: Buffer, from: number): number {
     this.#partial ??= Buffer.alloc(frameHeaderBytes)
     const partial = this.#partial
@@ -145,8 +158,8 @@ export class FrameReader {
   }
 
   /**
-   * PUSH_PROMISE is always an error: a client cannot push, and Troop forbids it to servers before its first
-   * request.
+   * PUSH_PROMISE is always an error: a client cannot push, and Troop as a client disables server push before
+   * its first request.
    */
   #readStreamFrame(frame: Frame): void {
     if (frame.type === frameTypes.headers) this.#readHeaders(frame)
@@ -174,12 +187,12 @@ export class FrameReader {
     else this.#block = { id, isLast, error, fragments: [Buffer.from(payloadOf(frame))], bytes: to - from }
   }
 
-  #readContinuation(frame: Frame, block: OpenBlock): void {
+  #readContinuation(frame: Frame, block: PartialHeaderBlock): void {
     if (frame.type !== frameTypes.continuation || frame.id !== block.id)
       throw invalid('a header block is interrupted')
     block.bytes += lengthOf(frame)
     block.fragments.push(Buffer.from(payloadOf(frame)))
-    if (block.bytes > this.#blockBytesMax || block.fragments.length > fragmentsFree + block.bytes / 1024)
+    if (block.bytes > this.#blockBytesMax || block.fragments.length > baseFragmentsMax + block.bytes / 1024)
       throw new ConnectionError('enhanceYourCalm', 'a header block has too many bytes or frames')
     if (!has(frame, frameFlags.endHeaders)) return
     this.#block = undefined
@@ -188,8 +201,8 @@ export class FrameReader {
   }
 
   #readPriority(frame: Frame): void {
-    const isWhole = lengthOf(frame) === priorityBytes
-    const error = isWhole
+    const hasValidLength = lengthOf(frame) === priorityBytes
+    const error = hasValidLength
       ? validatePriority(frame)
       : new StreamError('frameSize', 'PRIORITY has a wrong length')
     this.#handler.onPriority(frame.id, error)
@@ -230,7 +243,8 @@ export class FrameReader {
 }
 
 /**
- * Returns the length with the header. A frame that is too long is refused before any of its payload is kept.
+ * Returns the frame length, including the frame header. A frame that is too long is rejected before any of
+ * its payload is buffered.
  */
 function frameLengthAt(bytes: Buffer, at: number): number {
   const length = bytes.readUInt32BE(at) >>> 8
@@ -239,7 +253,7 @@ function frameLengthAt(bytes: Buffer, at: number): number {
   return frameHeaderBytes + length
 }
 
-/** @param fixedBytes  the payload must have these besides its padding */
+/** @param fixedBytes  the minimum payload length, not counting padding */
 function removePadding(frame: Frame, fixedBytes: number): void {
   const isPadded = has(frame, frameFlags.padded)
   if (lengthOf(frame) < fixedBytes + (isPadded ? 1 : 0)) throw wrongLength(frame)
@@ -247,7 +261,7 @@ function removePadding(frame: Frame, fixedBytes: number): void {
   if (lengthOf(frame) < fixedBytes) throw invalid('the padding is longer than its frame')
 }
 
-/** Priorities have no effect, but RFC 7540, 5.3.1 makes this one an error. */
+/** Priorities have no effect, but RFC 7540, 5.3.1 makes it an error for a stream to depend on itself. */
 function validatePriority({ id, bytes, from }: Frame): StreamError | undefined {
   return read31Bits(bytes, from) === id
     ? new StreamError('protocol', 'a stream depends on itself')

@@ -1,4 +1,4 @@
-// Collects the frames that a connection sends, so that all frames of one turn of the event loop leave in one
+// Collects the frames that a connection sends, so that all frames of one event loop iteration are sent in one
 // write.
 import type { HeaderField } from '../http/header-field.ts'
 import {
@@ -12,7 +12,7 @@ import {
 } from './frames.ts'
 import { HpackEncoder } from './hpack-encoder.ts'
 
-/** Frames are copied into pages, and never span two. */
+/** Frames are copied into buffers of this size (pages), and never span two pages. */
 const pageBytes = 2 * (frameHeaderBytes + payloadBytesMax) + 1024
 
 /**
@@ -27,7 +27,10 @@ const noBytes = Buffer.alloc(0)
 export class FrameWriter {
   readonly encoder = new HpackEncoder()
   readonly #onOutput: () => void
-  /** The pages that were not taken yet, and the used part of each but the last. */
+  /**
+   * The pages that `take` has not returned yet. `#chunks` has the filled part of each, except for the current
+   * page.
+   */
   #pages: Buffer[] = []
   #chunks: Buffer[] = []
   #page: Buffer = noBytes
@@ -50,8 +53,8 @@ export class FrameWriter {
   }
 
   /**
-   * Returns the output, which is valid until `release`. Until then, it returns undefined, as it does without
-   * output.
+   * Returns the pending output, which stays valid until `release`. Returns undefined if there is no output,
+   * or if the previous output has not been released.
    */
   take(): readonly Buffer[] | undefined {
     if (this.#waitingBytes === 0 || this.#takenBytes > 0) return undefined
@@ -65,7 +68,7 @@ export class FrameWriter {
     return chunks
   }
 
-  /** Gives the memory of the taken output to other connections. */
+  /** Returns the pages of the taken output to the pool that all connections share. */
   release(): void {
     for (const page of this.#takenPages) if (sparePages.length < sparePagesMax) sparePages.push(page)
     this.#takenPages = []
@@ -89,7 +92,7 @@ export class FrameWriter {
     this.#frame(type, flags | frameFlags.endHeaders, id, rest)
   }
 
-  /** @param data  `payloadBytesMax` at most */
+  /** @param data  at most `payloadBytesMax` bytes */
   data(id: number, data: Uint8Array): void {
     this.#frame(frameTypes.data, 0, id, data)
     this.#endableId = id
@@ -102,7 +105,7 @@ export class FrameWriter {
   }
 
   reset(id: number, errorCode: number): void {
-    this.#words(frameTypes.reset, id, errorCode)
+    this.#uint32Frame(frameTypes.reset, id, errorCode)
   }
 
   settings(settings: readonly Setting[]): void {
@@ -119,14 +122,14 @@ export class FrameWriter {
   }
 
   goaway(lastId: number, errorCode: number): void {
-    this.#words(frameTypes.goaway, 0, lastId, errorCode)
+    this.#uint32Frame(frameTypes.goaway, 0, lastId, errorCode)
   }
 
   windowUpdate(id: number, bytes: number): void {
-    this.#words(frameTypes.windowUpdate, id, bytes)
+    this.#uint32Frame(frameTypes.windowUpdate, id, bytes)
   }
 
-  #words(type: number, id: number, ...words: readonly number[]): void {
+  #uint32Frame(type: number, id: number, ...words: readonly number[]): void {
     let at = this.#begin(type, 0, id, 4 * words.length)
     for (const word of words) at = this.#page.writeUInt32BE(word, at)
   }

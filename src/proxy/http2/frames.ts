@@ -1,4 +1,4 @@
-// The numbers of HTTP/2's framing layer (RFC 9113, 3.4, 4, 6 and 7).
+// The constants of HTTP/2's framing layer (RFC 9113, 3.4, 4, 6 and 7).
 
 /** A client's first bytes. */
 export const clientPreface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')

@@ -11,12 +11,15 @@ export interface SectionLimits {
   /** Names, values and 32 bytes for each field. */
   readonly bytesMax: number
   readonly fieldsMax: number
-  /** A block that is sent with more bytes ends its connection. Default: a few frames more than `bytesMax`. */
+  /** A larger encoded block is a connection error. Default: a few frames more than `bytesMax`. */
   readonly blockBytesMax?: number
 }
 
-/** Beyond this multiple of the allowed fields, the connection is not worth the decoding (CVE-2023-45288). */
-const decodedFactor = 4
+/**
+ * A block with more than this multiple of `fieldsMax` closes the connection instead of being decoded to its
+ * end (CVE-2023-45288).
+ */
+const fatalFieldCountFactor = 4
 
 export class HeaderSection {
   method: string | undefined = undefined
@@ -27,7 +30,10 @@ export class HeaderSection {
   /** The `host` field. */
   host: string | undefined = undefined
   contentLength: number | undefined = undefined
-  /** Without pseudo-header fields. Each can be written into an HTTP/1.1 head as it is. */
+  /**
+   * The regular fields, without pseudo-header fields. Each is safe to write unchanged into an HTTP/1.1
+   * message.
+   */
   readonly fields: HeaderField[] = []
   readonly #limits: SectionLimits
   #bytes = 0
@@ -45,7 +51,7 @@ export class HeaderSection {
    * @throws {ConnectionError}
    */
   add({ field, kind, bytes }: CheckedField): void {
-    if (++this.#count > decodedFactor * this.#limits.fieldsMax)
+    if (++this.#count > fatalFieldCountFactor * this.#limits.fieldsMax)
       throw new ConnectionError('enhanceYourCalm', 'a header block has too many fields')
     if (this.#error) return
     this.#bytes += bytes
@@ -86,7 +92,7 @@ export class HeaderSection {
   }
 
   #addRegular(field: HeaderField): StreamError | undefined {
-    // Many servers send this forbidden field, and it does no harm.
+    // Many servers send `content-length: 0` with status 204. That is forbidden, but harmless.
     const isNeedless = this.status === '204' && field.name === 'content-length' && field.value === '0'
     if (!isNeedless) this.fields.push(field)
     if ((field.flags & headerFlags.host) !== 0) {

@@ -1,5 +1,5 @@
-// HPACK's two tables of header fields (RFC 7541, 2.3 and 4). Indexes count from 1, through the static table
-// and then through the dynamic one, from its newest entry on.
+// HPACK's two tables of header fields (RFC 7541, 2.3 and 4). Indexes start at 1 with the static table, and
+// continue through the dynamic table, newest entry first.
 
 /** RFC 7541, appendix A. */
 export const staticTable: readonly (readonly [name: string, value: string])[] = [
@@ -89,7 +89,7 @@ export class DynamicTable<Entry extends { readonly bytes: number }> {
     return this.#bytesMax
   }
 
-  /** @param index  beyond the static table */
+  /** @param index  an HPACK index, greater than the length of the static table */
   get(index: number): Entry | undefined {
     return this.#entries[this.#entries.length + staticTable.length - index]
   }

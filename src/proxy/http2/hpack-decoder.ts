@@ -32,7 +32,7 @@ export class HpackDecoder {
   }
 
   /**
-   * Decodes a whole block.
+   * Decodes a complete header block.
    * @throws {ConnectionError} for an invalid block, since the two sides' tables may differ afterwards
    */
   decode(bytes: Buffer, from: number, to: number): HeaderSection {

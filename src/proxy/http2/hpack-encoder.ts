@@ -1,6 +1,6 @@
 // Encodes the header blocks that one connection sends (RFC 7541).
 import { flatStringCopy } from '../../base/flat-string-copy.ts'
-import { type HeaderField, trimBlanks } from '../http/header-field.ts'
+import { type HeaderField, trimWhitespace } from '../http/header-field.ts'
 import { SensitiveField } from './field.ts'
 import { DynamicTable, fieldBytes, staticTable, tableBytesMax } from './header-table.ts'
 import { encodeHuffman, huffmanLength } from './huffman.ts'
@@ -23,20 +23,20 @@ interface Entry {
   readonly serial: number
 }
 
-/** The first index of each name. */
+/** The first index of each name in the static table. */
 const staticIndexes = new Map(staticTable.map(([name], i) => [name, i + 1] as const).reverse())
 
 /**
- * The size of a block shows whether a guess equals an entry, and clients share connections to services (RFC
- * 7541, 7.1).
+ * These fields are never indexed. Clients share upstream connections, and the size of a block would reveal
+ * whether an attacker's guess matches a table entry (RFC 7541, 7.1).
  */
 const secretNames = new Set(['authorization', 'proxy-authorization', 'set-cookie'])
 
-/** Longer cookies cannot be guessed, and are worth an entry. */
+/** Longer cookies cannot be guessed, and are worth a table entry. */
 const guessableCookieChars = 20
 
-/** Values of these hardly repeat, and would push useful entries out of the table. */
-const changingNames = new Set([
+/** The values of these fields rarely repeat, and would evict useful entries from the table. */
+const volatileNames = new Set([
   ':path',
   'age',
   'content-length',
@@ -53,10 +53,10 @@ const changingNames = new Set([
   ...['second', 'minute', 'hour', 'day', 'month', 'year'].map((period) => `x-ratelimit-remaining-${period}`),
 ])
 
-/** Usual blocks are encoded here, which saves an allocation for each. */
+/** Blocks of normal size are encoded in this shared buffer, which saves an allocation for each. */
 const scratch = Buffer.allocUnsafeSlow(16 * 1024)
 
-/** Two size updates take at most this. */
+/** The maximum size of two dynamic table size updates. */
 const updateBytesMax = 6
 
 export class HpackEncoder {
@@ -76,8 +76,8 @@ export class HpackEncoder {
   }
 
   /**
-   * Returns a block that is valid until any encoder makes the next one. It must be sent, since it changes the
-   * table.
+   * Returns a block that is valid until any encoder encodes the next one. It must be sent, since it changes
+   * the table.
    */
   encode(fields: readonly HeaderField[]): Buffer {
     let bytesMax = updateBytesMax
@@ -97,18 +97,21 @@ export class HpackEncoder {
 
   #writeField(block: BlockWriter, field: HeaderField): void {
     const name = field.header.lower
-    const value = trimBlanks(field.value)
-    const isMarked = field instanceof SensitiveField
-    const index = isMarked ? undefined : (this.#findField(name, value) ?? findStaticField(name, value))
-    if (index === undefined) this.#writeLiteral(block, name, value, isMarked || isSecret(name, value))
+    const value = trimWhitespace(field.value)
+    const isMarkedSensitive = field instanceof SensitiveField
+    const index = isMarkedSensitive
+      ? undefined
+      : (this.#findField(name, value) ?? findStaticField(name, value))
+    if (index === undefined)
+      this.#writeLiteral(block, name, value, isMarkedSensitive || isSecret(name, value))
     else block.writeInteger(indexed, index)
   }
 
   #writeLiteral(block: BlockWriter, name: string, value: string, isSensitive: boolean): void {
     const nameIndex = staticIndexes.get(name) ?? this.#indexOf(this.#entriesByName.get(name)?.at(-1))
     const bytes = fieldBytes(name, value)
-    // One entry of a changing field lets the later ones refer to its name.
-    const isUseful = nameIndex === undefined || !changingNames.has(name)
+    // A volatile field still gets one entry, so that later occurrences can refer to its name by index.
+    const isUseful = nameIndex === undefined || !volatileNames.has(name)
     const isAdded = !isSensitive && isUseful && bytes <= (3 / 4) * this.#table.bytesMax
     block.writeInteger(isAdded ? literalToIndex : isSensitive ? literalNeverIndexed : literal, nameIndex ?? 0)
     if (nameIndex === undefined) block.writeString(name)
@@ -153,7 +156,7 @@ function isSecret(name: string, value: string): boolean {
   return secretNames.has(name) || (name === 'cookie' && value.length < guessableCookieChars)
 }
 
-/** Writes integers and strings (RFC 7541, 5) into a buffer that has room for them. */
+/** Writes integers and strings (RFC 7541, 5) into a buffer that is large enough for them. */
 class BlockWriter {
   readonly #bytes: Buffer
   #at = 0

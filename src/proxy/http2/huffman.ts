@@ -2,7 +2,7 @@
 // codes count upwards, from the shortest to the longest, and in the order of their symbols within one length.
 import { ConnectionError } from './errors.ts'
 
-/** Bits for each byte, and for the symbol that ends a string. */
+/** The code length in bits for each byte value, and finally for EOS (end of string). */
 const codeLengths = Uint8Array.from([
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28,
   28, 28, 28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7,
@@ -23,11 +23,11 @@ const { codes, symbols, limits, offsets } = buildCode()
 
 function buildCode() {
   const codes = new Int32Array(codeLengths.length)
-  /** In the order of their codes. */
+  /** The symbols, sorted by their codes. */
   const symbols = new Uint16Array(codeLengths.length)
-  /** By length: the first code that is longer, filled up with zeros to `longestBits`. */
+  /** Indexed by code length: the first code that is longer, padded with zeros to `longestBits`. */
   const limits = new Int32Array(longestBits + 1)
-  /** By length: the index in `symbols`, less the code. */
+  /** Indexed by code length: the number to add to a code to get its index in `symbols`. */
   const offsets = new Int32Array(longestBits + 1)
   for (let bits = shortestBits, code = 0, count = 0; bits <= longestBits; bits++, code *= 2) {
     offsets[bits] = count - code
@@ -60,7 +60,8 @@ export function encodeHuffman(text: string, target: Uint8Array, from: number): v
     const symbol = text.charCodeAt(i)
     const code = codes[symbol] as number
     let bits = codeLengths[symbol] as number
-    // A store keeps the lowest 8 bits, and so drops the bits of the code that were written before.
+    // Storing into a Uint8Array keeps the lowest 8 bits, and so drops the bits of the code that were written
+    // before.
     for (; bits >= freeBits; freeBits = 8, byte = 0) {
       bits -= freeBits
       target[at++] = byte | (code >>> bits)
@@ -71,7 +72,7 @@ export function encodeHuffman(text: string, target: Uint8Array, from: number): v
   if (freeBits < 8) target[at] = byte | ((1 << freeBits) - 1)
 }
 
-/** Usual strings are decoded here, which saves an allocation for each. */
+/** Strings of normal size are decoded in this shared buffer, which saves an allocation for each. */
 const scratch = Buffer.allocUnsafeSlow(4096)
 
 /**
@@ -88,7 +89,7 @@ export function decodeHuffman(source: Uint8Array, from: number, to: number): str
     let bits = shortestBits
     while (ahead >= (limits[bits] as number)) bits++
     const symbol = symbols[(ahead >>> (longestBits - bits)) + (offsets[bits] as number)] as number
-    // Padding is the beginning of this symbol, and shorter than a byte.
+    // Padding is a prefix of the EOS code, and shorter than a byte.
     if (symbol === endOfString && end - bit < 8) break
     bit += bits
     if (symbol === endOfString || bit > end) throw new ConnectionError('compression', 'invalid Huffman code')
@@ -97,7 +98,10 @@ export function decodeHuffman(source: Uint8Array, from: number, to: number): str
   return target.toString('latin1', 0, length)
 }
 
-/** Returns `longestBits` bits. From the byte `to` on, they are ones. */
+/**
+ * Returns the next `longestBits` bits, starting at offset `bit`. Bytes at index `to` and beyond are read as
+ * all ones.
+ */
 function peek(source: Uint8Array, bit: number, to: number): number {
   const first = bit >>> 3
   const skipped = bit & 7

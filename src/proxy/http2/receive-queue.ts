@@ -1,5 +1,5 @@
-// The data of a stream that is not being read. It is copied into few blocks: with a buffer for each frame, a
-// window full of tiny frames would take a hundred times its size.
+// Buffers the data of an HTTP/2 stream that is not being read. It is copied into few blocks: with a buffer
+// for each frame, a window full of tiny frames would take a hundred times its size.
 
 /** Blocks double up to this size. */
 const blockBytesMax = 64 * 1024

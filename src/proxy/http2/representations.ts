@@ -1,5 +1,5 @@
-// The items of an HPACK block (RFC 7541, 5 and 6). The high bits of an item's first byte tell its kind, and
-// the low bits begin an integer.
+// The items of an HPACK block (RFC 7541, 5 and 6). The high bits of an item's first byte identify its type,
+// and the low bits begin an integer.
 
 export interface Representation {
   readonly pattern: number
@@ -7,7 +7,7 @@ export interface Representation {
   readonly mask: number
 }
 
-/** The integer is the index of a whole field. */
+/** The integer is the index of an entire field (name and value). */
 export const indexed: Representation = { pattern: 0b1000_0000, mask: 0b0111_1111 }
 
 /** The integer is the new size of the dynamic table. */

@@ -1,5 +1,5 @@
-// Flow control for the data that a connection sends (RFC 9113, 5.2 and 6.9). Streams that have to wait take
-// turns, with one frame each.
+// Flow control for the data that a connection sends (RFC 9113, 5.2 and 6.9). Blocked streams are served
+// round-robin, one frame each.
 import type { Budget } from './budget.ts'
 import { ConnectionError } from './errors.ts'
 import type { FrameWriter } from './frame-writer.ts'
@@ -7,12 +7,12 @@ import { defaultWindowBytes, payloadBytesMax, windowBytesMax } from './frames.ts
 
 export interface WaitingStream {
   /** Sends one frame of its queue if its own window allows, and calls `wait` again if it could send more. */
-  takeTurn(): void
+  sendNextFrame(): void
 }
 
 /**
  * Data waits in its streams while the output is this large, whatever the windows allow (CVE-2019-9517).
- * Higher needs fewer writes for a download, and more memory for each peer that does not read.
+ * A higher value needs fewer writes for a download, but more memory for each peer that does not read.
  */
 const outputBytesMax = 256 * 1024
 
@@ -21,7 +21,7 @@ export class SendWindows {
    * The peer's SETTINGS_INITIAL_WINDOW_SIZE. A stream keeps only the difference between its window and this.
    */
   streamBytes = defaultWindowBytes
-  /** The data of all streams so far. */
+  /** The total DATA bytes sent on all streams so far. */
   sentBytes = 0
   readonly #writer: FrameWriter
   readonly #budget: Budget
@@ -34,15 +34,15 @@ export class SendWindows {
   }
 
   /**
-   * Bytes that the connection can take now. The last frame may exceed the bound of the output, so that it is
+   * Bytes that the connection can send now. The last frame may exceed `outputBytesMax`, so that it is
    * not tiny.
    */
-  get room(): number {
+  get capacity(): number {
     const free = outputBytesMax - this.#writer.unsentBytes
     return free > 0 ? Math.min(this.#connectionBytes, Math.max(free, payloadBytesMax)) : 0
   }
 
-  get isShut(): boolean {
+  get isExhausted(): boolean {
     return this.#connectionBytes === 0
   }
 
@@ -61,7 +61,7 @@ export class SendWindows {
    * Applies a WINDOW_UPDATE for the connection.
    * @throws {ConnectionError}
    */
-  widen(bytes: number): void {
+  applyWindowUpdate(bytes: number): void {
     if (bytes === 0) throw new ConnectionError('protocol', 'a window update is 0')
     this.#connectionBytes += bytes
     if (this.#connectionBytes > windowBytesMax)
@@ -76,12 +76,15 @@ export class SendWindows {
     this.#waiting.delete(stream)
   }
 
-  /** A stream that waits again joins the end of the set, which this loop reaches too. */
+  /**
+   * Lets the blocked streams send in round-robin order. A stream that waits again is appended to the set, so
+   * this loop visits it again.
+   */
   serveWaiting(): void {
     for (const stream of this.#waiting) {
-      if (this.room === 0) return
+      if (this.capacity === 0) return
       this.#waiting.delete(stream)
-      stream.takeTurn()
+      stream.sendNextFrame()
     }
   }
 }

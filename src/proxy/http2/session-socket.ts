@@ -1,4 +1,4 @@
-// Performs the I/O of a session on a socket, for clients and services alike.
+// Performs the I/O of an HTTP/2 session on a socket, for both client and upstream connections.
 import type { Socket } from 'node:net'
 import type { Flushable, WriteBatch } from '../../base/write-batch.ts'
 import { Session, type SessionObserver, type SessionOptions } from './session.ts'
@@ -47,19 +47,23 @@ export class SessionSocket implements Flushable {
     this.#report()
   }
 
-  /** Closes the socket at once. The peer gets GOAWAY if the system takes it without waiting. */
+  /**
+   * Closes the socket at once. The peer gets GOAWAY only if the operating system accepts the write
+   * immediately.
+   */
   destroy(): void {
     this.session.close()
     this.#write()
     this.#socket.destroy()
   }
 
-  /** Flushes with the batch of writes, and then calls `onProgress`. */
+  /** Schedules a flush with the next write batch, and then calls `onProgress`. */
   flushSoon(): void {
     if (this.#isFlushDue) return
     this.#isFlushDue = true
     this.#options.writes.add(this)
-    // A request must not be held after its target was checked, since that target could be removed meanwhile.
+    // Upstream requests are exempt from delayed flushing: the target was already checked, and could be
+    // removed during a delay.
     if (this.#options.role === 'client') this.#options.writes.exempt(this)
   }
 

@@ -38,22 +38,28 @@ export interface SessionOptions {
 export interface SessionObserver {
   /** A well-formed request has opened a stream. Its body waits for a reader. */
   onRequest?(stream: Stream, head: HeaderSection): void
-  /** A response is complete before its request. The owner has to call `stopUploads` soon. */
+  /**
+   * A response was completed before its request body was fully received. The owner has to call `stopUploads`
+   * soon.
+   */
   onEarlyResponse?(): void
   /** The peer has sent SETTINGS, or has acknowledged this side's. */
   onSettings?(): void
   onGoaway(errorCode: number): void
   /**
-   * The peer has broken the protocol or spent its budget. GOAWAY is in the output, and all streams are
-   * closed.
+   * The peer has violated the protocol or exhausted its flood-protection budget. GOAWAY is in the output, and
+   * all streams are closed.
    */
   onError(error: ConnectionError): void
 }
 
-/** Acknowledgements that can wait for a peer that does not read (CVE-2019-9512, CVE-2019-9515). */
+/**
+ * The maximum number of PING and SETTINGS acknowledgements queued for a peer that does not read
+ * (CVE-2019-9512, CVE-2019-9515).
+ */
 const unsentAcksMax = 1000
 
-/** Changing the windows of this many streams costs as much as a frame. */
+/** Changing the windows of this many streams is charged to the flood-protection budget like one frame. */
 const streamsPerFrameCost = 100
 
 const closingPing = Buffer.from('draining')
@@ -70,30 +76,37 @@ export class Session implements FrameHandler {
   readonly #receiveWindows: ReceiveWindows
   readonly #context: StreamContext
   readonly #streams = new Map<number, Stream>()
-  /** Streams that are closed here, while their clients may go on sending. */
+  /**
+   * Streams that are closed on this side after an early response, while the client may still be sending the
+   * request body.
+   */
   readonly #droppedUploads = new Set<number>()
-  /** Their observers have not been told yet. */
+  /** Closed streams whose observers have not been notified yet. */
   #closedStreams: Stream[] = []
   /**
-   * `announced`: new streams are still taken. `closing`: only the open ones go on. `ended`: input is ignored.
+   * `announced`: the first GOAWAY was sent, but new streams are still accepted. `closing`: only open streams
+   * continue. `ended`: input is ignored.
    */
   #state: 'open' | 'announced' | 'closing' | 'ended' = 'open'
   /** The highest id in use. Without push, only the client opens streams. */
   #lastId = 0
-  /** The highest id that `onRequest` has got. */
+  /** The highest stream id that was passed to `onRequest`. */
   #lastRequestId = 0
-  /** The highest id that this side has reset or ignored. Frames up to it may have crossed that decision. */
+  /**
+   * The highest id that this side has reset or ignored. Frames for streams up to this id may have been in
+   * flight at that time.
+   */
   #lastResetId = 0
   #peerStreamsMax = Number.POSITIVE_INFINITY
   #peerHeaderBytesMax: number | undefined
-  #hasPeerLeft = false
+  #hasReceivedGoaway = false
   #unsentAcks = 0
   /** The time of the last input. */
   #now = 0
 
   /**
-   * @param onPending  called when there is new output or a closed stream; it must not call the session at
-   *   once
+   * @param onPending  called when there is new output or a closed stream; it must not call the session
+   *   synchronously
    */
   constructor(options: SessionOptions, observer: SessionObserver, onPending: () => void) {
     this.#options = options
@@ -138,7 +151,7 @@ export class Session implements FrameHandler {
     this.#sendWindows.serveWaiting()
   }
 
-  /** Returns undefined if there is no output, or while the last one has not been sent. */
+  /** Returns undefined if there is no output, or while the previous output has not been sent. */
   takeOutput(): readonly Buffer[] | undefined {
     const output = this.#writer.take()
     if (output) this.#unsentAcks = 0
@@ -161,21 +174,22 @@ export class Session implements FrameHandler {
     this.#closedStreams = []
     for (const stream of streams) {
       stream.observer?.onClose()
-      // A discarded table of the map can keep the stream alive for long, and must not keep its request too.
+      // A discarded internal table of the `Map` can keep the stream alive for a long time. It must not retain
+      // the request too.
       stream.observer = undefined
     }
   }
 
-  /** Tells the client to stop the uploads that have their responses already (RFC 9113, 8.1). */
+  /** Sends RST_STREAM (NO_ERROR) to stop the uploads whose responses are already complete (RFC 9113, 8.1). */
   stopUploads(): void {
     for (const id of this.#droppedUploads) this.#stopUpload(id)
   }
 
   // Requests of a client.
 
-  /** False for good after GOAWAY in either direction, or when the ids are used up. */
+  /** Permanently false after GOAWAY in either direction, or when the stream ids are exhausted. */
   get canRequest(): boolean {
-    return this.#state === 'open' && !this.#hasPeerLeft && this.#lastId < streamIdMax
+    return this.#state === 'open' && !this.#hasReceivedGoaway && this.#lastId < streamIdMax
   }
 
   /** The caller has to keep its open streams within this. */
@@ -196,7 +210,7 @@ export class Session implements FrameHandler {
     return stream
   }
 
-  // The window of a stream.
+  // The stream receive window.
 
   get windowBytes(): number {
     return this.#receiveWindows.streamBytes
@@ -215,7 +229,7 @@ export class Session implements FrameHandler {
     for (const stream of this.#streams.values()) stream.updateWindow()
   }
 
-  // The end of the connection.
+  // Connection shutdown.
 
   /** True if no stream is open or can be opened. The socket should close after the output. */
   get isFinished(): boolean {
@@ -226,8 +240,8 @@ export class Session implements FrameHandler {
   }
 
   /**
-   * Tells a client to send no more requests, and closes once it has read that (RFC 9113, 6.8). No request is
-   * lost.
+   * Begins a graceful shutdown: sends GOAWAY and a PING, and closes once the client acknowledges the PING
+   * (RFC 9113, 6.8). No request is lost.
    */
   announceClose(): void {
     if (this.#state !== 'open') return
@@ -237,7 +251,8 @@ export class Session implements FrameHandler {
   }
 
   /**
-   * Lets open streams finish. GOAWAY names the last request, so a client knows that it can repeat later ones.
+   * Lets open streams finish. GOAWAY contains the id of the last accepted request, so a client can safely
+   * retry later requests.
    */
   close(): void {
     if (this.#state === 'closing' || this.#state === 'ended') return
@@ -247,8 +262,8 @@ export class Session implements FrameHandler {
   }
 
   /**
-   * Closes all streams without a frame, since the connection is gone. Must not be called from within
-   * `receive`.
+   * Closes all streams without sending a frame, since the connection is closed. Must not be called from
+   * within `receive`.
    */
   end(): void {
     this.#state = 'ended'
@@ -257,7 +272,7 @@ export class Session implements FrameHandler {
       stream.close(new StreamError('cancel', 'the connection was closed'))
   }
 
-  // Frames of the peer, which the reader reports.
+  // Frames from the peer, which the reader reports.
 
   onHeaders(id: number, section: HeaderSection, isLast: boolean, error: StreamError | undefined): void {
     if (this.#isServer && id > this.#lastId && id % 2 === 1) {
@@ -269,20 +284,20 @@ export class Session implements FrameHandler {
     if (stream) this.#resetIf(stream, error ?? stream.onHeaders(section, isLast))
     else if (this.#isServer && id > this.#lastResetId)
       throw new ConnectionError('protocol', `stream ${id} cannot be opened again`)
-    // Only trailers can have crossed a reset.
-    else this.#chargeClient(isLast && !section.validateTrailers() ? costs.frame : costs.fault)
+    // Only trailers can legitimately have been in flight when the stream was reset.
+    else this.#chargeClient(isLast && !section.validateTrailers() ? costs.frame : costs.violation)
   }
 
   onData(id: number, data: Buffer, windowBytes: number, isLast: boolean): void {
     const stream = this.#findStream(id)
     this.#receiveWindows.onData(windowBytes)
-    if (data.length === 0 && !isLast) this.#budget.spend(costs.fault)
+    if (data.length === 0 && !isLast) this.#budget.spend(costs.violation)
     if (!stream && isLast) this.#stopUpload(id)
     if (stream) this.#resetIf(stream, stream.onData(data, windowBytes, isLast))
     else if (id > this.#lastResetId) {
-      this.#budget.spend(costs.fault)
+      this.#budget.spend(costs.violation)
       this.#sendReset(id, errorCodes.streamClosed, !isLast)
-    } else if (isLast || !this.#receiveWindows.excuseLateData(windowBytes)) this.#chargeClient(costs.frame)
+    } else if (isLast || !this.#receiveWindows.tolerateLateData(windowBytes)) this.#chargeClient(costs.frame)
   }
 
   onPriority(id: number, error: StreamError | undefined): void {
@@ -302,9 +317,9 @@ export class Session implements FrameHandler {
   }
 
   onWindowUpdate(id: number, bytes: number): void {
-    this.#budget.spendAnswer()
+    this.#budget.spendReply()
     if (id === 0) {
-      this.#sendWindows.widen(bytes)
+      this.#sendWindows.applyWindowUpdate(bytes)
       return
     }
     const stream = this.#findStream(id)
@@ -329,7 +344,7 @@ export class Session implements FrameHandler {
   }
 
   onPing(payload: Buffer, isAck: boolean): void {
-    this.#budget.spendAnswer()
+    this.#budget.spendReply()
     if (!isAck) {
       this.#unsentAcks++
       this.#writer.ping(payload, true)
@@ -337,8 +352,8 @@ export class Session implements FrameHandler {
   }
 
   onGoaway(lastId: number, errorCode: number): void {
-    this.#budget.spend(costs.fault)
-    this.#hasPeerLeft = true
+    this.#budget.spend(costs.violation)
+    this.#hasReceivedGoaway = true
     for (const stream of this.#isServer ? [] : this.#streams.values())
       if (stream.id > lastId) stream.close(new StreamError('refusedStream', 'GOAWAY has refused the request'))
     this.#observer.onGoaway(errorCode)
@@ -349,7 +364,7 @@ export class Session implements FrameHandler {
   }
 
   afterFrame(): void {
-    if (this.#budget.isSpent)
+    if (this.#budget.isExhausted)
       throw new ConnectionError('enhanceYourCalm', 'too many resets, or frames that serve no request')
     if (this.#unsentAcks > unsentAcksMax)
       throw new ConnectionError('enhanceYourCalm', 'too many acknowledgements are not read')
@@ -377,7 +392,7 @@ export class Session implements FrameHandler {
 
   /**
    * Returns undefined for a closed stream.
-   * @throws {ConnectionError} for one that was never opened
+   * @throws {ConnectionError} for a stream that was never opened
    */
   #findStream(id: number): Stream | undefined {
     if (id > this.#lastId || id % 2 === 0)
@@ -387,7 +402,7 @@ export class Session implements FrameHandler {
 
   #resetIf(stream: Stream, error: StreamError | undefined): void {
     if (!error) return
-    this.#chargeClient(costs.fault)
+    this.#chargeClient(costs.violation)
     stream.reset(error)
   }
 
@@ -400,28 +415,31 @@ export class Session implements FrameHandler {
   #dropUpload(id: number): void {
     this.#lastResetId = Math.max(this.#lastResetId, id)
     this.#receiveWindows.expectLateData()
-    // With that many, the client could open no further stream.
+    // With that many dropped uploads, the client could open no further stream.
     if (this.#droppedUploads.add(id).size >= this.#options.streamsMax) this.stopUploads()
     else this.#observer.onEarlyResponse?.()
   }
 
   /**
    * A client that ends a dropped upload gets the reset at once: curl 7.88 would otherwise wait for input
-   * without end.
+   * forever.
    */
   #stopUpload(id: number): void {
     if (this.#droppedUploads.delete(id)) this.#writer.reset(id, errorCodes.noError)
   }
 
   /**
-   * A service pays nothing for resets and the frames that cross them: clients can cause these, and share its
-   * connection.
+   * Charges the flood-protection budget only if the peer is a client. An upstream is not charged for resets,
+   * or for frames in flight during a reset: clients can cause these, and they share the upstream connection.
    */
   #chargeClient(points: number): void {
     if (this.#isServer) this.#budget.spend(points)
   }
 
-  /** True if a client's stream that ends now is young and has no response, as the streams of a flood are. */
+  /**
+   * True if a client's stream is ending shortly after it was opened and without a response, as in a rapid
+   * reset flood.
+   */
   #isPremature({ hasResponded, openedAt }: Stream): boolean {
     return this.#isServer && !hasResponded && this.#now - openedAt < youngStreamMs
   }

@@ -10,13 +10,14 @@ import type { ReceiveWindows } from './receive-windows.ts'
 import type { SendWindows, WaitingStream } from './send-windows.ts'
 
 /**
- * Gets the peer's message. After a reset it gets nothing more, so `onEnd` proves that the message is whole.
+ * Receives the peer's message. After a reset it receives nothing more, so `onEnd` proves that the message is
+ * complete.
  */
 export interface StreamReader {
-  /** Gets each informational head of a response, and then the final one. */
+  /** Called with the headers of each informational (1xx) response, and then of the final response. */
   onResponse?(status: number, fields: HeaderField[]): void
-  /** @param isLent  true if the memory of `data` is reused after the call */
-  onData(data: Buffer, isLent: boolean): void
+  /** @param isBorrowed  true if the memory of `data` is reused after the call */
+  onData(data: Buffer, isBorrowed: boolean): void
   onEnd(): void
 }
 
@@ -24,8 +25,8 @@ export interface StreamObserver {
   /** The stream can take more after `write` returned false. */
   onDrain(): void
   /**
-   * Called once, and never from within a method of the stream. A paused reader may still get a whole message
-   * later.
+   * Called once, and never from within a method of the stream. A paused reader may still receive a complete
+   * message later.
    */
   onClose(): void
 }
@@ -41,7 +42,10 @@ export interface StreamContext {
   onClosed(stream: Stream): void
 }
 
-/** Some peers acknowledge a smaller window ahead of the frames that they have already cut for the old one. */
+/**
+ * How far a peer may exceed a stream's window. Some peers acknowledge a smaller window before they send
+ * frames that they have already sized for the old window.
+ */
 const excessBytesMax = 2 * payloadBytesMax
 
 const noFields: readonly HeaderField[] = []
@@ -53,23 +57,23 @@ export class Stream implements WaitingStream {
   observer: StreamObserver | undefined = undefined
   /** Data waits while there is no reader. Call `resume` after setting one for a stream that may have data. */
   reader: StreamReader | undefined = undefined
-  /** The peer's, once `isReceived`. */
+  /** The peer's trailers, set once `isReceived` is true. */
   trailers = noFields
-  /** The reason for an end before both messages were complete. */
+  /** Why the stream was closed before both messages were complete. */
   error: StreamError | undefined = undefined
   readonly #context: StreamContext
   readonly #method: string | undefined
   #isClosed = false
 
   #receiving: 'head' | 'body' | 'done' = 'head'
-  /** By Content-Length. */
+  /** The body size according to Content-Length. */
   #expectedBytes: number | undefined
   #hasHost = false
   #receivedBytes = 0
   #received: ReceiveQueue | undefined
-  /** Received bytes for which the peer has got no WINDOW_UPDATE. */
+  /** Received bytes for which no WINDOW_UPDATE has been sent yet. */
   #usedWindowBytes = 0
-  /** Bytes of the frames that have come since the window was used up. */
+  /** Bytes of the frames that have arrived since the window was exhausted. */
   #excessBytes = 0
   #isPaused = false
 
@@ -99,7 +103,7 @@ export class Stream implements WaitingStream {
     return this.#sending === 'open' && !this.#isClosed
   }
 
-  /** True once the whole message is in the connection's output. */
+  /** True once the entire message is in the connection's output. */
   get isSent(): boolean {
     return this.#sending === 'done'
   }
@@ -120,21 +124,24 @@ export class Stream implements WaitingStream {
 
   /** True while data waits for a window update, and not only for the socket. */
   get lacksWindow(): boolean {
-    return this.isBlocked && (this.#windowBytes <= 0 || this.#context.sendWindows.isShut)
+    return this.isBlocked && (this.#windowBytes <= 0 || this.#context.sendWindows.isExhausted)
   }
 
-  /** While data waits, this grows as long as the peer reads. A stream may wait long for its turn. */
+  /**
+   * A progress counter for detecting stalls: while data is blocked, it grows as long as the peer reads. It
+   * counts the whole connection if the stream is only queued behind other streams, which can take long.
+   */
   get movedBytes(): number | undefined {
     if (!this.isBlocked) return undefined
     return this.#windowBytes <= 0 ? this.#sentBytes : this.#context.sendWindows.sentBytes
   }
 
-  /** `write` copies a chunk of up to this size at once. */
-  get room(): number {
+  /** The largest chunk that `write` can copy immediately, without keeping a reference to it. */
+  get capacity(): number {
     return this.isBlocked ? 0 : this.#sendableBytes
   }
 
-  /** @param fields  pseudo-header fields first, and no fields of an HTTP/1.1 connection */
+  /** @param fields  pseudo-header fields first, and no connection-specific fields */
   writeHead(fields: readonly HeaderField[], isLast = false): void {
     if (!this.isWritable) return
     this.#context.writer.headers(this.id, fields, isLast)
@@ -149,12 +156,13 @@ export class Stream implements WaitingStream {
   write(chunk: Uint8Array): boolean {
     if (!this.isWritable || chunk.length === 0) return true
     let rest: Uint8Array | undefined = chunk
-    // The room is read once: the headers of the frames must not take away from the bytes that it has promised
-    // to copy.
-    for (let { room } = this; rest && room > 0; room -= payloadBytesMax) rest = this.#sendFrame(rest, room)
+    // `capacity` is read only once: the frame headers must not reduce the number of bytes that it promised to
+    // copy.
+    for (let { capacity } = this; rest && capacity > 0; capacity -= payloadBytesMax)
+      rest = this.#sendFrame(rest, capacity)
     if (!rest) return true
     this.#unsent.push(rest)
-    this.#waitForTurn()
+    this.#enqueueIfSendable()
     return false
   }
 
@@ -172,32 +180,32 @@ export class Stream implements WaitingStream {
     this.close(error)
   }
 
-  takeTurn(): void {
+  sendNextFrame(): void {
     if (this.#sendableBytes <= 0) return
     const rest = this.#sendFrame(this.#unsent[0] as Uint8Array, this.#sendableBytes)
     if (rest) this.#unsent[0] = rest
     else this.#unsent.shift()
-    if (this.isBlocked) this.#waitForTurn()
+    if (this.isBlocked) this.#enqueueIfSendable()
     else if (this.#sending === 'ending') this.#sendEnd()
     else this.observer?.onDrain()
   }
 
-  /** Negative if SETTINGS have taken back more than was left. */
+  /** Negative if SETTINGS have shrunk the window by more than was left. */
   get #windowBytes(): number {
     return this.#context.sendWindows.streamBytes + this.#grantedBytes - this.#sentBytes
   }
 
   get #sendableBytes(): number {
-    return Math.min(this.#windowBytes, this.#context.sendWindows.room)
+    return Math.min(this.#windowBytes, this.#context.sendWindows.capacity)
   }
 
-  #waitForTurn(): void {
+  #enqueueIfSendable(): void {
     if (this.isBlocked && this.#windowBytes > 0) this.#context.sendWindows.wait(this)
   }
 
   /** Returns the part of the chunk that did not fit. */
-  #sendFrame(chunk: Uint8Array, room: number): Uint8Array | undefined {
-    const bytes = Math.min(chunk.length, payloadBytesMax, room)
+  #sendFrame(chunk: Uint8Array, capacity: number): Uint8Array | undefined {
+    const bytes = Math.min(chunk.length, payloadBytesMax, capacity)
     const isAll = bytes === chunk.length
     this.#sentBytes += bytes
     this.#context.sendWindows.send(this.id, isAll ? chunk : chunk.subarray(0, bytes), isAll)
@@ -222,7 +230,7 @@ export class Stream implements WaitingStream {
 
   // Reading.
 
-  /** True once the peer's whole message has arrived. A part of it may wait for the reader. */
+  /** True once the peer's entire message has arrived. A part of it may wait for the reader. */
   get isReceived(): boolean {
     return this.#receiving === 'done'
   }
@@ -232,7 +240,7 @@ export class Stream implements WaitingStream {
   }
 
   /** True while the reader waits for the peer. */
-  get isAwaited(): boolean {
+  get isReaderWaiting(): boolean {
     return this.reader !== undefined && !this.#isPaused && !this.isReceived
   }
 
@@ -271,7 +279,7 @@ export class Stream implements WaitingStream {
     this.#received = undefined
   }
 
-  // Frames of the peer. The session calls these methods while the stream is open, and resets it if they
+  // Frames from the peer. The session calls these methods while the stream is open, and resets it if they
   // return an error.
 
   onHeaders(section: HeaderSection, isLast: boolean): StreamError | undefined {
@@ -287,8 +295,8 @@ export class Stream implements WaitingStream {
     if (this.isReceived) return new StreamError('streamClosed', 'data follows the end of the message')
     if (this.#receiving === 'head') return new StreamError('protocol', 'data precedes the headers')
     this.#usedWindowBytes += windowBytes
-    const isBeyond = this.#usedWindowBytes > this.#context.receiveWindows.allowedStreamBytes
-    this.#excessBytes = isBeyond ? this.#excessBytes + windowBytes : 0
+    const exceedsWindow = this.#usedWindowBytes > this.#context.receiveWindows.allowedStreamBytes
+    this.#excessBytes = exceedsWindow ? this.#excessBytes + windowBytes : 0
     if (this.#excessBytes > excessBytesMax)
       return new StreamError('flowControl', "data exceeds the stream's window")
     const error = this.#countBody(data.length, isLast)
@@ -301,13 +309,13 @@ export class Stream implements WaitingStream {
   /** @param bytes  0 if SETTINGS have changed the window */
   onWindowChange(bytes: number): StreamError | undefined {
     this.#grantedBytes += bytes
-    this.#waitForTurn()
+    this.#enqueueIfSendable()
     return this.#windowBytes > windowBytesMax
       ? new StreamError('flowControl', "a stream's window is too large")
       : undefined
   }
 
-  /** Ends the stream without a frame. A whole response stays readable (RFC 9113, 8.1). */
+  /** Closes the stream without sending a frame. A complete response stays readable (RFC 9113, 8.1). */
   close(error?: StreamError): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -320,7 +328,10 @@ export class Stream implements WaitingStream {
     this.#context.onClosed(this)
   }
 
-  /** True if the peer has said that it did not process the request (RFC 9113, 8.7). */
+  /**
+   * True if the peer has signaled with REFUSED_STREAM or GOAWAY that it did not process the request (RFC
+   * 9113, 8.7).
+   */
   get isRefused(): boolean {
     return this.error?.errorCode === errorCodes.refusedStream
   }

@@ -1,10 +1,11 @@
-// The state of a client's HTTP/1.1 connection, with its timeouts.
+// The state of a client's HTTP/1.1 connection, with its timeouts. A "head" is a request line with its
+// headers. A "sweep" is the periodic timeout check of all connections.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { acceptedBytes } from '../../base/node-internals/accepted-bytes.ts'
 import { unreadBytes } from '../../base/node-internals/socket-buffers.ts'
 import type { RequestHead } from '../access-log/request-head.ts'
-import type { RefusalReason } from '../http/errors.ts'
+import type { RejectionReason } from '../http/errors.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import type { Counter } from '../stats/proxy-counters.ts'
 import type { ConnectionLimit } from './connection-limit.ts'
@@ -16,23 +17,23 @@ import { UploadMonitor } from './upload-monitor.ts'
 
 export interface ClientReply extends Reply {
   /**
-   * When the response was complete while the client still sent its body, on the monotonic clock; else
-   * Infinity.
+   * The monotonic time at which the response completed while the client was still sending its body (the start
+   * of a lingering close). Otherwise Infinity.
    */
   readonly lingersSince: number
   /** True while the gateway waits for the client's body. */
   readonly isUploading: boolean
   /** True once the connection carries another protocol. */
   readonly isUpgraded?: boolean
-  /** True once the whole request has arrived. */
+  /** True once the entire request has arrived. */
   readonly isRequestComplete: boolean
-  /** The rest of the request will not arrive, or is invalid. */
-  abortRequest(answer: GatewayResponse): void
+  /** Called if the rest of the request will not arrive, or is invalid. */
+  abortRequest(response: GatewayResponse): void
 }
 
 /**
  * Extra time beyond the announced `Keep-Alive: timeout`, so that a request sent at the last moment is not
- * lost. node:http adds as much.
+ * lost. node:http adds the same margin.
  */
 const idleExtraMs = 1000
 
@@ -43,22 +44,22 @@ export class ClientConnection extends SocketOccupant {
    * The reply to the current request. Requests of one connection run one after the other (RFC 9112, 9.3.2).
    */
   reply: ClientReply | undefined
-  /** Requests that arrived during the current one. */
+  /** Pipelined requests that arrived while the current request was running. */
   readonly queue: { readonly request: IncomingMessage; readonly response: ServerResponse }[] = []
-  /** Number of requests that arrived after the refusal. */
-  ignored = 0
-  /** Set once the connection takes no more requests. */
-  refusal: RefusalReason | undefined
-  /** The head of the refused request, as far as the access log can tell. */
-  refusedHead: RequestHead | undefined
-  /** Set if global plugins may see the refused request. */
-  refusedHeaders: readonly string[] | undefined
-  /** The `Accept` header of the refused request, if it could be read. */
-  refusedAccept: string | undefined
-  /** The first error in a head that may be mended once it is complete. */
-  headFault: Error | undefined
-  /** True while the fast lane reads the connection. */
-  isFast = false
+  /** Number of requests that arrived after a request was rejected. */
+  ignoredRequests = 0
+  /** Why a request was rejected. Once this is set, the connection accepts no more requests. */
+  rejection: RejectionReason | undefined
+  /** The head of the rejected request, as far as it could be parsed, for the access log. */
+  rejectedHead: RequestHead | undefined
+  /** Set if global plugins may see the rejected request. */
+  rejectedHeaders: readonly string[] | undefined
+  /** The `Accept` header of the rejected request, if it could be read. */
+  rejectedAccept: string | undefined
+  /** The first parse error in a head that may be repairable once the head is complete. */
+  headError: Error | undefined
+  /** True while the fast path (Troop's own parser, instead of node:http) reads the connection. */
+  isOnFastPath = false
   readonly #upload = new UploadMonitor()
   readonly #download = new DataRateMonitor()
   /** When the current head began; undefined between heads. */
@@ -66,12 +67,12 @@ export class ClientConnection extends SocketOccupant {
   /** Bytes read when the last head was complete, or when the connection was opened. */
   #bytesBeforeHead: number
   /**
-   * True if the fast lane has passed the beginning of a head to node:http, which has not completed it yet.
+   * True if the fast path has passed the beginning of a head to node:http, which has not completed it yet.
    */
-  #isHeadBegun = false
+  #hasPartialHead = false
   /** True until the first sweep that sees the current request. */
-  #isNew = false
-  /** When a sweep first saw the connection idle, in the fast lane. */
+  #isNewRequest = false
+  /** When a sweep first saw the connection idle. Only used on the fast path. */
   #idleSince: number | undefined
   /** When `linger` was called. */
   #endedSince: number | undefined
@@ -92,32 +93,35 @@ export class ClientConnection extends SocketOccupant {
     return unreadBytes(this.socket) > 0
   }
 
-  /** The head of a request is complete. */
+  /** Called when the head of a request is complete. */
   begin(reply: ClientReply): void {
     this.reply = reply
     this.slot.markBusy()
-    this.#isHeadBegun = false
-    this.#isNew = true
+    this.#hasPartialHead = false
+    this.#isNewRequest = true
   }
 
-  /** The next bytes begin a head. */
+  /** Called between requests: the next bytes will be the start of a head. */
   expectHead(): void {
     this.slot.markIdle()
     this.#headSince = undefined
     this.#idleSince = undefined
-    if (!this.isFast) this.#bytesBeforeHead = this.#isHeadBegun ? -1 : this.socket.bytesRead
+    if (!this.isOnFastPath) this.#bytesBeforeHead = this.#hasPartialHead ? -1 : this.socket.bytesRead
   }
 
-  /** node:http reads the next head, of which the fast lane has read a part, and all that follow. */
-  leaveFastLane(): void {
-    this.isFast = false
-    this.#isHeadBegun = true
+  /**
+   * Hands the connection over to node:http for good, starting with the head that the fast path has partly
+   * read.
+   */
+  leaveFastPath(): void {
+    this.isOnFastPath = false
+    this.#hasPartialHead = true
     this.#bytesBeforeHead = -1
   }
 
   /**
-   * Reads on for a while beside the last response. An immediate close could reset the connection, and the
-   * response would be lost.
+   * Lingering close: keeps reading for a while during and after the last response. An immediate close could
+   * reset the connection, and the response would be lost.
    */
   linger(now: number): void {
     this.#endedSince = now
@@ -126,29 +130,31 @@ export class ClientConnection extends SocketOccupant {
   }
 
   /**
-   * Returns the timeout that the client has exceeded; `over` to close the connection without a response.
-   * Called by every sweep.
+   * Returns the timeout that the client has exceeded, or `expired` to close the connection without a
+   * response. Called by every sweep.
    */
-  expiredTimeout(now: number, limits: ClientLimits): RefusalReason | 'expired' | undefined {
+  expiredTimeout(now: number, limits: ClientLimits): RejectionReason | 'expired' | undefined {
     // A client that still sends after the response gets half the grace period. By default that is 30 s, as in
     // nginx.
     const endedSince = this.#endedSince ?? this.reply?.lingersSince ?? Number.POSITIVE_INFINITY
     if (now - endedSince >= limits.upload.graceMs / 2) return 'expired'
-    // Rates are measured from the first sweep on. Most requests end before it, and cost nothing.
-    const isNew = this.#isNew
-    this.#isNew = false
-    // A refusal waits for the earlier responses, which the client must still read.
-    if (this.refusal) return this.#isDownloadTooSlow(now, limits, isNew) ? 'expired' : undefined
+    // Rates are measured from the first sweep on. Most requests finish before that sweep, so they need no
+    // measurement.
+    const isNew = this.#isNewRequest
+    this.#isNewRequest = false
+    // The error response for a rejected request waits for the earlier responses, which the client must still
+    // read.
+    if (this.rejection) return this.#isDownloadTooSlow(now, limits, isNew) ? 'expired' : undefined
     return this.reply || this.#isDownloading
-      ? this.#slowBody(now, limits, isNew)
-      : this.#slowHead(now, limits)
+      ? this.#checkBodyRates(now, limits, isNew)
+      : this.#checkHeadTimeout(now, limits)
   }
 
-  #slowHead(now: number, { headMs, idleMs }: ClientLimits): RefusalReason | 'expired' | undefined {
+  #checkHeadTimeout(now: number, { headMs, idleMs }: ClientLimits): RejectionReason | 'expired' | undefined {
     const isSilent = this.#isSilent
     if (isSilent && this.state === 'waiting') {
       // node:http has its own timeout for idle connections.
-      if (!this.isFast) return undefined
+      if (!this.isOnFastPath) return undefined
       this.#idleSince ??= now
       return now - this.#idleSince < idleMs + idleExtraMs ? undefined : 'expired'
     }
@@ -159,7 +165,11 @@ export class ClientConnection extends SocketOccupant {
     return isSilent ? 'expired' : 'slow-head'
   }
 
-  #slowBody(now: number, limits: ClientLimits, isNew: boolean): RefusalReason | 'expired' | undefined {
+  #checkBodyRates(
+    now: number,
+    limits: ClientLimits,
+    isNew: boolean,
+  ): RejectionReason | 'expired' | undefined {
     const progress = {
       isAwaited: !isNew && this.reply?.isUploading === true,
       receivedBytes: this.socket.bytesRead,
@@ -171,7 +181,7 @@ export class ClientConnection extends SocketOccupant {
   }
 
   #isDownloadTooSlow(now: number, { download }: ClientLimits, isNew: boolean): boolean {
-    // A WebSocket is alive while its client sends, even if that client is behind with reading.
+    // A WebSocket is alive while its client sends, even if that client has fallen behind in reading.
     const bytes = acceptedBytes(this.socket) + (this.reply?.isUpgraded ? this.socket.bytesRead : 0)
     if (!isNew && this.#isDownloading) return this.#download.isTooSlow(bytes, now, download)
     this.#download.restart(bytes, now)
@@ -180,10 +190,10 @@ export class ClientConnection extends SocketOccupant {
 
   /** True if nothing of the next head has arrived. */
   get #isSilent(): boolean {
-    return this.isFast || this.socket.bytesRead === this.#bytesBeforeHead
+    return this.isOnFastPath || this.socket.bytesRead === this.#bytesBeforeHead
   }
 
-  /** True while the client has to read more. With TLS, that can outlast the reply. */
+  /** True while response data is waiting for the client to read it. With TLS, that can outlast the reply. */
   get #isDownloading(): boolean {
     return this.socket.writableLength > 0
   }

@@ -1,14 +1,14 @@
-// Reads from the first bytes of a TLS client what node:tls does not show.
+// Parses a client's TLS ClientHello for information that node:tls does not expose:
 //
-// The types of key that the client can use: of a context that is chosen by server name, node:tls serves one
-// certificate only, so the gateway has to choose between two. node:tls shows the client's signature
-// algorithms at that point, but not its cipher suites, which also decide in TLS 1.2.
+// The key types that the client supports. node:tls serves only one certificate from a context that is
+// selected by server name, so the gateway has to choose between the two. At that point node:tls exposes the
+// client's signature algorithms, but not its cipher suites, which also matter in TLS 1.2.
 //
-// The server name of a resumed session: in TLS 1.2, OpenSSL takes it from the session, where node:tls has not
+// The server name of a resumed session. In TLS 1.2, OpenSSL takes it from the session, where node:tls has not
 // stored it. Routes with `snis` would match only the first connection of each client.
 //
-// The server name before any handshake: stream routes decide by it whether TLS ends at the gateway at all,
-// and listeners whether they ask for the client's certificate.
+// The server name before the handshake. Stream routes use it to decide whether the gateway terminates TLS at
+// all, and listeners use it to decide whether to request a client certificate.
 import type { KeyObject } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
@@ -23,11 +23,11 @@ const hellos = new WeakMap<Socket, Buffer>()
 const peekedBytesMax = 4096
 
 /**
- * Makes the server start each handshake after a look at the first bytes. A client that sends none is reported
- * as `tlsClientError`, as node:tls does.
+ * Makes the server peek at the ClientHello before it starts each handshake. A client that sends nothing is
+ * reported as `tlsClientError`, as node:tls does.
  * @param isNeeded  while it returns false, connections go straight to node:tls
- * @param delegateFor  returns another server that makes the handshake for a server name, which is empty if it
- *   is unknown
+ * @param delegateFor  returns another server to perform the handshake for a server name (the name is empty if
+ *   it is unknown)
  */
 export function peekAtHellos(
   server: Server,
@@ -60,8 +60,8 @@ export function peekAtHellos(
 }
 
 /**
- * Resolves with the server name that a client asks for, which is empty without one. The hello stays in the
- * socket. Rejects if the client sends something else, or takes too long.
+ * Resolves with the server name (SNI) that a client requests, or an empty string. The ClientHello stays
+ * readable on the socket. Rejects if the client sends something else, or takes too long.
  */
 export async function readServerName(socket: Socket, clock: Clock, timeoutMs: number): Promise<string> {
   const hello = joinRecords(
@@ -74,13 +74,13 @@ export async function readServerName(socket: Socket, clock: Clock, timeoutMs: nu
 }
 
 /**
- * Clients may split a hello into several records (RFC 8446, 5.1). Usual ones send one record of about 2,000
- * bytes.
+ * Clients may split a hello into several records (RFC 8446, 5.1). Typical clients send one record of about
+ * 2,000 bytes.
  */
 const helloRecordsMax = 64
 const helloBytesMax = 16 * 1024
 
-/** Returns the whole hello as one record. */
+/** Returns the complete ClientHello as one record. */
 function joinRecords(bytes: Buffer): Buffer | 'incomplete' | 'invalid' {
   let message = Buffer.alloc(0)
   let rest = bytes
@@ -88,10 +88,10 @@ function joinRecords(bytes: Buffer): Buffer | 'incomplete' | 'invalid' {
     if (rest.length > 0 && rest[0] !== handshakeRecord) return 'invalid'
     const record = readVector(rest.subarray(recordLengthAt), 2)
     if (message.length + record.value.length > helloBytesMax) return 'invalid'
-    if (!record.isWhole) return 'incomplete'
+    if (!record.isComplete) return 'incomplete'
     message = Buffer.concat([message, record.value])
     rest = record.rest
-    // The type of a message and three bytes for its length come first.
+    // A handshake message starts with its type (1 byte) and its length (3 bytes).
     if (message.length < 4 || message.length < 4 + message.readUIntBE(1, 3)) continue
     const length = Buffer.of(message.length >> 8, message.length & 0xff)
     return Buffer.concat([bytes.subarray(0, recordLengthAt), length, message])
@@ -99,7 +99,7 @@ function joinRecords(bytes: Buffer): Buffer | 'incomplete' | 'invalid' {
   return 'invalid'
 }
 
-/** Resolves with the first bytes, which stay in the socket. */
+/** Resolves with the first bytes, which stay readable on the socket. */
 function peek(
   socket: Socket,
   isEnough: (bytes: Buffer) => boolean,
@@ -124,7 +124,10 @@ function peek(
   })
 }
 
-/** Bytes that begin no handshake record are left to node:tls at once. */
+/**
+ * Also true for bytes that are not the start of a handshake record, so that node:tls handles them
+ * immediately.
+ */
 function hasFirstRecord(bytes: Buffer): boolean {
   if (bytes[0] !== handshakeRecord) return true
   return bytes.length >= 5 && bytes.length >= Math.min(5 + bytes.readUInt16BE(3), peekedBytesMax)
@@ -132,7 +135,10 @@ function hasFirstRecord(bytes: Buffer): boolean {
 
 const handshakeRecord = 22
 
-/** What a client offers for the server's authentication. An empty list is unknown, and rules nothing out. */
+/**
+ * The algorithms that a client supports for server authentication. An empty list means unknown, and excludes
+ * nothing.
+ */
 export interface ClientOffer {
   readonly isTls13: boolean
   /** For example `ECDSA+SHA256`. */
@@ -140,7 +146,7 @@ export interface ClientOffer {
   readonly suites: readonly number[]
 }
 
-/** @param socket  during its `SNICallback` */
+/** @param socket  must be inside its `SNICallback` */
 export function offerOf(socket: TLSSocket): ClientOffer {
   const hello = hellos.get(parentOf(socket))
   return {
@@ -159,30 +165,35 @@ const recordLengthAt = 1 + 2
 const sessionIdAt = 4 + 2 + 32
 
 /**
- * A field of variable length (RFC 5246, 4.3), and the bytes after it. Both are cut off where the bytes end.
+ * A field of variable length (RFC 5246, 4.3), and the bytes after it. Both are truncated if the input is
+ * incomplete.
  */
 interface Vector {
   readonly value: Buffer
   readonly rest: Buffer
-  readonly isWhole: boolean
+  readonly isComplete: boolean
 }
 
 function readVector(bytes: Buffer, lengthBytes: 1 | 2): Vector {
   const end = lengthBytes + (bytes.length < lengthBytes ? 0 : bytes.readUIntBE(0, lengthBytes))
-  return { value: bytes.subarray(lengthBytes, end), rest: bytes.subarray(end), isWhole: end <= bytes.length }
+  return {
+    value: bytes.subarray(lengthBytes, end),
+    rest: bytes.subarray(end),
+    isComplete: end <= bytes.length,
+  }
 }
 
 /** Reads no further than the first record. */
-function readSuites(hello: Buffer): Vector {
+function readCipherSuites(hello: Buffer): Vector {
   const record = readVector(hello.subarray(recordLengthAt), 2).value
   const sessionId = readVector(record.subarray(sessionIdAt), 1)
   return readVector(sessionId.rest, 2)
 }
 
-/** Returns none if the list does not lie within these bytes and their first record. */
+/** Returns an empty array if the list does not lie within these bytes and their first record. */
 function cipherSuitesOf(hello: Buffer): number[] {
-  const { value, isWhole } = readSuites(hello)
-  return isWhole ? Array.from({ length: value.length >> 1 }, (_, i) => value.readUInt16BE(2 * i)) : []
+  const { value, isComplete } = readCipherSuites(hello)
+  return isComplete ? Array.from({ length: value.length >> 1 }, (_, i) => value.readUInt16BE(2 * i)) : []
 }
 
 /** The number of the extension `server_name` (RFC 6066, 3). */
@@ -190,38 +201,38 @@ const serverNameType = 0
 
 /** Returns undefined if no name lies within these bytes and their first record. */
 function serverNameOf(hello: Buffer): string | undefined {
-  const compressions = readVector(readSuites(hello).rest, 1)
+  const compressions = readVector(readCipherSuites(hello).rest, 1)
   let extensions = readVector(compressions.rest, 2).value
   while (extensions.length > 2) {
     const { value, rest } = readVector(extensions.subarray(2), 2)
     if (extensions.readUInt16BE(0) === serverNameType) {
       // The length of a list and the type of its only element come first.
       const name = readVector(value.subarray(2 + 1), 2)
-      return name.isWhole ? name.value.toString('latin1') : undefined
+      return name.isComplete ? name.value.toString('latin1') : undefined
     }
     extensions = rest
   }
   return undefined
 }
 
-/**
- * The suites of TLS 1.2 with AES or ChaCha20, by their numbers at IANA. Keys of Edwards curves use those of
- * ECDSA.
- */
+/** The suites of TLS 1.2 with AES or ChaCha20, by their IANA numbers. EdDSA keys use the ECDSA suites. */
 const rsaSuites = [0xc02f, 0xc030, 0xcca8, 0xc027, 0xc028, 0xc013, 0xc014, 0x9c, 0x9d, 0x3c, 0x3d, 0x2f, 0x35]
 const ecdsaSuites = [0xc02b, 0xc02c, 0xcca9, 0xc023, 0xc024, 0xc009, 0xc00a, 0xc0ac, 0xc0ad]
 
 export function canUseKey({ isTls13, signatures, suites }: ClientOffer, key: KeyObject): boolean {
-  const fitting = key.asymmetricKeyType?.startsWith('rsa') ? rsaSuites : ecdsaSuites
-  const hasSuite = isTls13 || suites.length === 0 || suites.some((suite) => fitting.includes(suite))
-  const start = signatureStart(key, isTls13)
+  const suitesForKey = key.asymmetricKeyType?.startsWith('rsa') ? rsaSuites : ecdsaSuites
+  const hasSuite = isTls13 || suites.length === 0 || suites.some((suite) => suitesForKey.includes(suite))
+  const start = signaturePrefix(key, isTls13)
   const hasSignature =
     signatures.length === 0 || signatures.some((name) => name.toUpperCase().startsWith(start))
   return hasSuite && hasSignature
 }
 
-/** TLS 1.3 signs with RSA by PSS alone, and ties each curve to one hash (RFC 8446, 4.2.3). */
-function signatureStart(
+/**
+ * Returns the name prefix of the signature algorithms that work with a key. TLS 1.3 allows RSA only with PSS,
+ * and ties each curve to one hash (RFC 8446, 4.2.3).
+ */
+function signaturePrefix(
   { asymmetricKeyType: type, asymmetricKeyDetails }: KeyObject,
   isTls13: boolean,
 ): string {

@@ -1,6 +1,7 @@
 // Keeps the connections of a worker within `proxy.connections_max`, across its listeners. Node can't leave a
-// connection in the system's backlog, so a newcomer beyond the limit is accepted into a reserve, and
-// connections without a request make room. See docs/reference/overload.md "Connections and a fair share".
+// connection in the system's backlog, so a new connection beyond the limit is accepted into a reserve, and
+// connections without a request are evicted to free slots. See docs/reference/overload.md "Connections and a
+// fair share".
 
 import { type Capacity, capacityOf } from '../../base/admission.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -14,37 +15,39 @@ import { connectionsRemedy } from './limits.ts'
 
 export interface ConnectionLimitOptions {
   readonly connectionsMax: number
-  /** Connections that can be open beyond the limit until others have made room. Default 0. */
+  /** Connections that can be open beyond the limit until other connections have been evicted. Default 0. */
   readonly reserve?: number
   /** A worker whose memory is full counts as over its limit. Default: unlimited. */
   readonly memory?: Memory
-  /** Memory of ProxyCounters. */
+  /** The backing array of `ProxyCounters`. */
   readonly counters: Float64Array
   readonly clock: Clock
   readonly logger: Logger
 }
 
 /**
- * A connection counts as idle after this time without a request. Until then its request may be on the way:
- * TCP repeats a lost packet after a second.
+ * A connection counts as idle after this time without a request. Until then its request may be in flight: TCP
+ * retransmits a lost packet after a second.
  */
 export const idleAfterMs = 2000
 
 /**
- * While the reserve has room, a new connection gets this long, as for a TLS handshake: clients may need it
- * when thousands connect at once. So does a connection between two requests, as long as new connections alone
- * exceed the limit.
+ * The longer idle threshold, used while the reserve is not full. It applies to new connections, since a TLS
+ * handshake can take this long when thousands of clients connect at once. It also applies to connections
+ * between two requests, as long as only new connections cause the excess.
  */
-export const patientIdleAfterMs = 10_000
+export const lenientIdleAfterMs = 10_000
 
 /**
- * Time between two sweeps while the worker is over the limit. A client has at least as long to read an early
- * response.
+ * Time between two eviction sweeps while the worker is over the limit. A client has at least as long to read
+ * an early response.
  */
 export const evictionSweepMs = 50
 
-/** New connections that may wait under severe memory pressure. Each further one displaces the oldest. */
-const openingKept = 256
+/**
+ * New connections that may wait under severe memory pressure. Each additional connection evicts the oldest.
+ */
+const openingMaxUnderPressure = 256
 
 export class ConnectionLimit {
   /** Bounds the connections that have an admitted request. */
@@ -75,15 +78,16 @@ export class ConnectionLimit {
   }
 
   /**
-   * Returns the slot of a connection that has sent no request yet. If the reserve is used up, that
-   * connection may be closed.
+   * Returns the slot of a connection that has sent no request yet. If the reserve is exhausted, that
+   * connection may be closed immediately.
    */
   admit(occupant: Occupant): ConnectionSlot {
     const { connectionsMax, reserve = 0, clock } = this.#options
     const slot = new ConnectionSlot(this.#slots, occupant)
     while (this.#slots.taken > connectionsMax + reserve)
       if (!this.#evictUnused(clock.monotonic(), idleAfterMs)) this.#evictEarly(reserve)
-    if (this.memory.pressure >= Pressure.severe && this.#slots.opening.size > openingKept) this.#evictEarly(0)
+    if (this.memory.pressure >= Pressure.severe && this.#slots.opening.size > openingMaxUnderPressure)
+      this.#evictEarly(0)
     this.#scheduleSweep()
     return slot
   }
@@ -101,18 +105,20 @@ export class ConnectionLimit {
   }
 
   /**
-   * False if a connection has to close after its response, because no other connection can make room for it.
+   * False if a connection has to close after its response, because no other connection can be evicted
+   * instead.
    */
-  get hasRoomToStay(): boolean {
+  get canKeepAlive(): boolean {
     const { idle, clock } = this.#slots
-    return !this.#isCrowded || idle.oldestSince <= clock.monotonic() - idleAfterMs
+    return !this.#isOverRequestCapacity || idle.oldestSince <= clock.monotonic() - idleAfterMs
   }
 
   /**
-   * True if the connections with a request and the idle ones exceed the capacity for requests. A service that
-   * hangs fills the whole limit, and the clients of other services keep their connections in the reserve.
+   * True if the connections with a request and the idle ones exceed the capacity for requests. If a hanging
+   * service fills the entire limit, the clients of other services still keep their connections in the
+   * reserve.
    */
-  get #isCrowded(): boolean {
+  get #isOverRequestCapacity(): boolean {
     const { taken, opening, lingering } = this.#slots
     const { limit, reserve } = this.requestCapacity
     return (
@@ -122,8 +128,8 @@ export class ConnectionLimit {
   }
 
   /**
-   * A sweep judges by the time at which it was scheduled. The worker has read its sockets since then, so a
-   * connection does not look idle only because the worker was busy.
+   * A sweep measures idle time up to the moment at which it was scheduled. The worker has read its sockets
+   * since then, so a connection does not look idle only because the worker was busy.
    */
   #scheduleSweep(): void {
     const { clock } = this.#options
@@ -140,8 +146,8 @@ export class ConnectionLimit {
   #sweep(now: number): void {
     const { idle } = this.#slots
     while (this.isExceeded) {
-      if (this.#evictUnused(now, patientIdleAfterMs)) continue
-      if (!(this.#isCrowded || this.#lacksMemory) || idle.oldestSince > now - idleAfterMs) return
+      if (this.#evictUnused(now, lenientIdleAfterMs)) continue
+      if (!(this.#isOverRequestCapacity || this.#lacksMemory) || idle.oldestSince > now - idleAfterMs) return
       this.#evictIfSilent(idle)
     }
   }
@@ -160,8 +166,8 @@ export class ConnectionLimit {
   }
 
   /**
-   * Closes a connection whose request may be on the way. A flood of new connections displaces its own oldest
-   * ones.
+   * Closes a connection whose request may be in flight. In a flood of new connections, the oldest of the new
+   * connections are evicted.
    */
   #evictEarly(reserve: number): void {
     const { opening, idle } = this.#slots
@@ -170,7 +176,7 @@ export class ConnectionLimit {
       return
     }
     const slot = opening.oldest as ConnectionSlot
-    this.#logRefusal(slot.occupant.peer)
+    this.#logRejection(slot.occupant.peer)
     slot.evict()
   }
 
@@ -184,7 +190,7 @@ export class ConnectionLimit {
   #evict(queue: SlotQueue): void {
     const slot = queue.oldest as ConnectionSlot
     const activity = queue === this.#slots.idle ? slot.occupant.activity : undefined
-    // Thousands of incomplete heads can exhaust the memory before their time as new connections is over.
+    // Thousands of incomplete heads can exhaust the memory before their grace period as new connections ends.
     if (activity === 'sends-head' && this.memory.pressure < Pressure.critical) slot.markOpening()
     // The end of the response is lost if the connection closes. Its timeouts bound it from now on.
     else if (activity === 'reads-response') slot.markBusy()
@@ -194,12 +200,12 @@ export class ConnectionLimit {
     }
   }
 
-  #logRefusal(peer: string | undefined): void {
+  #logRejection(peer: string | undefined): void {
     const logger = this.#options.logger.scope('proxy')
     const fields = { reason: 'connections', peer, open: this.#slots.taken, remedy: connectionsRemedy }
-    this.#counters.countRefusal('connections')
-    this.#logThrottle.log('refused', (keptBack) =>
-      logger.warn('a client was refused', { ...fields, keptBack }),
+    this.#counters.countRejection('connections')
+    this.#logThrottle.log('refused', (suppressed) =>
+      logger.warn('a client was refused', { ...fields, keptBack: suppressed }),
     )
   }
 }

@@ -1,8 +1,9 @@
-// The slot that a client's connection takes in a worker, and the queues of the connections that could give
-// theirs up. connection-limit.ts decides when they do.
+// The slot that a client's connection takes in a worker, and the queues of the connections that could be
+// evicted. connection-limit.ts decides when to evict them.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 
+/** The client connection that holds a slot. */
 export interface Occupant {
   readonly peer: string | undefined
   /** Closes the connection. */
@@ -16,6 +17,7 @@ export interface Occupant {
 /** All slots of a worker. A connection with a request is in no queue. */
 export interface Slots {
   readonly clock: Clock
+  /** The number of slots in use. */
   taken: number
   /** Connections that have not completed their PROXY header, their TLS handshake or the head of a request. */
   readonly opening: SlotQueue
@@ -113,7 +115,7 @@ export class SlotQueue {
   }
 }
 
-/** A connection that has no state but its socket. */
+/** A connection that has no state other than its socket. */
 export class SocketOccupant implements Occupant {
   readonly socket: Socket
 

@@ -9,15 +9,15 @@ export interface MinDataRate {
 
 /**
  * A time budget. It starts at the grace period, elapsed time reduces it, and each byte adds some, up to the
- * grace period. So neither a stall nor a trickle lasts, and fast data earns no licence for a long pause.
+ * grace period. So both a stall and a trickle exhaust it, and a fast burst does not buy a long pause.
  */
 export class DataRateMonitor {
   #leftMs = Number.POSITIVE_INFINITY
   #bytes = 0
-  /** Undefined before the first check. */
+  /** The time of the last check. Undefined before the first check. */
   #at: number | undefined
 
-  /** Refills the budget: the other side was not supposed to send or read. */
+  /** Refills the budget. Called while the peer is not expected to send or read. */
   restart(bytes: number, now: number): void {
     this.#leftMs = Number.POSITIVE_INFINITY
     this.#bytes = bytes
@@ -25,7 +25,7 @@ export class DataRateMonitor {
   }
 
   /**
-   * Called by every sweep while data is expected. Time counts from the first call.
+   * Called by every periodic timeout check while data is expected. Time counts from the first call.
    * @param bytes  total bytes transferred so far
    */
   isTooSlow(bytes: number, now: number, { graceMs, bytesPerSecond }: MinDataRate): boolean {

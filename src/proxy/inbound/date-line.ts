@@ -1,6 +1,6 @@
 // The `Date` header line, created once a second.
 import type { Clock } from '../../base/clock.ts'
-import { type HeaderField, makeHeaderField } from '../http/header-field.ts'
+import { createHeaderField, type HeaderField } from '../http/header-field.ts'
 
 export class DateLine {
   readonly #clock: Clock
@@ -11,7 +11,7 @@ export class DateLine {
     this.#clock = clock
   }
 
-  /** With CRLF. */
+  /** The header line, including CRLF. */
   get text(): string {
     return this.field.line
   }
@@ -20,7 +20,7 @@ export class DateLine {
     const second = Math.floor(this.#clock.now() / 1000)
     if (this.#field && second === this.#second) return this.#field
     this.#second = second
-    this.#field = makeHeaderField('Date', new Date(second * 1000).toUTCString())
+    this.#field = createHeaderField('Date', new Date(second * 1000).toUTCString())
     return this.#field
   }
 }

@@ -1,5 +1,6 @@
-// Parses plain request heads from bytes. It refuses nothing: an unusual head is left to node:http. Each head
-// that it accepts, node:http and head-validation.ts accept too, with the same meaning (test/fuzz/lanes).
+// The request parser of the fast path: parses simple HTTP/1.1 request heads (request line and headers) from
+// bytes. It never rejects a request, and leaves any unusual head to node:http. Every head that it accepts is
+// also accepted by node:http and head-validation.ts, with the same meaning (test/fuzz/lanes).
 
 import { type HeaderName, hashByte, headerFlags, internHeaderName } from '../http/field-names.ts'
 import { type HeaderField, sliceHeaderField } from '../http/header-field.ts'
@@ -9,18 +10,18 @@ import type { HeadBounds } from './limits.ts'
 
 export interface FastHead {
   readonly method: string
-  /** Byte for byte, each as one latin1 character. */
+  /** The request target, unchanged, with one latin1 character per byte. */
   readonly target: string
   readonly headers: Headers
   /** 0 for a request without a body. */
   readonly bodyBytes: number
-  /** False if the client asks to close the connection. */
+  /** False if the client sent `Connection: close`. */
   readonly keepsAlive: boolean
   /** Length of the head, with the empty line. */
   readonly bytes: number
 }
 
-/** Longer heads are left to node:http, where the settings are the limits. Few clients send any. */
+/** Longer heads are left to node:http, where the configured limits apply. Few clients send such heads. */
 const fastHeadBytesMax = 8 * 1024
 
 export class FastRequestParser {
@@ -35,7 +36,8 @@ export class FastRequestParser {
 
   constructor(bounds: HeadBounds) {
     const { headBytesMax, fieldLineBytesMax, requestLineBytesMax, fieldsMax } = bounds
-    // A head that is no longer than a line may be has no line that is too long.
+    // If the entire head fits within the line limits, no single line can exceed them, so lines need no
+    // separate check.
     this.#bytesMax = Math.min(fastHeadBytesMax, headBytesMax, fieldLineBytesMax, requestLineBytesMax)
     this.#offsets = new Int32Array(4 * fieldsMax)
   }
@@ -68,7 +70,7 @@ export class FastRequestParser {
       for (; nameEnd < to && hasFlag(inName, bytes, nameEnd); nameEnd++)
         hash = hashByte(hash, bytes[nameEnd] as number)
       if (i === offsets.length || nameEnd === at || nameEnd === to || bytes[nameEnd] !== colon) return -1
-      const valueAt = endOf(blank, bytes, nameEnd + 1, to)
+      const valueAt = endOf(whitespace, bytes, nameEnd + 1, to)
       const end = endOf(inValue, bytes, valueAt, to)
       if (end + 1 >= to || bytes[end] !== cr || bytes[end + 1] !== lf) return -1
       names.push(internHeaderName(bytes, at, nameEnd, hash))
@@ -96,13 +98,15 @@ export class FastRequestParser {
   }
 }
 
-/** Returns undefined for ambiguous heads, and those that need more than a response. */
+/**
+ * Returns undefined for ambiguous heads, and for heads with a header that needs node:http (`needsNodeHttp`).
+ */
 function headOf(method: string, target: string, fields: HeaderField[], bytes: number): FastHead | undefined {
   let host: string | undefined
   let length: string | undefined
   let connection: string | undefined
   for (const field of fields) {
-    const flags = field.flags & inspected
+    const flags = field.flags & inspectedFlags
     if (flags === 0) continue
     if ((flags & headerFlags.needsNodeHttp) !== 0) return undefined
     const { value } = field
@@ -124,14 +128,14 @@ function headOf(method: string, target: string, fields: HeaderField[], bytes: nu
   return { method, target, headers, bodyBytes, keepsAlive: connection !== 'close', bytes }
 }
 
-const inspected =
+const inspectedFlags =
   headerFlags.needsNodeHttp |
   headerFlags.host |
   headerFlags.contentLength |
   headerFlags.connection |
   headerFlags.hostOverride
 
-/** A double is exact for these. */
+/** A double represents up to 15 digits exactly. */
 const lengthPattern = /^\d{1,15}$/
 
 const methods = ['GET', 'POST', 'PUT', 'HEAD', 'DELETE', 'PATCH', 'OPTIONS'].map((method) => ({
@@ -160,7 +164,7 @@ const colon = 0x3a
 const inTarget = 1
 const inName = 2
 const inValue = 4
-const blank = 8
+const whitespace = 8
 
 const flagsOfBytes = Uint8Array.from({ length: 256 }, (_, byte) => {
   const char = String.fromCharCode(byte)
@@ -170,7 +174,7 @@ const flagsOfBytes = Uint8Array.from({ length: 256 }, (_, byte) => {
     (isVisible && char !== '#' ? inTarget : 0) |
     (/[\w!#$%&'*+.^`|~-]/.test(char) ? inName : 0) |
     (isVisible || /[\t \x80-\xff]/.test(char) ? inValue : 0) |
-    (/[\t ]/.test(char) ? blank : 0)
+    (/[\t ]/.test(char) ? whitespace : 0)
   )
 })
 
@@ -187,6 +191,6 @@ function hasFlag(flag: number, bytes: Buffer, at: number): boolean {
 
 function trimEnd(bytes: Buffer, from: number, to: number): number {
   let at = to
-  while (at > from && hasFlag(blank, bytes, at - 1)) at--
+  while (at > from && hasFlag(whitespace, bytes, at - 1)) at--
   return at
 }

@@ -1,4 +1,5 @@
-// The reply in the fast lane. It sends the same bytes as HttpReply does by node:http.
+// Writes an HTTP/1.1 response directly to the socket, on the fast path that bypasses node:http. It sends the
+// same bytes as `HttpReply` sends through node:http.
 
 import type { Socket } from 'node:net'
 import { freeAfterWrite } from '../../base/spare-bytes.ts'
@@ -7,7 +8,15 @@ import { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import type { FastHead } from './fast-head.ts'
 import type { FixedLengthBody } from './fixed-length-body.ts'
-import { canHaveTrailers, headText, lastChunk, latin1, phraseOf, statusOf, textMax } from './head.ts'
+import {
+  canHaveTrailers,
+  headText,
+  inlineBodyBytesMax,
+  lastChunk,
+  latin1,
+  reasonPhraseOf,
+  statusOf,
+} from './head.ts'
 import type { Reply } from './inbound.ts'
 import { type ReplyContext, SocketReply } from './socket-reply.ts'
 
@@ -21,7 +30,7 @@ export class FastReply extends SocketReply implements Reply {
   #isLast: boolean
   #hasLength = false
   #isBodiless = false
-  /** Text that waits to be written. */
+  /** Output that has not been written yet, as a latin1 string. */
   #pending = ''
   #bytesSent = 0
 
@@ -78,7 +87,8 @@ export class FastReply extends SocketReply implements Reply {
     if (!this.isOpen) return
     this.#pending = this.#headText(status, reason, headers)
     this.state = 'headed'
-    // The body may take long. Its chunks of this turn go out with the head.
+    // The body may take long. Chunks that arrive in this event loop iteration are sent together with the
+    // head.
     this.scheduleFlush()
   }
 
@@ -88,20 +98,24 @@ export class FastReply extends SocketReply implements Reply {
     this.#pending += this.#frame(chunk)
     if (!this.isFlushScheduled) {
       this.scheduleFlush()
-      // The service keeps sending during a hold, so delaying its stream would not shorten the turns.
+      // Exempt from delayed flushing: the upstream keeps sending during the delay, so delaying its stream
+      // would not shorten the event loop iterations.
       this.context.writes.exempt(this)
     }
-    return this.#askForRoom()
+    return this.#checkBackpressure()
   }
 
-  /** A small chunk becomes text if the head or its framing is written with it. */
+  /**
+   * True if `write` copies a chunk of this size into the pending string. It does so for a small chunk that is
+   * written together with the head or with chunk framing.
+   */
   copiesChunk(bytes: number): boolean {
-    return this.#pending.length + bytes <= textMax && (this.#pending !== '' || !this.#hasLength)
+    return this.#pending.length + bytes <= inlineBodyBytesMax && (this.#pending !== '' || !this.#hasLength)
   }
 
   end(trailers: readonly string[] = []): void {
     if (!this.isOpen) return
-    if (this.#isInChunks) this.#pending += lastChunk(Headers.from(trailers))
+    if (this.#isChunked) this.#pending += lastChunk(Headers.from(trailers))
     this.state = 'ended'
     if (this.#isLast && !this.isRequestComplete) {
       this.#writePending()
@@ -113,7 +127,7 @@ export class FastReply extends SocketReply implements Reply {
     return true
   }
 
-  protected writeWaiting(): void {
+  protected writeBuffered(): void {
     if (this.state === 'headed') this.#writePending()
     else if (this.state === 'ended') this.#writeLast()
   }
@@ -125,14 +139,14 @@ export class FastReply extends SocketReply implements Reply {
     this.#writeText(text)
   }
 
-  /** Writes the remaining text, and completes the reply when the system has all of it. */
+  /** Writes the pending output, and completes the reply once the operating system has accepted all of it. */
   #writeLast(): void {
     const { socket } = this
-    // TLS reports a write one turn later, possibly after the client's next request. So text that an empty TLS
-    // socket takes counts as sent.
-    const isTaken = 'encrypted' in socket && socket.writableLength === 0
+    // TLS reports a write one event loop iteration later, possibly after the client's next request. So output
+    // counts as sent if the TLS socket's write buffer was empty.
+    const isEmptyTlsSocket = 'encrypted' in socket && socket.writableLength === 0
     this.#writePending()
-    if (isTaken || socket.writableLength === 0) this.#complete()
+    if (isEmptyTlsSocket || socket.writableLength === 0) this.#complete()
     else
       socket.write('', 'latin1', (error) => {
         if (!error) this.#complete()
@@ -141,7 +155,7 @@ export class FastReply extends SocketReply implements Reply {
 
   abort(): void {
     if (this.state === 'closed') return
-    // With the head, the client can tell that the body is incomplete.
+    // Send the head first, so that the client can detect that the body is incomplete.
     this.#writePending()
     this.abortSocket()
   }
@@ -154,22 +168,23 @@ export class FastReply extends SocketReply implements Reply {
     this.#close(false)
   }
 
-  get #isInChunks(): boolean {
+  get #isChunked(): boolean {
     return !this.#isBodiless && !this.#hasLength
   }
 
   /** Returns false if the writer has to wait for `onDrain`. */
-  #askForRoom(): boolean {
+  #checkBackpressure(): boolean {
     const { writableLength, writableNeedDrain } = this.socket
     if (writableLength === 0) return true
     if (writableNeedDrain) return false
     if (writableLength < this.context.memory.chunkBytes) return true
-    // The socket got its high-water mark while memory had more room, and will not report `drain`.
+    // The socket's high-water mark was set when more memory was free. It has not been reached, so the socket
+    // will not emit `drain`.
     this.afterFlush(() => this.onSocketDrain())
     return false
   }
 
-  /** @param chunk  at most `textMax` bytes */
+  /** @param chunk  at most `inlineBodyBytesMax` bytes */
   #frame(chunk: Uint8Array): string {
     const text = latin1(chunk)
     return this.#hasLength ? text : `${chunk.length.toString(16)}\r\n${text}\r\n`
@@ -177,15 +192,15 @@ export class FastReply extends SocketReply implements Reply {
 
   #writeLarge(chunk: Uint8Array, isOwned: boolean): boolean {
     const socket = this.socket
-    const isAlone = this.#hasLength && this.#pending === ''
-    if (!isAlone) socket.cork()
-    if (this.#isInChunks) this.#pending += `${chunk.length.toString(16)}\r\n`
+    const isSingleWrite = this.#hasLength && this.#pending === ''
+    if (!isSingleWrite) socket.cork()
+    if (this.#isChunked) this.#pending += `${chunk.length.toString(16)}\r\n`
     this.#writePending()
     this.#bytesSent += chunk.length
     socket.write(chunk, isOwned ? freeAfterWrite(chunk) : undefined)
-    if (this.#isInChunks) this.#writeText('\r\n')
-    if (!isAlone) socket.uncork()
-    return this.#askForRoom()
+    if (this.#isChunked) this.#writeText('\r\n')
+    if (!isSingleWrite) socket.uncork()
+    return this.#checkBackpressure()
   }
 
   #writeText(text: string): void {
@@ -194,7 +209,10 @@ export class FastReply extends SocketReply implements Reply {
     this.socket.write(text, 'latin1')
   }
 
-  /** The system, or a TLS socket that was empty, has the rest of the response. */
+  /**
+   * Called once the operating system, or a TLS socket with an empty buffer, has accepted the rest of the
+   * response.
+   */
   #complete(): void {
     if (this.#isLast) this.socket.destroySoon()
     this.#close(true)
@@ -217,13 +235,13 @@ export class FastReply extends SocketReply implements Reply {
     this.#onClose()
   }
 
-  #headText(given: number, reason: string | undefined, headers: Headers): string {
-    const status = statusOf(given)
+  #headText(givenStatus: number, reason: string | undefined, headers: Headers): string {
+    const status = statusOf(givenStatus)
     const method = this.#method
     const { date, keepAlive, keepsAlive } = this.context
-    let sent = 0
+    let sentFlags = 0
     let isLast = false
-    let text = `HTTP/1.1 ${status} ${phraseOf(status, reason)}\r\n`
+    let text = `HTTP/1.1 ${status} ${reasonPhraseOf(status, reason)}\r\n`
     for (const field of headers.fields) {
       const { flags } = field
       if ((flags & framingFlags) !== 0) {
@@ -232,22 +250,22 @@ export class FastReply extends SocketReply implements Reply {
         if ((flags & headerFlags.trailer) !== 0 && !canHaveTrailers(method, status, headers)) continue
         if ((flags & headerFlags.connection) !== 0) isLast ||= /(?:^|\W)close(?:$|\W)/i.test(field.value)
       }
-      sent |= flags
+      sentFlags |= flags
       text += field.line
     }
     if (this.isRequestAborted || !keepsAlive()) {
       isLast = true
       text += 'Connection: close\r\n'
     }
-    if ((sent & headerFlags.date) === 0) text += date.text
+    if ((sentFlags & headerFlags.date) === 0) text += date.text
     if (isLast) this.#isLast = true
-    else if ((sent & headerFlags.connection) === 0) {
-      const time = (sent & headerFlags.keepAlive) === 0 ? keepAlive : ''
-      text += this.#isLast ? 'Connection: close\r\n' : `Connection: keep-alive\r\n${time}`
+    else if ((sentFlags & headerFlags.connection) === 0) {
+      const keepAliveLine = (sentFlags & headerFlags.keepAlive) === 0 ? keepAlive : ''
+      text += this.#isLast ? 'Connection: close\r\n' : `Connection: keep-alive\r\n${keepAliveLine}`
     }
-    this.#hasLength = (sent & headerFlags.contentLength) !== 0
+    this.#hasLength = (sentFlags & headerFlags.contentLength) !== 0
     this.#isBodiless = method === 'HEAD' || isBodilessStatus(status)
-    return `${text}${this.#isInChunks ? 'Transfer-Encoding: chunked\r\n' : ''}\r\n`
+    return `${text}${this.#isChunked ? 'Transfer-Encoding: chunked\r\n' : ''}\r\n`
   }
 }
 

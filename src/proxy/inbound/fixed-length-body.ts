@@ -1,40 +1,40 @@
-// A request body with a Content-Length, in the fast lane.
+// A request body with a Content-Length, on the fast path that bypasses node:http.
 
 import { Readable } from 'node:stream'
 import { bufferedChunks } from '../../base/node-internals/unread-body.ts'
 import { copyBytes } from '../../base/spare-bytes.ts'
 import type { BodyWatcher, RequestStream } from '../http/request.ts'
-import { latin1, textMax } from './head.ts'
+import { inlineBodyBytesMax, latin1 } from './head.ts'
 
 export class FixedLengthBody extends Readable implements RequestStream {
   readonly #bytes: number
   #bytesLeft: number
-  /** The whole body, if it came at once, before it was read. */
+  /** The complete body as a latin1 string, if it arrived in one chunk before the stream was read. */
   #text: string | undefined
-  /** True once the stream was read: it waits for bytes to be pushed then. */
+  /** True once `_read` was called. From then on, the stream expects data to be pushed. */
   #isRead = false
   #watcher: BodyWatcher | undefined
-  readonly #onWanted: () => void
+  readonly #onDemand: () => void
 
   /**
    * @param bytes   length of the body, at least 1
-   * @param onWanted  called when there is room for more
+   * @param onDemand  called when the stream can buffer more data
    */
-  constructor(bytes: number, onWanted: () => void) {
+  constructor(bytes: number, onDemand: () => void) {
     super()
     this.#bytes = bytes
     this.#bytesLeft = bytes
-    this.#onWanted = onWanted
+    this.#onDemand = onDemand
     // `Reply` reports an aborted upload. Without a listener, the error would end the process.
     this.on('error', () => {})
   }
 
-  /** True once the client has sent the whole body. */
+  /** True once the client has sent the entire body. */
   get isComplete(): boolean {
     return this.#bytesLeft === 0
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.destroyed || this.readableLength < this.readableHighWaterMark
   }
 
@@ -45,30 +45,31 @@ export class FixedLengthBody extends Readable implements RequestStream {
 
   /**
    * Reads the body's part of `chunk`, and returns the index of its end.
-   * @param isLent  true if `chunk` is a buffer that will be overwritten
+   * @param isBorrowed  true if `chunk` is a buffer that will be overwritten
    */
-  feed(chunk: Buffer, from: number, isLent: boolean): number {
+  feed(chunk: Buffer, from: number, isBorrowed: boolean): number {
     const end = Math.min(chunk.length, from + this.#bytesLeft)
     this.#bytesLeft -= end - from
     if (this.destroyed) return end
-    const own = chunk.subarray(from, end)
-    this.#watcher?.onData(own)
+    const bodyPart = chunk.subarray(from, end)
+    this.#watcher?.onData(bodyPart)
     if (this.isComplete) this.#watcher?.onEnd()
-    // A text goes upstream in one piece with the head, passes no stream, and takes no memory outside the
-    // heap.
-    if (!this.#isRead && own.length === this.#bytes && own.length <= textMax) {
-      this.#text = latin1(own)
+    // A small body is kept as a string: it is sent upstream in one write with the head, bypasses the stream,
+    // and uses no off-heap memory.
+    if (!this.#isRead && bodyPart.length === this.#bytes && bodyPart.length <= inlineBodyBytesMax) {
+      this.#text = latin1(bodyPart)
       return end
     }
-    if (end > from && !this.#isDropped) this.push(isLent ? copyBytes(own) : own)
+    if (end > from && !this.#isDropped) this.push(isBorrowed ? copyBytes(bodyPart) : bodyPart)
     if (this.#bytesLeft === 0) this.push(null)
     return end
   }
 
   watch(watcher: BodyWatcher): void {
     this.#watcher = watcher
-    const withHead = this.#text === undefined ? bufferedChunks(this) : [Buffer.from(this.#text, 'latin1')]
-    for (const chunk of withHead) watcher.onData(chunk)
+    const receivedChunks =
+      this.#text === undefined ? bufferedChunks(this) : [Buffer.from(this.#text, 'latin1')]
+    for (const chunk of receivedChunks) watcher.onData(chunk)
     if (this.isComplete) watcher.onEnd()
   }
 
@@ -82,7 +83,7 @@ export class FixedLengthBody extends Readable implements RequestStream {
   override _read(): void {
     if (this.#bytesLeft > 0) {
       this.#isRead = true
-      this.#onWanted()
+      this.#onDemand()
       return
     }
     if (this.#text !== undefined) this.push(this.#text, 'latin1')

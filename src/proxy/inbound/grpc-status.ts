@@ -1,12 +1,15 @@
-// Responses to gRPC clients in place of plain HTTP errors. Their libraries read a status of gRPC's own from
-// the headers (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Responses").
+// Responses to gRPC clients in place of plain HTTP errors. gRPC libraries read the status from the
+// `grpc-status` header (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md, "Responses").
 import { grpcCodes, unknownCode } from '../../base/http/grpc-codes.ts'
 import { http } from '../../base/http/http.ts'
 import { tryParseObject } from '../../base/json.ts'
 import { flagsOf, headerFlags } from '../http/field-names.ts'
 import type { Headers } from '../http/headers.ts'
 
-/** The codes that clients give to plain HTTP responses (http-grpc-status-mapping.md, beside the protocol). */
+/**
+ * The gRPC status codes that clients derive from plain HTTP statuses (http-grpc-status-mapping.md in gRPC's
+ * docs).
+ */
 const plainResponseCodes: typeof grpcCodes = {
   400: 13,
   401: 16,
@@ -18,13 +21,16 @@ const plainResponseCodes: typeof grpcCodes = {
   504: 14,
 }
 
-/** Gives a service's plain HTTP response the code that a gRPC client would read without the gateway. */
+/**
+ * Adds to a plain HTTP response from an upstream the `grpc-status` that a gRPC client would derive without
+ * the gateway.
+ */
 export function addCodeIfPlain(status: number, headers: Headers): void {
   if (status !== 200 && !isGrpc(headers) && !headers.has('grpc-status'))
     headers.set('grpc-status', String(plainResponseCodes[status] ?? unknownCode))
 }
 
-/** False also for a `grpc-status` beside another HTTP status than 200, which Go's client does not read. */
+/** False also for a `grpc-status` with an HTTP status other than 200, which Go's client does not read. */
 export function isGrpcResponse(status: number, headers: Headers): boolean {
   return isGrpc(headers) && (status === 200 || !headers.has('grpc-status'))
 }
@@ -36,8 +42,8 @@ export function isGrpc(headers: Headers): boolean {
 }
 
 /**
- * Returns the head of a response without a body.
- * @param raw   headers of the response that it replaces, whose `grpc-status` and `grpc-message` stay
+ * Returns the headers of a gRPC Trailers-Only response, which has no body.
+ * @param raw   headers of the response that it replaces, whose `grpc-status` and `grpc-message` are kept
  * @param body  the available part of that response's body
  */
 export function trailersOnlyHeaders(
@@ -59,9 +65,9 @@ export function trailersOnlyHeaders(
   return head
 }
 
-/** Returns gRPC's fields for an HTTP status, as names and values in turn. */
+/** Returns gRPC's fields for an HTTP status, as alternating names and values. */
 export function grpcStatusFields(status: number, message = http.STATUS_CODES[status] ?? ''): string[] {
-  return ['grpc-status', String(grpcCodes[status] ?? unknownCode), 'grpc-message', escaped(message)]
+  return ['grpc-status', String(grpcCodes[status] ?? unknownCode), 'grpc-message', percentEncode(message)]
 }
 
 /** The gateway and its plugins send JSON with a message, or text. */
@@ -72,11 +78,11 @@ function messageOf(body: Uint8Array | undefined): string | undefined {
   return typeof message === 'string' ? message : text
 }
 
-/** Longer texts are pages, not messages. */
+/** A longer body is treated as an error page, and is not used as `grpc-message`. */
 const messageCharsMax = 1000
 
 /** Percent-encodes UTF-8, except printable ASCII. */
-function escaped(message: string): string {
+function percentEncode(message: string): string {
   const bytes = [...Buffer.from(message)]
   return bytes.map((byte) => (isPlain(byte) ? String.fromCharCode(byte) : `%${hex(byte)}`)).join('')
 }

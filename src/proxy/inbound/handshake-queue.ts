@@ -1,4 +1,4 @@
-// Lets the TLS handshakes of a worker that is short of connections or memory run a few at a time. A handshake
+// Limits concurrent TLS handshakes while a worker is low on connection slots or memory. A handshake
 // takes about 50 KB and a millisecond. Thousands at once would fill the memory, and be so slow that all of
 // them are evicted before they end.
 
@@ -9,15 +9,16 @@ import { ConnectionPacer } from '../../base/threads/connection-pacer.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
 import { Pressure } from '../../base/threads/memory-pressure.ts'
 
-/** Enough to keep a worker busy with clients that are 200 ms away. */
+/** Enough to keep a worker busy with clients that have a network latency of 200 ms. */
 export const handshakesMax = 256
 
 /**
- * Four seconds, in which even a client that opens hundreds of connections begins its first request on each.
+ * The number of `ConnectionPacer` intervals for which a connection counts as new. That is four seconds,
+ * enough for even a client that opens hundreds of connections to begin its first request on each.
  */
-const newIntervals = 16
+const newConnectionIntervals = 16
 
-/** A client sends only its hello before the server answers. */
+/** A client sends only its ClientHello before the server responds. */
 const helloBytesMax = 64 * 1024
 
 export class HandshakeQueue {
@@ -26,7 +27,10 @@ export class HandshakeQueue {
   readonly #memory: Memory
   readonly #pacer: ConnectionPacer
   readonly #waiting = new Set<Socket>()
-  /** The waiting sockets whose client has sent something, oldest first, with the start of their handshake. */
+  /**
+   * The waiting sockets whose client has sent something, oldest first, each with the function that starts its
+   * handshake.
+   */
   readonly #ready = new Map<Socket, () => void>()
   readonly #running = new Set<Socket>()
 
@@ -36,7 +40,7 @@ export class HandshakeQueue {
     this.#pacer = new ConnectionPacer({
       memory,
       clock,
-      intervals: newIntervals,
+      intervals: newConnectionIntervals,
       onCapacity: () => this.#startNext(),
     })
     this.#clock = clock
@@ -44,22 +48,25 @@ export class HandshakeQueue {
   }
 
   /**
-   * Calls `start` when it is the socket's turn.
-   * @param isCrowded  true if the worker has too many connections
+   * Calls `start` once the socket's handshake may begin.
+   * @param isOverLimit  true if the worker has too many connections
    */
-  add(socket: Socket, isCrowded: boolean, start: () => void): void {
+  add(socket: Socket, isOverLimit: boolean, start: () => void): void {
     socket.once('close', () => {
       this.#pacer.remove(socket)
       this.remove(socket)
     })
-    if (isCrowded || !this.#pacer.hasCapacity) this.#enqueue(socket, start)
+    if (isOverLimit || !this.#pacer.hasCapacity) this.#enqueue(socket, start)
     else {
       this.#pacer.add(socket)
       start()
     }
   }
 
-  /** A silent client gets no turn, so it delays no other client. */
+  /**
+   * A socket only becomes ready once its client has sent data, so a silent client does not delay other
+   * clients.
+   */
   #enqueue(socket: Socket, start: () => void): void {
     let hello: Buffer = Buffer.alloc(0)
     const close = () => socket.destroy()
@@ -83,7 +90,7 @@ export class HandshakeQueue {
     socket.once('close', () => timer.cancel())
   }
 
-  /** The handshake on this socket has ended. */
+  /** Called when the handshake on this socket has ended. */
   remove(socket: Socket): void {
     this.#waiting.delete(socket)
     this.#ready.delete(socket)
@@ -91,7 +98,10 @@ export class HandshakeQueue {
     this.#startNext()
   }
 
-  /** The connection's first request is small or complete, so it leaves its room to other connections. */
+  /**
+   * Stops counting a connection as new, which frees capacity for other connections. Called when its first
+   * request is small or complete.
+   */
   settle(socket: Socket): void {
     this.#pacer.remove(socket)
     this.#startNext()
@@ -103,12 +113,12 @@ export class HandshakeQueue {
   }
 
   #startNext(): void {
-    if (this.#ready.size === 0 || !this.#hasRoom) return
-    // A queue that memory has slowed can be minutes long, so the newest client goes first.
+    if (this.#ready.size === 0 || !this.#hasCapacity) return
+    // Under memory pressure the queue can be minutes long, so the newest client goes first.
     for (const [socket, begin] of this.#memory.pressure >= Pressure.moderate
       ? [...this.#ready].reverse()
       : this.#ready) {
-      if (!this.#hasRoom) return
+      if (!this.#hasCapacity) return
       this.#ready.delete(socket)
       if (socket.destroyed) continue
       this.#waiting.delete(socket)
@@ -118,7 +128,7 @@ export class HandshakeQueue {
     }
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#running.size < handshakesMax && this.#pacer.hasCapacity
   }
 }

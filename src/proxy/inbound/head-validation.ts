@@ -1,8 +1,8 @@
-// Validates requests more strictly than node:http, and names the reasons of those that node:http refuses.
+// Validates requests more strictly than node:http, and maps node:http's parse errors to rejection reasons.
 import type { IncomingMessage, ServerOptions } from 'node:http'
 import { codeOf } from '../../base/errors.ts'
 import { http } from '../../base/http/http.ts'
-import type { RefusalReason } from '../http/errors.ts'
+import type { RejectionReason } from '../http/errors.ts'
 import { canBeField } from '../http/header-field.ts'
 import { http2Version } from '../http/request.ts'
 import type { HeadBounds } from './limits.ts'
@@ -12,11 +12,12 @@ import { isUnencodedTarget } from './unencoded-target.ts'
 export function strictOptions({ headBytesMax, requestLineBytesMax }: HeadBounds): ServerOptions {
   return {
     insecureHTTPParser: false,
-    // The inbound enforces timeouts, and `validateHead` the Host header.
+    // `HttpInbound` enforces the timeouts, and `validateHead` checks the Host header.
     headersTimeout: 0,
     requestTimeout: 0,
     requireHostHeader: false,
-    // The limit includes the target. With room for both, `validateHead` can tell which of them is too long.
+    // The limit includes the target. By allowing the sum of both limits, it lets `validateHead` report
+    // whether the target or the headers are too long.
     maxHeaderSize: headBytesMax + requestLineBytesMax,
   }
 }
@@ -24,26 +25,29 @@ export function strictOptions({ headBytesMax, requestLineBytesMax }: HeadBounds)
 type Head = Pick<IncomingMessage, 'method' | 'url' | 'httpVersion' | 'rawHeaders'>
 
 /** Returns undefined for a valid head. */
-export function validateHead(head: Head, bounds: HeadBounds): RefusalReason | undefined {
+export function validateHead(head: Head, bounds: HeadBounds): RejectionReason | undefined {
   // The parser also accepts HTTP/0.9, HTTP/2.0 and the methods of RTSP.
   if (head.httpVersion !== '1.1' && head.httpVersion !== '1.0') return 'version'
   return validateRequestHead(head, bounds)
 }
 
-/** As `validateHead`, for a supported version. */
-export function validateRequestHead(head: Head, bounds: HeadBounds): RefusalReason | undefined {
+/** Like `validateHead`, but without the HTTP version check. */
+export function validateRequestHead(head: Head, bounds: HeadBounds): RejectionReason | undefined {
   if (!methods.has(head.method as string))
     return head.method === 'CONNECT' && /^[^/]/.test(head.url as string) ? 'tunnel' : 'method'
   return validateTarget(head, bounds) ?? validateFields(head, bounds)
 }
 
-/** TRACE would show clients what the gateway tells the upstream, and CONNECT would open a tunnel. */
+/**
+ * TRACE would show clients the headers that the gateway sends to the upstream, and CONNECT would open a
+ * tunnel.
+ */
 const methods = new Set(http.METHODS.filter((method) => method !== 'TRACE' && method !== 'CONNECT'))
 
 function validateTarget(
   { method, url }: Head,
   { requestLineBytesMax }: HeadBounds,
-): RefusalReason | undefined {
+): RejectionReason | undefined {
   const target = url as string
   const lineBytes = (method as string).length + target.length + '  HTTP/1.1'.length
   if (lineBytes > requestLineBytesMax) return 'long-line'
@@ -51,18 +55,21 @@ function validateTarget(
   if (target.includes('#')) return 'target'
   if (target.startsWith('/')) return undefined
   const authority = /^https?:\/\/([^/?]*)/i.exec(target)?.[1]
-  // The resolver refuses other forms.
+  // Other target forms are rejected later, by the resolver.
   return authority !== undefined && !hostPattern.test(authority) ? 'target' : undefined
 }
 
-/** A host with an optional port (RFC 3986, 3.2.2). No user, which some servers take for the host. */
+/**
+ * A host with an optional port (RFC 3986, 3.2.2). Userinfo is not allowed, since some servers mistake it for
+ * the host.
+ */
 const hostPattern = /^(?:[\w.~!$&'()*+,;=%-]+|\[[\da-f:.]+\])(?::\d{0,5})?$/i
 
 /** Fields for framing and routing must occur once, and have one meaning. */
 function validateFields(
   { httpVersion, rawHeaders: raw }: Head,
   bounds: HeadBounds,
-): RefusalReason | undefined {
+): RejectionReason | undefined {
   if (raw.length > 2 * bounds.fieldsMax) return 'large-head'
   let bytes = 0
   let hosts = 0
@@ -77,49 +84,53 @@ function validateFields(
     bytes += lineBytes
     // HTTP/2 checks a field once, and not for each request that refers to it.
     if (httpVersion !== http2Version && !canBeField(name, value)) return 'syntax'
-    let fault: RefusalReason | undefined
+    let reason: RejectionReason | undefined
     // Comparing lengths first rules out most names.
-    if (name.length === 4 && isNamed(name, 'host')) fault = ++hosts > 1 ? 'host' : validateHost(value)
-    else if (name.length === 17 && isNamed(name, 'transfer-encoding'))
-      fault = ++codings > 1 || httpVersion === '1.0' ? 'framing' : validateCoding(value)
-    else if (name.length === 14 && isNamed(name, 'content-length')) fault = validateLength(value)
-    else if (name.length === 15 && isNamed(name, 'x-host-override'))
-      fault = value === '' ? undefined : validateHost(value)
-    else if (name.length === 6 && httpVersion !== '1.0' && isNamed(name, 'expect'))
-      fault = value === '' || isNamed(value, '100-continue') ? undefined : 'expectation'
-    if (fault) return fault
+    if (name.length === 4 && equalsIgnoreCase(name, 'host'))
+      reason = ++hosts > 1 ? 'host' : validateHost(value)
+    else if (name.length === 17 && equalsIgnoreCase(name, 'transfer-encoding'))
+      reason = ++codings > 1 || httpVersion === '1.0' ? 'framing' : validateCoding(value)
+    else if (name.length === 14 && equalsIgnoreCase(name, 'content-length')) reason = validateLength(value)
+    else if (name.length === 15 && equalsIgnoreCase(name, 'x-host-override'))
+      reason = value === '' ? undefined : validateHost(value)
+    else if (name.length === 6 && httpVersion !== '1.0' && equalsIgnoreCase(name, 'expect'))
+      reason = value === '' || equalsIgnoreCase(value, '100-continue') ? undefined : 'expectation'
+    if (reason) return reason
   }
   if (bytes > bounds.headBytesMax) return 'large-head'
   return hosts === 0 && httpVersion !== '1.0' ? 'host' : undefined
 }
 
-/** Compares in any case. */
-function isNamed(text: string, lower: string): boolean {
+/** Compares case-insensitively. */
+function equalsIgnoreCase(text: string, lower: string): boolean {
   return text === lower || text.toLowerCase() === lower
 }
 
-function validateHost(value: string): RefusalReason | undefined {
+function validateHost(value: string): RejectionReason | undefined {
   return isHost(value) ? undefined : 'host'
 }
 
-/** @param value  of `Host`, without white space around it */
+/** @param value  the `Host` value, without surrounding whitespace */
 export function isHost(value: string): boolean {
   return hostPattern.test(value)
 }
 
-/** Other codings are removed on the way, and the upstream would misread the body. */
-function validateCoding(value: string): RefusalReason | undefined {
-  if (isNamed(value, 'chunked')) return undefined
+/**
+ * Only `chunked` is accepted. The gateway does not forward other transfer codings in the header, so the
+ * upstream would misread the body.
+ */
+function validateCoding(value: string): RejectionReason | undefined {
+  if (equalsIgnoreCase(value, 'chunked')) return undefined
   return /^(?:x-)?(?:gzip|compress|deflate)[ \t]*,[ \t]*chunked$/i.test(value) ? 'coding' : 'unknown-coding'
 }
 
 /** Larger numbers are not exact as a double, so some upstreams would misread them. */
-function validateLength(value: string): RefusalReason | undefined {
+function validateLength(value: string): RejectionReason | undefined {
   return Number(value) > Number.MAX_SAFE_INTEGER ? 'framing' : undefined
 }
 
 /** Returns why the parser rejected a request; undefined if the client disconnected or caused no error. */
-export function refusalOf(error: Error): RefusalReason | undefined {
+export function rejectionReasonOf(error: Error): RejectionReason | undefined {
   const code = codeOf(error) ?? ''
   // Data after the last request of a connection is ignored (RFC 9112, 9.6).
   if (code === 'ECONNRESET' || code === 'HPE_CLOSED_CONNECTION') return undefined
@@ -129,7 +140,7 @@ export function refusalOf(error: Error): RefusalReason | undefined {
   return reasonOfCode[code] ?? 'syntax'
 }
 
-const reasonOfCode: Readonly<Record<string, RefusalReason>> = {
+const reasonOfCode: Readonly<Record<string, RejectionReason>> = {
   HPE_HEADER_OVERFLOW: 'large-head',
   HPE_CHUNK_EXTENSIONS_OVERFLOW: 'chunk-extensions',
   HPE_INVALID_CHUNK_SIZE: 'framing',
@@ -141,7 +152,8 @@ const reasonOfCode: Readonly<Record<string, RefusalReason>> = {
 }
 
 /**
- * Returns the `Accept` header of a head that node:http could not parse, if it is in the read with the error.
+ * Returns the `Accept` header of a head that node:http could not parse, if it is in the chunk that caused the
+ * error.
  */
 export function unparsedAccept(error: Error | undefined): string | undefined {
   const { rawPacket } = (error ?? {}) as { rawPacket?: Buffer }

@@ -1,4 +1,5 @@
-// Response heads as text, where node:http has no function for them.
+// Serializes HTTP/1.1 response heads (status line and headers) for the cases in which node:http cannot be
+// used.
 import { http } from '../../base/http/http.ts'
 import { notInValue } from '../http/header-field.ts'
 import type { Headers } from '../http/headers.ts'
@@ -6,10 +7,10 @@ import { isBodilessStatus } from '../http/response-encoding.ts'
 
 /**
  * Returns status line, headers and empty line, to be written as latin1, since each character is a byte.
- * @param reason  undefined or invalid: the usual phrase
+ * @param reason  if undefined or invalid, the default reason phrase is used
  */
 export function headText(status: number, reason: string | undefined, { fields }: Headers): string {
-  let text = `HTTP/1.1 ${status} ${phraseOf(status, reason)}\r\n`
+  let text = `HTTP/1.1 ${status} ${reasonPhraseOf(status, reason)}\r\n`
   for (const { line } of fields) text += line
   return `${text}\r\n`
 }
@@ -31,8 +32,8 @@ export function statusOf(given: number): number {
   return status
 }
 
-/** Largest body that is written as text together with its head. node:net would copy larger texts. */
-export const textMax = 16 * 1024
+/** Largest body that is written as one string together with its head. node:net would copy larger strings. */
+export const inlineBodyBytesMax = 16 * 1024
 
 /** Returns one character for each byte. */
 export function latin1(bytes: Uint8Array): string {
@@ -40,13 +41,13 @@ export function latin1(bytes: Uint8Array): string {
   return buffer.toString('latin1')
 }
 
-/** True if trailers can follow the body of an HTTP/1.1 response: they need chunks. */
+/** True if trailers can follow the body of an HTTP/1.1 response: they need chunked encoding. */
 export function canHaveTrailers(method: string, status: number, headers: Headers): boolean {
   return method !== 'HEAD' && !isBodilessStatus(status) && !headers.has('Content-Length')
 }
 
-/** Returns `reason` if it is a valid phrase, else the usual one. */
-export function phraseOf(status: number, reason: string | undefined): string {
+/** Returns `reason` if it is a valid phrase, otherwise the default reason phrase. */
+export function reasonPhraseOf(status: number, reason: string | undefined): string {
   const isPhrase = reason !== undefined && reason !== '' && !notInValue.test(reason)
   return isPhrase ? reason : (http.STATUS_CODES[status] ?? 'Unknown')
 }

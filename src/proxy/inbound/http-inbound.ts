@@ -1,6 +1,7 @@
-// The listener for clients, plain or TLS. It reads HTTP/1.1 in two ways: the fast lane (fast-lane.ts) serves
-// plain requests, and node:http with its strict parser all others. HTTP/2 has http2-connections.ts: TLS
-// clients negotiate it, others start with its preface.
+// The HTTP listener for clients, plain or TLS. It reads HTTP/1.1 in two ways: the fast path (fast-path.ts)
+// serves simple requests, and node:http with its strict parser serves all others. HTTP/2 is handled by
+// http2-connections.ts: TLS clients negotiate it with ALPN, and cleartext clients start with its preface. A
+// "head" is a request line with its headers.
 
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -25,7 +26,7 @@ import { WriteBatch } from '../../base/write-batch.ts'
 import type { KeyPair } from '../../plugins/api/plugin.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import { parsedHead, unparsedHead } from '../access-log/request-head.ts'
-import { ListenFailed, type RefusalPage, type RefusalReason, refusalPage } from '../http/errors.ts'
+import { ListenFailed, type RejectionPage, type RejectionReason, rejectionPage } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
 import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 import { encodeResponse } from '../http/response-encoding.ts'
@@ -36,26 +37,29 @@ import { ConnectionLimit } from './connection-limit.ts'
 import { type ConnectionSlot, SocketOccupant } from './connection-slot.ts'
 import { DateLine } from './date-line.ts'
 import { FastRequestParser } from './fast-head.ts'
-import { FastLane, type FastLaneDeps } from './fast-lane.ts'
+import { FastPath, type FastPathDeps } from './fast-path.ts'
 import { HandshakeQueue } from './handshake-queue.ts'
 import { headText } from './head.ts'
-import { refusalOf, strictOptions, unparsedAccept, validateHead } from './head-validation.ts'
+import { repairHead } from './head-repair.ts'
+import { rejectionReasonOf, strictOptions, unparsedAccept, validateHead } from './head-validation.ts'
 import { HttpReply } from './http-reply.ts'
 import { Http2Connections } from './http2-connections.ts'
 import type { Inbound, Reply, RequestHandler } from './inbound.ts'
 import { backlog, type ClientLimits, defaultLimits } from './limits.ts'
 import { NodeHttpRequest } from './node-http-request.ts'
-import { mendHead } from './odd-head.ts'
 import { ProxyProtocol } from './proxy-protocol.ts'
-import { RefusalReply } from './refusal-reply.ts'
-import { refusedRequest } from './refused-request.ts'
+import { rejectedRequest } from './rejected-request.ts'
+import { RejectionReply } from './rejection-reply.ts'
 import type { ReplyContext } from './socket-reply.ts'
 import { createTlsServer, setCertificate, type TlsOptions } from './tls-server.ts'
 import type { ParserError } from './unencoded-target.ts'
 import { UpgradeReply } from './upgrade-reply.ts'
 
-/** A TLS socket writes one buffer at a time, so the statuses of interrupted calls need time to leave. */
-const lastStatusMs = 200
+/**
+ * At shutdown, the time to flush the final status of interrupted gRPC calls. A TLS socket writes only one
+ * buffer at a time.
+ */
+const grpcStatusFlushMs = 200
 
 export interface HttpInboundOptions {
   readonly handler: RequestHandler
@@ -63,11 +67,11 @@ export interface HttpInboundOptions {
   readonly logger: Logger
   /** `troop/<version>`, for responses to invalid requests. */
   readonly product: string | undefined
-  /** Returns the response to an invalid request. Default: that of errors.ts. */
-  readonly refusalPage?: RefusalPage
+  /** Returns the response to an invalid request. Default: the response from errors.ts. */
+  readonly rejectionPage?: RejectionPage
   /** For the requests that never reach `handler`. */
   readonly accessLog?: AccessLog | undefined
-  /** Memory of ProxyCounters. */
+  /** The backing array of `ProxyCounters`. */
   readonly counters: Float64Array
   /** Several threads listen on one port, and the system distributes connections. Default false. */
   readonly reusePort?: boolean
@@ -78,27 +82,32 @@ export interface HttpInboundOptions {
    * reserve.
    */
   readonly connectionLimit?: ConnectionLimit
-  /** Default: a batch of this listener alone. */
+  /** Default: a separate batch for this listener. */
   readonly writes?: WriteBatch
   /** Time that `stop` gives open requests. Default 1,000. */
   readonly graceMs?: number
   /** Undefined for plain connections. */
   readonly tls?: Omit<TlsOptions, 'http2'>
   /**
-   * If set, each connection must begin with a PROXY header, which is believed from the peers that pass this
-   * test.
+   * If set, each connection must begin with a PROXY header, which is only trusted if the peer passes
+   * `isTrusted`.
    */
   readonly proxyProtocol?: { readonly isTrusted: (peer: string) => boolean }
   /** Accepts HTTP/2. Default true. */
   readonly http2?: boolean
-  /** Serves plain requests without node:http, at a fraction of the cost. Default true. */
+  /**
+   * Enables the fast path, which serves simple requests without node:http, at a fraction of the cost. Default
+   * true.
+   */
   readonly fastLane?: boolean
 }
 
-/** Requests that can wait for the current one on a connection. One read of 64 KiB can contain that many. */
+/**
+ * The maximum number of pipelined requests queued on a connection. One read of 64 KiB can contain that many.
+ */
 const queuedMax = 2000
-/** Each of these requests takes about 2 KB. */
-const queuedMaxWhenFull = 16
+/** The same limit under high memory pressure. Each queued request takes about 2 KB. */
+const queuedMaxUnderPressure = 16
 
 /** Largest read, as in node:net. */
 const readBytes = 64 * 1024
@@ -123,25 +132,25 @@ export class HttpInbound implements Inbound {
   readonly #connectionLimit: ConnectionLimit
   readonly #logThrottle: LogThrottle
   readonly #limits: ClientLimits
-  readonly #refusalPage: RefusalPage
+  readonly #refusalPage: RejectionPage
   readonly #replyContext: ReplyContext
-  /** Undefined if the fast lane is off. */
-  readonly #fastLane: FastLaneDeps | undefined
+  /** Undefined if the fast path is off. */
+  readonly #fastPath: FastPathDeps | undefined
   readonly #http2Connections: Http2Connections
   readonly #nodeHttp: NodeHttpParserPath
   #keepsAlive = true
   readonly #proxyProtocol: ProxyProtocol | undefined
   readonly #handler: RequestHandler
   #isDraining = false
-  #sweep: Timer | undefined
+  #sweepTimer: Timer | undefined
 
   constructor(options: HttpInboundOptions) {
     const { tls, http2 = true } = options
     this.#options = options
     this.#handler = options.proxyProtocol
-      ? (incoming, reply) => this.#handleRelayed(incoming, reply)
+      ? (incoming, reply) => this.#handleWithProxyProtocol(incoming, reply)
       : options.handler
-    this.#refusalPage = options.refusalPage ?? refusalPage
+    this.#refusalPage = options.rejectionPage ?? rejectionPage
     this.#clock = options.clock
     this.#logger = options.logger.scope('proxy')
     this.#counters = new ProxyCounters(options.counters)
@@ -155,7 +164,7 @@ export class HttpInbound implements Inbound {
       writes: options.writes ?? new WriteBatch(this.#clock),
       date: new DateLine(this.#clock),
       keepAlive: `Keep-Alive: timeout=${Math.floor(this.#limits.idleMs / 1000)}\r\n`,
-      keepsAlive: () => this.#keepsAlive && this.#connectionLimit.hasRoomToStay,
+      keepsAlive: () => this.#keepsAlive && this.#connectionLimit.canKeepAlive,
     }
     const serverOptions = {
       ...strictOptions(this.#limits),
@@ -174,7 +183,7 @@ export class HttpInbound implements Inbound {
       serverOptions.maxHeaderSize as number,
       this.#connectionLimit.memory.check,
     )
-    this.#fastLane = options.fastLane === false ? undefined : this.#createFastLane()
+    this.#fastPath = options.fastLane === false ? undefined : this.#createFastPath()
     this.#http2Connections = this.#createHttp2Connections()
     if (tls) this.#admitBeforeHandshakes()
     if (tls) this.#server.on('secureConnection', (socket: TLSSocket) => this.#onHandshake(socket))
@@ -194,7 +203,7 @@ export class HttpInbound implements Inbound {
     }
     this.#proxyProtocol =
       options.proxyProtocol && new ProxyProtocol(this.#server, { ...options.proxyProtocol, ...common })
-    // The listeners above learn of a connection only after its PROXY header.
+    // The listeners above receive a connection only after its PROXY header.
     this.#server.on('connection', () => {
       if (!this.#connectionLimit.isExceeded) this.#replyContext.writes.onAccept()
     })
@@ -205,19 +214,19 @@ export class HttpInbound implements Inbound {
     const { port } = await listen(this.#server, options, this.#logger).catch((cause) => {
       throw new ListenFailed(formatAddress(address), cause)
     })
-    this.#schedule()
+    this.#scheduleSweep()
     return { host: address.host, port }
   }
 
   /**
    * Replaces the certificate from the next handshake on, if `tls` is set.
-   * @throws {Error} as `contextOf`
+   * @throws {Error} for the same reasons as `contextOf`
    */
   present(pair: KeyPair): void {
     if (this.#tlsServer) setCertificate(this.#tlsServer, pair, this.#options.tls?.policy)
   }
 
-  /** Idle connections stay open, since a request may be on its way on any of them. */
+  /** Idle connections stay open, since a request may be in flight on any of them. */
   endKeepAlive(): void {
     this.#keepsAlive = false
     this.#http2Connections.endKeepAlive()
@@ -237,17 +246,18 @@ export class HttpInbound implements Inbound {
     // The server reports `close` before its last connection does.
     await Promise.all([...this.#connections.keys()].map((socket) => once(socket, 'close')))
     await this.#http2Connections.waitForClose()
-    this.#sweep?.cancel()
+    this.#sweepTimer?.cancel()
   }
 
   async stop(): Promise<void> {
     const { graceMs = 1000 } = this.#options
-    const cut = () => {
+    const destroySockets = () => {
       for (const socket of this.#sockets) socket.destroy()
     }
     let timer = this.#clock.after(graceMs, () => {
-      if (this.#http2Connections.interruptCalls()) timer = this.#clock.after(lastStatusMs, cut)
-      else cut()
+      if (this.#http2Connections.interruptCalls())
+        timer = this.#clock.after(grpcStatusFlushMs, destroySockets)
+      else destroySockets()
     })
     await this.drain()
     timer.cancel()
@@ -268,9 +278,9 @@ export class HttpInbound implements Inbound {
   }
 
   #onPlainConnection(socket: Socket): void {
-    const own = this.#fastLane ? SharedBufferSocket.over(socket, this.#fastLane.readBuffer) : socket
-    this.#onAccept(own)
-    this.#serveConnection(own)
+    const clientSocket = this.#fastPath ? SharedBufferSocket.over(socket, this.#fastPath.readBuffer) : socket
+    this.#onAccept(clientSocket)
+    this.#serveConnection(clientSocket)
   }
 
   #admitBeforeHandshakes(): void {
@@ -309,11 +319,11 @@ export class HttpInbound implements Inbound {
       this.#counters.add(connection.state, -1)
     })
     if (this.#isDraining || socket.destroyed || !hasAddress(socket)) socket.destroy()
-    else if (this.#fastLane) new FastLane(this.#fastLane, connection)
+    else if (this.#fastPath) new FastPath(this.#fastPath, connection)
     else this.#nodeHttp.add(socket)
   }
 
-  #createFastLane(): FastLaneDeps {
+  #createFastPath(): FastPathDeps {
     const clock = this.#clock
     return {
       clock,
@@ -326,7 +336,7 @@ export class HttpInbound implements Inbound {
       },
       onFinish: (connection) => this.#onReplyComplete(connection),
       onBodyAborted: (connection) =>
-        this.#refuse(connection, 'syntax', new Error('the client closed the connection within a body')),
+        this.#reject(connection, 'syntax', new Error('the client closed the connection within a body')),
       passToNodeHttp: (socket) => this.#nodeHttp.add(socket),
     }
   }
@@ -341,9 +351,9 @@ export class HttpInbound implements Inbound {
       counters: this.#counters,
       handler: this.#handler,
       product: this.#options.product,
-      refusalPage: this.#refusalPage,
+      rejectionPage: this.#refusalPage,
       accessLog: this.#options.accessLog,
-      onRefused: (reason, peer, error) => this.#logRefusal(reason, peer, error),
+      onRejected: (reason, peer, error) => this.#logRejection(reason, peer, error),
     })
   }
 
@@ -356,8 +366,12 @@ export class HttpInbound implements Inbound {
     this.#counters.add('handshakesFailed', 1)
     // Port checks connect and disconnect.
     const level = code === 'ECONNRESET' ? 'debug' : 'warn'
-    this.#logThrottle.log(code, (keptBack) =>
-      this.#logger[level]('a TLS handshake failed', { reason: describeError(error), peer, keptBack }),
+    this.#logThrottle.log(code, (suppressed) =>
+      this.#logger[level]('a TLS handshake failed', {
+        reason: describeError(error),
+        peer,
+        keptBack: suppressed,
+      }),
     )
     socket.destroy()
   }
@@ -381,21 +395,21 @@ export class HttpInbound implements Inbound {
     const connection = this.#connections.get(socket)
     // Data after the last request of a connection is ignored (RFC 9112, 9.6).
     if (!connection || !socket.writable) return
-    if (connection.refusal) {
-      if (connection.ignored++ > this.#queuedMax) socket.destroy()
+    if (connection.rejection) {
+      if (connection.ignoredRequests++ > this.#queuedMax) socket.destroy()
       return
     }
     const reason = validateHead(request, this.#limits)
-    if (reason) this.#refuseHead(connection, reason, request)
+    if (reason) this.#rejectHead(connection, reason, request)
     else if (!connection.reply) this.#begin(connection, request, response)
     else if (connection.queue.push({ request, response }) > this.#queuedMax)
-      this.#refuse(connection, 'pipelined')
+      this.#reject(connection, 'pipelined')
   }
 
   get #queuedMax(): number {
     const { memory } = this.#connectionLimit
     memory.check()
-    return memory.pressure >= Pressure.high ? queuedMaxWhenFull : queuedMax
+    return memory.pressure >= Pressure.high ? queuedMaxUnderPressure : queuedMax
   }
 
   #begin(connection: ClientConnection, request: IncomingMessage, response: ServerResponse): void {
@@ -420,31 +434,31 @@ export class HttpInbound implements Inbound {
     if (connection.state === 'reading' && this.#tlsServer && !mayBeLarge(incoming))
       this.#handshakeQueue.settle(parentOf(connection.socket as TLSSocket))
     this.#counters.add('requests', 1)
-    this.#enter(connection, 'writing')
+    this.#setState(connection, 'writing')
     connection.begin(reply)
     this.#handler(incoming, reply)
   }
 
-  #handleRelayed(incoming: IncomingRequest, reply: Reply): void {
-    const isKnown = this.#proxyProtocol?.knowsClient(incoming.connection)
+  #handleWithProxyProtocol(incoming: IncomingRequest, reply: Reply): void {
+    const isKnown = this.#proxyProtocol?.hasClientAddress(incoming.connection)
     this.#options.handler(isKnown ? incoming : { ...incoming, hidesClient: true }, reply)
   }
 
   /**
-   * Only WebSocket may upgrade: with another protocol, such as h2c, a client could send its upstream requests
-   * that the gateway doesn't see. Other upgrade requests and invalid handshakes are served as plain requests,
-   * which is how a server declines (RFC 9110, 7.8).
+   * Only WebSocket may upgrade: with another protocol, such as h2c, a client could send requests to the
+   * upstream that the gateway doesn't see. Other upgrade requests and invalid handshakes are served as plain
+   * requests, which is how a server declines (RFC 9110, 7.8).
    */
   #mayUpgrade({ method, httpVersion, headers, socket }: IncomingMessage): boolean {
-    const isPlain = !(
+    const isBodiless = !(
       'transfer-encoding' in headers ||
       'expect' in headers ||
       Number(headers['content-length']) > 0
     )
     const isWebSocket = headers.upgrade?.toLowerCase() === 'websocket'
     const connection = this.#connections.get(socket)
-    const isAlone = connection && !connection.reply && !connection.refusal
-    return method === 'GET' && httpVersion === '1.1' && isPlain && isWebSocket && isAlone === true
+    const isOnlyRequest = connection && !connection.reply && !connection.rejection
+    return method === 'GET' && httpVersion === '1.1' && isBodiless && isWebSocket && isOnlyRequest === true
   }
 
   #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
@@ -454,7 +468,7 @@ export class HttpInbound implements Inbound {
     socket.on('error', () => {})
     const reason = validateHead(request, this.#limits)
     if (reason) {
-      this.#refuseHead(connection, reason, request)
+      this.#rejectHead(connection, reason, request)
       return
     }
     if (head.length > 0) socket.unshift(head)
@@ -465,29 +479,31 @@ export class HttpInbound implements Inbound {
   #onConnect(request: IncomingMessage, socket: Socket): void {
     const connection = this.#connections.get(socket)
     socket.on('error', () => {})
-    // It can't wait for an earlier request, since node:http has given up the connection.
+    // A CONNECT request cannot be queued behind an earlier request, since node:http has released the
+    // connection.
     if (!connection || connection.reply) socket.destroy()
-    else this.#refuseHead(connection, validateHead(request, this.#limits) ?? 'method', request)
+    else this.#rejectHead(connection, validateHead(request, this.#limits) ?? 'method', request)
   }
 
   #onReplyComplete(connection: ClientConnection): void {
-    const { socket, queue, refusal } = connection
+    const { socket, queue, rejection } = connection
     connection.reply = undefined
     if (socket.destroyed) return
     if (this.#tlsServer) this.#handshakeQueue.settle(parentOf(socket as TLSSocket))
     connection.expectHead()
     const next = queue.shift()
     // The rest of an aborted request will not arrive.
-    const isWhole = !refusal || next?.request.complete
-    if (next && isWhole && socket.writable) this.#begin(connection, next.request, next.response)
-    else if (refusal) this.#endWith(connection, this.#refusalPage(refusal, connection.refusedAccept))
+    const isNextComplete = !rejection || next?.request.complete
+    if (next && isNextComplete && socket.writable) this.#begin(connection, next.request, next.response)
+    else if (rejection)
+      this.#respondAndClose(connection, this.#refusalPage(rejection, connection.rejectedAccept))
     else {
-      this.#enter(connection, 'waiting')
+      this.#setState(connection, 'waiting')
       if (this.#isDraining) socket.destroySoon()
     }
   }
 
-  #enter(connection: ClientConnection, state: ClientConnection['state']): void {
+  #setState(connection: ClientConnection, state: ClientConnection['state']): void {
     this.#counters.add(connection.state, -1)
     this.#counters.add(state, 1)
     connection.state = state
@@ -496,31 +512,32 @@ export class HttpInbound implements Inbound {
   /** Handles requests that node:http rejects. */
   #onClientError(error: Error, socket: Socket): void {
     const connection = this.#connections.get(socket)
-    const reason = refusalOf(connection?.headFault ?? error)
+    const reason = rejectionReasonOf(connection?.headError ?? error)
     if (!connection || codeOf(error) === 'ECONNRESET') socket.destroy()
     else if (this.#beginsHttp2(connection, error)) this.#switchToHttp2(socket, error as ParserError)
-    else if (reason) this.#mendOrRefuse(connection, reason, error as ParserError)
+    else if (reason) this.#repairOrReject(connection, reason, error as ParserError)
   }
 
   /**
-   * Gives the head to a new parser, if it has a fault that nginx accepts. An open request still needs the old
-   * parser, so a request that is sent ahead of its turn is refused.
+   * Repairs the head and passes it to a new parser, if its error is one that nginx tolerates. A request in
+   * progress still needs the old parser, so a pipelined request with such an error is rejected.
    */
-  #mendOrRefuse(connection: ClientConnection, reason: RefusalReason, last: ParserError): void {
-    const { reply, refusal, socket, headFault: first = last } = connection
-    const mended = reply || refusal ? undefined : mendHead(first, last, this.#nodeHttp.earlierReads(socket))
-    connection.headFault = mended === 'incomplete' ? first : undefined
-    if (!mended) this.#refuse(connection, reason, first)
-    else if (mended !== 'incomplete') this.#nodeHttp.restart(socket, mended)
+  #repairOrReject(connection: ClientConnection, reason: RejectionReason, last: ParserError): void {
+    const { reply, rejection, socket, headError: first = last } = connection
+    const repaired =
+      reply || rejection ? undefined : repairHead(first, last, this.#nodeHttp.earlierReads(socket))
+    connection.headError = repaired === 'incomplete' ? first : undefined
+    if (!repaired) this.#reject(connection, reason, first)
+    else if (repaired !== 'incomplete') this.#nodeHttp.restart(socket, repaired)
   }
 
   /**
    * With prior knowledge (RFC 9113, 3.3), a client sends the preface first. node:http's parser stops after
    * it.
    */
-  #beginsHttp2({ state, refusal }: ClientConnection, error: Error): boolean {
+  #beginsHttp2({ state, rejection }: ClientConnection, error: Error): boolean {
     const { tls, http2 = true } = this.#options
-    const isFirst = state === 'reading' && !refusal
+    const isFirst = state === 'reading' && !rejection
     return codeOf(error) === 'HPE_PAUSED_H2_UPGRADE' && isFirst && !tls && http2
   }
 
@@ -530,86 +547,93 @@ export class HttpInbound implements Inbound {
     this.#http2Connections.add(socket, Buffer.concat([clientPreface, rawPacket.subarray(bytesParsed)]))
   }
 
-  #refuseHead(connection: ClientConnection, reason: RefusalReason, request: IncomingMessage): void {
-    connection.refusedHead ??= parsedHead(request)
-    if (reason !== 'version') connection.refusedHeaders ??= request.rawHeaders
-    connection.refusedAccept ??= request.headers.accept
-    this.#refuse(connection, reason)
+  #rejectHead(connection: ClientConnection, reason: RejectionReason, request: IncomingMessage): void {
+    connection.rejectedHead ??= parsedHead(request)
+    if (reason !== 'version') connection.rejectedHeaders ??= request.rawHeaders
+    connection.rejectedAccept ??= request.headers.accept
+    this.#reject(connection, reason)
   }
 
-  /** Takes no more requests of a client. It gets the responses to its earlier requests, then the reason. */
-  #refuse(connection: ClientConnection, reason: RefusalReason, error?: Error): void {
-    if (connection.refusal) return
+  /**
+   * Stops accepting requests on a connection. The client gets the responses to its earlier requests, and then
+   * the error response.
+   */
+  #reject(connection: ClientConnection, reason: RejectionReason, error?: Error): void {
+    if (connection.rejection) return
     const { reply, socket } = connection
-    // A client that has its response, such as a 413, need not complete the body.
+    // A client that already has its response, such as a 413, need not complete the body.
     if (reply && !reply.isOpen && !reply.isRequestComplete) {
       socket.destroy()
       return
     }
-    connection.refusal = reason
-    connection.refusedHead ??= unparsedHead(error)
-    // The parser gives up on a head far beyond the limit. Within a request, the same reason means trailers.
-    if (reason === 'large-head' && !reply) connection.refusedHeaders ??= []
-    this.#logRefusal(reason, socket.remoteAddress, error)
-    connection.refusedAccept ??= unparsedAccept(error)
-    const page = this.#refusalPage(reason, connection.refusedAccept)
+    connection.rejection = reason
+    connection.rejectedHead ??= unparsedHead(error)
+    // The parser gives up on a head far beyond the limit. During a request, the same reason means that the
+    // trailers are too large.
+    if (reason === 'large-head' && !reply) connection.rejectedHeaders ??= []
+    this.#logRejection(reason, socket.remoteAddress, error)
+    connection.rejectedAccept ??= unparsedAccept(error)
+    const page = this.#refusalPage(reason, connection.rejectedAccept)
     if (!page) socket.destroy()
-    else if (!reply) this.#endWith(connection, page)
+    else if (!reply) this.#respondAndClose(connection, page)
     else if (!reply.isRequestComplete) reply.abortRequest(page)
   }
 
-  #logRefusal(reason: RefusalReason, peer: string | undefined, error?: Error): void {
-    this.#counters.countRefusal(reason)
+  #logRejection(reason: RejectionReason, peer: string | undefined, error?: Error): void {
+    this.#counters.countRejection(reason)
     const remedy = reason === 'slow-upload' ? { remedy: slowUploadRemedy } : undefined
     const fields = { reason, cause: error && describeError(error), peer, ...remedy }
-    this.#logThrottle.log(`refused ${reason}`, (keptBack) =>
-      this.#logger.warn('a client was refused', { ...fields, keptBack }),
+    this.#logThrottle.log(`refused ${reason}`, (suppressed) =>
+      this.#logger.warn('a client was refused', { ...fields, keptBack: suppressed }),
     )
   }
 
-  /** Sends a response without a request, and closes the connection. */
-  #endWith(connection: ClientConnection, answer: GatewayResponse | undefined): void {
-    if (!answer || !connection.socket.writable) {
+  /** Sends an error response outside of any parsed request, and closes the connection. */
+  #respondAndClose(connection: ClientConnection, response: GatewayResponse | undefined): void {
+    if (!response || !connection.socket.writable) {
       connection.socket.destroy()
       return
     }
-    const { refusedHead = {}, refusedHeaders: rawHeaders, socket } = connection
+    const { rejectedHead = {}, rejectedHeaders: rawHeaders, socket } = connection
     connection.linger(this.#clock.monotonic())
-    if (answer.isForPlugins && rawHeaders) {
+    if (response.isForPlugins && rawHeaders) {
       const context = { socket, bounds: this.#limits, receivedAt: this.#clock.now() }
-      const incoming = refusedRequest({ ...refusedHead, rawHeaders }, answer, context)
-      this.#handler(incoming, new RefusalReply(socket, this.#replyContext, incoming.method))
+      const incoming = rejectedRequest({ ...rejectedHead, rawHeaders }, response, context)
+      this.#handler(incoming, new RejectionReply(socket, this.#replyContext, incoming.method))
       return
     }
-    this.#counters.countResponse(answer.status)
-    const { headers, body } = encodeResponse(answer, this.#options.product)
-    this.#options.accessLog?.refused(refusedHead, socket.remoteAddress, answer.status, body.length)
+    this.#counters.countResponse(response.status)
+    const { headers, body } = encodeResponse(response, this.#options.product)
+    this.#options.accessLog?.logRejected(rejectedHead, socket.remoteAddress, response.status, body.length)
     headers.append('Content-Length', String(body.length))
     headers.append('Connection', 'close')
-    const text = headText(answer.status, undefined, headers) + body.toString('latin1')
+    const text = headText(response.status, undefined, headers) + body.toString('latin1')
     socket.end(text, 'latin1')
   }
 
-  /** One timer for all connections costs less than a timer for each. */
-  #schedule(): void {
-    this.#sweep = this.#clock.after(sweepMs(this.#limits), () => {
+  /**
+   * Schedules the next sweep, which checks the timeouts of all connections. One timer for all connections
+   * costs less than a timer for each.
+   */
+  #scheduleSweep(): void {
+    this.#sweepTimer = this.#clock.after(sweepMs(this.#limits), () => {
       const now = this.#clock.monotonic()
       for (const connection of this.#connections.values()) this.#checkTimeouts(connection, now)
       this.#http2Connections.checkTimeouts(now)
-      this.#schedule()
+      this.#scheduleSweep()
     })
   }
 
   #checkTimeouts(connection: ClientConnection, now: number): void {
     const expired = connection.expiredTimeout(now, this.#limits)
     if (expired === 'expired') connection.socket.destroy()
-    else if (expired) this.#refuse(connection, expired)
+    else if (expired) this.#reject(connection, expired)
   }
 }
 
 /**
- * An eighth of the shortest timeout. A timeout starts at one sweep and ends at another, so it is late by a
- * quarter at most.
+ * The sweep interval: an eighth of the shortest timeout. A timeout starts at one sweep and ends at another,
+ * so it is late by a quarter at most.
  */
 function sweepMs({ headMs, idleMs, upload, download }: ClientLimits): number {
   const shortestMs = Math.min(headMs, idleMs, upload.graceMs, download.graceMs)
@@ -626,7 +650,7 @@ function closeIdle(socket: Socket): void {
   else socket.destroy()
 }
 
-/** An empty body is never read, but without a 100, boto3 can misread the next response. */
+/** An empty body is never read, but without 100 Continue, boto3 can misread the next response. */
 function expectsWithEmptyBody({ httpVersion, headers }: IncomingMessage): boolean {
   const expects = httpVersion === '1.1' && headers.expect?.toLowerCase() === '100-continue'
   return expects && headers['content-length'] === '0'
@@ -657,8 +681,8 @@ function incomingOf(
 
 /**
  * A connection that its client has reset has no address, but its request can still be read. That request
- * would get past the routes and plugins that go by the address. A socket keeps an address that it has told
- * once.
+ * would bypass the routes and plugins that depend on the address. Once `remoteAddress` has been read, the
+ * socket caches it.
  */
 function hasAddress(socket: Socket): boolean {
   return socket.remoteAddress !== undefined

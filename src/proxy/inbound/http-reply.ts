@@ -1,4 +1,4 @@
-// The reply to a client whose requests node:http parses.
+// Writes the response to an HTTP/1.1 request that node:http has parsed.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hasBody } from '../../base/http/request-body.ts'
@@ -8,7 +8,7 @@ import { headerFlags } from '../http/field-names.ts'
 import { Headers } from '../http/headers.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import type { ConnectionSlot } from './connection-slot.ts'
-import { canHaveTrailers, headText, lastChunk, latin1, phraseOf, textMax } from './head.ts'
+import { canHaveTrailers, headText, inlineBodyBytesMax, lastChunk, latin1, reasonPhraseOf } from './head.ts'
 import type { Reply } from './inbound.ts'
 import { type ReplyContext, SocketReply } from './socket-reply.ts'
 
@@ -56,13 +56,13 @@ export class HttpReply extends SocketReply implements Reply {
   }
 
   get isRequestComplete(): boolean {
-    // A request without a body arrives here before node:http calls it complete.
+    // A request without a body arrives here before node:http marks it as complete.
     return this.#request.complete || !hasBody(this.#request)
   }
 
   writeInformational(status: number, headers: Headers): void {
     const { socket, headersSent } = this.#response
-    // Without a socket, an earlier response is not complete yet. HTTP/1.0 has no informational heads (RFC
+    // Without a socket, an earlier response is not complete yet. HTTP/1.0 has no 1xx responses (RFC
     // 9110, 15.2).
     if (!this.isOpen || !socket || headersSent || socket.writableNeedDrain) return
     if (this.#request.httpVersionMinor > 0) socket.write(headText(status, undefined, headers), 'latin1')
@@ -77,25 +77,27 @@ export class HttpReply extends SocketReply implements Reply {
       ? headerFlags.transferEncoding
       : headerFlags.transferEncoding | headerFlags.trailer
     const sent = new Headers(headers.fields.filter((field) => (field.flags & dropped) === 0))
-    // With a `Connection` of the response, such as `Upgrade`, node:http ignores that of the request.
+    // If the response has a `Connection` header, such as `Upgrade`, node:http ignores the request's
+    // `Connection` header.
     const isLast = !this.#response.shouldKeepAlive && !/close/i.test(headers.get('connection') ?? 'close')
     if (isLast || this.isRequestAborted || !this.context.keepsAlive()) sent.append('Connection', 'close')
     this.#headers = sent
     this.#isBodiless = method === 'HEAD' || isBodilessStatus(status)
-    this.#response.writeHead(status, phraseOf(status, reason), sent.raw())
-    // The body may take long. If its first chunk follows in this turn, one packet takes both.
+    this.#response.writeHead(status, reasonPhraseOf(status, reason), sent.raw())
+    // The body may take long. If its first chunk follows in this event loop iteration, both are sent in one
+    // packet.
     this.scheduleFlush()
   }
 
   /**
-   * TLS reports a write one turn later, and node:http ends the response only then. If the write waited as
-   * well, the client's next request would find this one still open.
+   * TLS reports a write one event loop iteration later, and node:http ends the response only then. If the
+   * write were batched as well, the client's next request would find this one still open.
    */
   protected get isBatched(): boolean {
     return !('encrypted' in this.socket)
   }
 
-  protected writeWaiting(): void {
+  protected writeBuffered(): void {
     if (!this.#isEnded) this.#sendHead()
     else if (!this.#isHalfClosed) this.#sendEnd()
   }
@@ -110,7 +112,9 @@ export class HttpReply extends SocketReply implements Reply {
     this.#firstChunk = undefined
   }
 
-  /** As `flushHeaders`, which would write the head as UTF-8, though it consists of bytes. */
+  /**
+   * Replaces `flushHeaders`, which would encode the head as UTF-8 although each character is a byte (latin1).
+   */
   #flushHead(): void {
     // node:http rejects a write to a response without a body, even an empty one.
     if (this.#isBodiless) this.#response.flushHeaders()
@@ -137,19 +141,19 @@ export class HttpReply extends SocketReply implements Reply {
     else this.scheduleEnd(this.#hasBodyBegun && !this.#firstChunk && !this.#response.chunkedEncoding)
   }
 
-  /** A small body is written in one text with the head: separate writes cost half as much again. */
+  /** A small body is written in one string with the head: separate writes cost 50% more. */
   #sendEnd(): void {
     const chunk = this.#firstChunk
     this.#firstChunk = undefined
     if (!chunk) this.#response.end()
-    else if (chunk.length <= textMax) this.#response.end(latin1(chunk), 'latin1')
+    else if (chunk.length <= inlineBodyBytesMax) this.#response.end(latin1(chunk), 'latin1')
     else this.#response.end(chunk)
   }
 
   abort(): void {
     if (this.#isClosed) return
     if (this.isFlushScheduled && !this.#isEnded) {
-      // With the head, the client can tell that the body is incomplete.
+      // Send the head first, so that the client can detect that the body is incomplete.
       this.#sendHead()
       this.socket.uncork()
     }
@@ -158,7 +162,7 @@ export class HttpReply extends SocketReply implements Reply {
 
   override reset(): void {
     super.reset()
-    // node:http reports no close of a response that waits behind another one.
+    // node:http emits no `close` for a response that is queued behind another response.
     this.#close(false)
   }
 
@@ -179,7 +183,7 @@ export class HttpReply extends SocketReply implements Reply {
     if (this.#firstChunk) this.#writeFirstChunk()
     else this.#flushHead()
     if (this.#response.chunkedEncoding) this.socket.write(lastChunk(Headers.from(trailers)), 'latin1')
-    // The system may not have all of the response yet when a request without a body ends.
+    // The operating system may not have accepted all of the response yet when a request without a body ends.
     this.#request.once('close', () => this.socket.destroySoon())
     this.#request.resume()
     if (this.socket instanceof SharedBufferSocket && !this.socket.writableNeedDrain) this.socket.dropInput()
@@ -196,7 +200,10 @@ export class HttpReply extends SocketReply implements Reply {
   }
 }
 
-/** All trailers in one call, since each call of `addTrailers` replaces the earlier ones. */
+/**
+ * Converts all trailers to pairs for a single call, since each call of `addTrailers` replaces the earlier
+ * ones.
+ */
 function pairsOf(raw: readonly string[]): [name: string, value: string][] {
   return Array.from({ length: raw.length / 2 }, (_, i) => [raw[2 * i] as string, raw[2 * i + 1] as string])
 }

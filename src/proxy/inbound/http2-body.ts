@@ -1,16 +1,17 @@
-// The body of an HTTP/2 request. It can be destroyed without the reply.
+// The body of an HTTP/2 request. It can be destroyed without affecting the response.
 
 import { Readable } from 'node:stream'
 import { copyBytes } from '../../base/spare-bytes.ts'
 import type { BodyWatcher, RequestStream } from '../http/request.ts'
 import type { Stream, StreamReader } from '../http2/stream.ts'
-import { textMax } from './head.ts'
+import { inlineBodyBytesMax } from './head.ts'
 
 const discarding: StreamReader = { onData() {}, onEnd() {} }
 
 export class Http2Body extends Readable implements RequestStream, StreamReader {
   readonly #stream: Stream
   readonly #onFirstRead: (() => void) | undefined
+  /** `taken`: `takeText` has returned the entire body as a string. */
   #state: 'unread' | 'read' | 'taken' | 'discarded' = 'unread'
   #watcher: BodyWatcher | undefined
 
@@ -26,7 +27,7 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
 
   /** True while the gateway waits for more of the body. */
   get isAwaited(): boolean {
-    return this.#state === 'read' && this.#stream.isAwaited
+    return this.#state === 'read' && this.#stream.isReaderWaiting
   }
 
   watch(watcher: BodyWatcher): void {
@@ -35,7 +36,7 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
 
   takeText(): string | undefined {
     const { isReceived, isClosed, receivedBytes, trailers } = this.#stream
-    const isSmall = receivedBytes > 0 && receivedBytes <= textMax && trailers.length === 0
+    const isSmall = receivedBytes > 0 && receivedBytes <= inlineBodyBytesMax && trailers.length === 0
     const isUnread = this.#state === 'unread' && this.listenerCount('data') === 0
     if (!isReceived || isClosed || !isSmall || !isUnread || this.#onFirstRead) return undefined
     let text = ''
@@ -44,7 +45,10 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
     return text
   }
 
-  /** Drops the rest, since some clients read the response only when they have sent all. */
+  /**
+   * Reads and discards the rest of the body, since some clients read the response only after they have sent
+   * everything.
+   */
   discard(): void {
     if (this.#state === 'taken') return
     this.#state = 'discarded'
@@ -55,8 +59,8 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
     if (this.#state !== 'taken' && !this.readableEnded) this.destroy(new Error('the client has disconnected'))
   }
 
-  onData(data: Buffer, isLent: boolean): void {
-    if (!this.push(isLent ? copyBytes(data) : data) && this.#state === 'read') this.#stream.pause()
+  onData(data: Buffer, isBorrowed: boolean): void {
+    if (!this.push(isBorrowed ? copyBytes(data) : data) && this.#state === 'read') this.#stream.pause()
   }
 
   onEnd(): void {
@@ -66,7 +70,7 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
   override _read(): void {
     if (this.#state === 'taken') this.push(null)
     else if (this.#state === 'read') this.#stream.resume()
-    // A reset has dropped the data, so the rest must not pass for the whole.
+    // A reset has dropped data, so what remains must not be mistaken for the complete body.
     else if (this.#state === 'unread' && !this.#stream.isClosed) {
       this.#state = 'read'
       this.#onFirstRead?.()
@@ -86,9 +90,9 @@ export class Http2Body extends Readable implements RequestStream, StreamReader {
 
   #watched(reader: StreamReader, watcher: BodyWatcher): StreamReader {
     return {
-      onData(data, isLent) {
+      onData(data, isBorrowed) {
         watcher.onData(data)
-        reader.onData(data, isLent)
+        reader.onData(data, isBorrowed)
       },
       onEnd: () => {
         // A reset drops the data that has not been read.

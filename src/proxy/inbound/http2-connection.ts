@@ -1,5 +1,5 @@
-// An HTTP/2 connection of a client, with its requests and timeouts. ../http2 has the protocol, and its
-// DESIGN.md the limits.
+// A client's HTTP/2 connection, with its requests and timeouts. The protocol is implemented in ../http2,
+// whose DESIGN.md describes the limits.
 
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -11,7 +11,7 @@ import type { WriteBatch } from '../../base/write-batch.ts'
 import { clientClosedRequest } from '../../reports/request-record.ts'
 import type { AccessLog } from '../access-log/access-log.ts'
 import { http2Head } from '../access-log/request-head.ts'
-import { type RefusalPage, type RefusalReason, refusalPage } from '../http/errors.ts'
+import { type RejectionPage, type RejectionReason, rejectionPage } from '../http/errors.ts'
 import { adjustWindow, streamWindow } from '../http/flow-window.ts'
 import { rawOf } from '../http/header-field.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
@@ -31,9 +31,9 @@ import { type Http2Head, readHead } from './http2-head.ts'
 import { Http2Reply, type Http2ReplyContext, type Http2Request } from './http2-reply.ts'
 import type { RequestHandler } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
-import { refusedRequest } from './refused-request.ts'
+import { rejectedRequest } from './rejected-request.ts'
 
-/** Shared by all connections of an inbound. */
+/** Shared by all connections of an `HttpInbound`. */
 export interface Http2Deps {
   readonly clock: Clock
   readonly date: DateLine
@@ -44,14 +44,14 @@ export interface Http2Deps {
   readonly handler: RequestHandler
   /** `troop/<version>` */
   readonly product: string | undefined
-  readonly refusalPage: RefusalPage
+  readonly rejectionPage: RejectionPage
   readonly accessLog?: AccessLog | undefined
-  /** Number of open requests of all connections, and of those with a body. */
+  /** The number of open requests on all connections, and how many of them have a body. */
   readonly open: { requests: number; uploads: number }
   /** False once the next request of a connection is to be its last one. */
   keepsAlive(): boolean
-  /** Called for each refused request, timeout and protocol error. */
-  onRefused(reason: RefusalReason, peer: string | undefined, error?: Error): void
+  /** Called for each rejected request, timeout and protocol error. */
+  onRejected(reason: RejectionReason, peer: string | undefined, error?: Error): void
 }
 
 /** Time for a client to close its connection after the last response, or to acknowledge a PING. */
@@ -63,7 +63,7 @@ const goawayMs = 1000
  */
 const stopUploadMs = 250
 
-/** No request begins while this much output waits. Flow control does not hold back the heads of responses. */
+/** No request begins while this much output waits. Flow control does not apply to response headers. */
 const unsentBytesMax = 1024 * 1024
 
 export class Http2Connection implements SessionOwner, Occupant {
@@ -81,8 +81,8 @@ export class Http2Connection implements SessionOwner, Occupant {
    */
   #waiting: Http2Request[] = []
   /**
-   * Not a Set: its discarded tables would keep finished requests alive until the next full garbage
-   * collection.
+   * Not a Set: its discarded internal hash tables would keep finished requests alive until the next full
+   * garbage collection.
    */
   readonly #replies: Http2Reply[] = []
   #state: Extract<Counter, 'reading' | 'writing' | 'waiting'> = 'reading'
@@ -132,14 +132,17 @@ export class Http2Connection implements SessionOwner, Occupant {
     return unreadBytes(this.#socket) > 0
   }
 
-  /** Gives up the slot. GOAWAY tells the client that it can repeat a request that was on the way. */
+  /**
+   * Closes the connection to free its slot. After GOAWAY, the client can safely retry a request that was in
+   * flight.
+   */
   close(): void {
     this.#io.destroy()
   }
 
   /**
-   * Ends the open gRPC calls before the connection is cut, since grpc-js can take a close without a status
-   * for INTERNAL. Returns true if there were any.
+   * Ends the open gRPC calls before the connection is closed, since grpc-js can report a close without a
+   * status as INTERNAL. Returns true if there were any.
    */
   interruptCalls(): boolean {
     const calls = this.#replies.filter(({ isGrpc }) => isGrpc)
@@ -148,7 +151,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     return calls.length > 0
   }
 
-  /** Takes no more requests, except for those that a busy client has sent before it learns of that. */
+  /** Stops accepting requests, except for those that a busy client sends before it receives GOAWAY. */
   drain(): void {
     if (this.#replies.length === 0) this.#session.close()
     else {
@@ -157,14 +160,14 @@ export class Http2Connection implements SessionOwner, Occupant {
     }
   }
 
-  /** Called by every sweep. */
+  /** Called periodically by the listener's timeout sweep. */
   checkTimeouts(now: number): void {
     const { limits } = this.#deps
     this.#adjustWindow()
-    // A refusal can remove its reply from the list.
+    // A rejection can remove its reply from the list.
     for (const reply of [...this.#replies]) {
       const expired = reply.expiredTimeout(now, limits)
-      if (expired) this.#refuse(reply, expired)
+      if (expired) this.#reject(reply, expired)
     }
     this.#checkDownload(now)
     const idleMs = this.#state === 'reading' ? limits.headMs : limits.idleMs
@@ -173,7 +176,8 @@ export class Http2Connection implements SessionOwner, Occupant {
 
   onRequest(stream: Stream, section: HeaderSection): void {
     const { limits, connectionLimit, open } = this.#deps
-    // The fair share sheds requests before this bound, but it does not see the requests without a route.
+    // Fair-share load shedding (pipeline/fair-share.ts) applies before this limit, but does not see requests
+    // without a route.
     if (open.requests >= limits.connectionsMax + connectionLimit.reserve) {
       stream.reset(new StreamError('refusedStream', 'the worker has too many requests'))
       this.#logUnserved(section, 503)
@@ -198,7 +202,7 @@ export class Http2Connection implements SessionOwner, Occupant {
 
   onError(error: ConnectionError): void {
     const isFlood = error.errorCode === errorCodes.enhanceYourCalm
-    this.#deps.onRefused(isFlood ? 'http2-flood' : 'http2', this.peer, error)
+    this.#deps.onRejected(isFlood ? 'http2-flood' : 'http2', this.peer, error)
     this.#linger(0)
   }
 
@@ -211,7 +215,7 @@ export class Http2Connection implements SessionOwner, Occupant {
       if (request.stream.isClosed) {
         this.#countOpen(-1, request.hasBody)
         this.#logUnserved(request.section, clientClosedRequest)
-      } else if (this.#hasRoom) this.#serve(request)
+      } else if (this.#hasCapacity) this.#serve(request)
       else this.#waiting.push(request)
     }
     if (!this.#deps.keepsAlive() && !this.#drainTimer) this.#session.close()
@@ -219,9 +223,9 @@ export class Http2Connection implements SessionOwner, Occupant {
 
   /**
    * A cancelled request counts until its work has ended (CVE-2023-44487). A new request beyond the limit
-   * waits, and is not refused.
+   * waits, and is not rejected.
    */
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#replies.length < this.#deps.limits.streamsMax && this.#session.unsentBytes < unsentBytesMax
   }
 
@@ -231,7 +235,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     const reply = this.#begin(request)
     const head = readHead(section, limits)
     if (typeof head === 'string') {
-      this.#refuse(reply, head, section)
+      this.#reject(reply, head, section)
       return
     }
     counters.add('requests', 1)
@@ -243,13 +247,13 @@ export class Http2Connection implements SessionOwner, Occupant {
     const reply = new Http2Reply(this.#replyContext, request)
     if (this.#replies.push(reply) === 1) {
       this.#slot.markBusy()
-      this.#enter('writing')
+      this.#setState('writing')
     }
     return reply
   }
 
   #onReplyFinish(reply: Http2Reply): void {
-    // The last reply takes the free position, since the order does not matter.
+    // The last reply is moved into the freed index, since the order does not matter.
     this.#replies[this.#replies.indexOf(reply)] = this.#replies.at(-1) as Http2Reply
     this.#replies.pop()
     this.#countOpen(-1, reply.requestBody !== null)
@@ -257,7 +261,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     if (this.#replies.length > 0) return
     this.#idleSince = this.#deps.clock.monotonic()
     this.#slot.markIdle()
-    this.#enter('waiting')
+    this.#setState('waiting')
   }
 
   #incomingOf({ method, target, headers }: Http2Head, stream: Stream, reply: Http2Reply): IncomingRequest {
@@ -286,28 +290,36 @@ export class Http2Connection implements SessionOwner, Occupant {
     adjustWindow(this.#session, this.#deps.open.uploads, this.#deps.limits.windowBytesMax)
   }
 
-  /** Ends a connection whose socket is not read. Each reply checks its own flow-control window. */
+  /**
+   * Closes the connection if the client does not read from its socket. Each reply checks its own flow-control
+   * window.
+   */
   #checkDownload(now: number): void {
     const bytes = acceptedBytes(this.#socket)
     if (this.#socket.writableLength === 0) this.#download.restart(bytes, now)
     else if (this.#download.isTooSlow(bytes, now, this.#deps.limits.download)) {
-      this.#deps.onRefused('slow-download', this.peer)
+      this.#deps.onRejected('slow-download', this.peer)
       this.#socket.destroy()
     }
   }
 
-  /** @param section  the request's headers, if they are the reason for the refusal */
-  #refuse(reply: Http2Reply, reason: RefusalReason, section?: HeaderSection): void {
-    this.#deps.onRefused(reason, this.peer)
-    const usual = this.#deps.refusalPage(reason, section?.fields.find(({ name }) => name === 'accept')?.value)
-    // A status of gRPC needs the exact HTTP status and the bare message, which dialects and templates change.
-    const page = usual && reply.isGrpc ? { ...usual, ...refusalPage(reason) } : usual
+  /** @param section  the request's headers, if they are the reason for the rejection */
+  #reject(reply: Http2Reply, reason: RejectionReason, section?: HeaderSection): void {
+    this.#deps.onRejected(reason, this.peer)
+    const configuredPage = this.#deps.rejectionPage(
+      reason,
+      section?.fields.find(({ name }) => name === 'accept')?.value,
+    )
+    // A gRPC status needs the exact HTTP status and the bare message, which the Kong-compatible error format
+    // and error templates would change.
+    const page =
+      configuredPage && reply.isGrpc ? { ...configuredPage, ...rejectionPage(reason) } : configuredPage
     if (!page) reply.abort()
     else if (!section) reply.abortRequest(page)
     else if (page.isForPlugins) {
       const head = { ...http2Head(section), rawHeaders: rawOf(section.fields) }
       const context = { socket: this.#socket, bounds: this.#deps.limits, receivedAt: this.#deps.clock.now() }
-      this.#deps.handler(refusedRequest(head, page, context), reply)
+      this.#deps.handler(rejectedRequest(head, page, context), reply)
     } else {
       const { headers, body } = encodeResponse(page, this.#deps.product)
       this.#deps.counters.countResponse(page.status)
@@ -320,13 +332,13 @@ export class Http2Connection implements SessionOwner, Occupant {
   }
 
   #logUnserved(section: HeaderSection, status: number, bodyBytes = 0): void {
-    this.#deps.accessLog?.refused(http2Head(section), this.peer, status, bodyBytes)
+    this.#deps.accessLog?.logRejected(http2Head(section), this.peer, status, bodyBytes)
   }
 
   /**
    * Closes the socket once the client has been silent for a while, or after `leftMs` more. A client sends
-   * window updates while it reads the last response. A closed socket would answer them with a reset, and the
-   * rest would be lost.
+   * window updates while it reads the last response. A closed socket would respond to them with a TCP reset,
+   * and the rest of the response would be lost.
    */
   #linger(leftMs: number): void {
     if (this.#closeTimer || this.#isClosed) return
@@ -348,7 +360,7 @@ export class Http2Connection implements SessionOwner, Occupant {
     this.#deps.counters.add(this.#state, -1)
   }
 
-  #enter(state: Extract<Counter, 'writing' | 'waiting'>): void {
+  #setState(state: Extract<Counter, 'writing' | 'waiting'>): void {
     if (this.#isClosed) return
     this.#deps.counters.add(this.#state, -1)
     this.#deps.counters.add(state, 1)
@@ -362,8 +374,8 @@ function sessionOptions({ limits, open, writes, clock }: Http2Deps): SessionSock
     role: 'server',
     streamsMax,
     windowBytes: streamWindow(open.uploads + 1, windowBytesMax),
-    // These bounds reset a stream, and lie above the ones that get 431. Clients can split a cookie into many
-    // fields, and each field counts 32 extra bytes.
+    // Exceeding these limits resets the stream. They are higher than the limits that cause a 431 response.
+    // Clients can split a cookie into many fields, and each field counts 32 extra bytes.
     headers: { fieldsMax: 2 * fieldsMax, bytesMax: headBytesMax + requestLineBytesMax + 64 * fieldsMax },
     writes,
     now: () => clock.monotonic(),

@@ -1,4 +1,4 @@
-// All HTTP/2 connections of one inbound.
+// All HTTP/2 connections of one `HttpInbound`.
 import type { Socket } from 'node:net'
 import { Http2Connection, type Http2Deps } from './http2-connection.ts'
 
@@ -22,7 +22,7 @@ export class Http2Connections {
     if (this.#isDraining) connection.drain()
   }
 
-  /** Called by every sweep. */
+  /** Called periodically by the listener's timeout sweep. */
   checkTimeouts(now: number): void {
     for (const connection of this.#connections.values()) connection.checkTimeouts(now)
   }
@@ -32,7 +32,7 @@ export class Http2Connections {
     this.#keepsAlive = false
   }
 
-  /** Takes no more requests, and lets open ones finish. */
+  /** Stops accepting requests, and lets open ones finish. */
   drain(): void {
     this.#isDraining = true
     for (const connection of this.#connections.values()) connection.drain()

@@ -1,8 +1,8 @@
-// Converts an HTTP/2 request head to HTTP/1.1's form, and applies the gateway's rules for both. The session
-// has already reset the streams of malformed requests.
-import type { RefusalReason } from '../http/errors.ts'
+// Converts an HTTP/2 request head to HTTP/1.1's form, and applies the validation that both versions share.
+// The session has already reset the streams of malformed requests.
+import type { RejectionReason } from '../http/errors.ts'
 import { headerFlags, headerNameOf } from '../http/field-names.ts'
-import { type HeaderField, makeNamedField, rawOf } from '../http/header-field.ts'
+import { createNamedField, type HeaderField, rawOf } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import { http2Version } from '../http/request.ts'
 import { SensitiveField } from '../http2/field.ts'
@@ -20,8 +20,8 @@ export interface Http2Head {
 
 const hostName = headerNameOf('host')
 
-/** Returns the head, or why it is refused. */
-export function readHead(section: HeaderSection, bounds: HeadBounds): Http2Head | RefusalReason {
+/** Returns the head, or the reason for rejecting it. */
+export function readHead(section: HeaderSection, bounds: HeadBounds): Http2Head | RejectionReason {
   const { method = '', scheme, path = '', host, authority = host ?? '' } = section
   // With two different hosts, a plugin and the upstream could see different requests.
   if (host !== undefined && host.toLowerCase() !== authority.toLowerCase()) return 'host'
@@ -37,7 +37,7 @@ export function readHead(section: HeaderSection, bounds: HeadBounds): Http2Head 
 
 /** Puts `host` first, and joins cookies (RFC 9113, 8.2.3). */
 function http1Fields(received: readonly HeaderField[], host: string): HeaderField[] {
-  const fields = [makeNamedField(hostName, host)]
+  const fields = [createNamedField(hostName, host)]
   let cookieAt = -1
   for (const field of received) {
     if ((field.flags & headerFlags.host) !== 0) continue
@@ -48,7 +48,7 @@ function http1Fields(received: readonly HeaderField[], host: string): HeaderFiel
   return fields
 }
 
-/** The result is sensitive, since any of its parts may be. */
+/** The result is a `SensitiveField` (never indexed by HPACK), since any of its parts may be. */
 function joinCookies(first: HeaderField, second: HeaderField): HeaderField {
   const value = `${first.value}; ${second.value}`
   return new SensitiveField(first.header, `cookie: ${value}\r\n`, value)

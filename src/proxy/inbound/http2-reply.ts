@@ -1,27 +1,27 @@
-// The reply to an HTTP/2 request.
+// Writes the response to an HTTP/2 request. A "head" is the status with the headers.
 
 import type { Clock } from '../../base/clock.ts'
 import { freeBytes } from '../../base/spare-bytes.ts'
-import { endedByAdmin, failureTexts, type RefusalReason } from '../http/errors.ts'
+import { endedByAdmin, failureTexts, type RejectionReason } from '../http/errors.ts'
 import { headerFlags } from '../http/field-names.ts'
 import { type HeaderField, parsedFields, rawOf } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import type { GatewayResponse } from '../http/request.ts'
 import { isBodilessStatus } from '../http/response-encoding.ts'
 import { StreamError } from '../http2/errors.ts'
-import { makePseudoField, makeTrailerFields, sectionBytes } from '../http2/field.ts'
+import { createPseudoField, createTrailerFields, sectionBytes } from '../http2/field.ts'
 import type { HeaderSection } from '../http2/header-section.ts'
 import type { Session } from '../http2/session.ts'
 import type { Stream, StreamObserver } from '../http2/stream.ts'
 import { DataRateMonitor } from './data-rate-monitor.ts'
 import type { DateLine } from './date-line.ts'
+import { GrpcMessageBuffer } from './grpc-message-buffer.ts'
 import { grpcStatusFields, isGrpc, isGrpcResponse, trailersOnlyHeaders } from './grpc-status.ts'
 import { canHaveTrailers } from './head.ts'
 import { Http2Body } from './http2-body.ts'
 import { noObserver, type Reply, type ReplyObserver } from './inbound.ts'
 import type { ClientLimits } from './limits.ts'
 import { UploadMonitor } from './upload-monitor.ts'
-import { WholeMessages } from './whole-messages.ts'
 
 /** Shared by the replies of a connection. */
 export interface Http2ReplyContext {
@@ -56,21 +56,24 @@ export class Http2Reply implements Reply, StreamObserver {
   readonly #stream: Stream
   readonly #method: string
   /** Undefined unless the client speaks gRPC. */
-  readonly #messages: WholeMessages | undefined
+  readonly #messages: GrpcMessageBuffer | undefined
   #state: 'open' | 'headed' | 'ended' | 'closed' = 'open'
-  /** The head, which waits for the first chunk of this turn. */
+  /** The head, which waits for the first chunk in the same event loop iteration. */
   #head: HeaderField[] | undefined
-  /** True if a gRPC client gets a status of gRPC in place of the response. */
+  /** True if a gRPC client gets a gRPC status instead of the response. */
   #becomesGrpcStatus = false
   /** Chunks of an early error response that wait with the head. */
   #buffered: Uint8Array[] | undefined
   #bufferedBytes = 0
-  /** The newest spare chunk of which the stream has kept a part. */
+  /**
+   * The latest owned chunk (see base/spare-bytes.ts) that the stream has not fully copied. It is freed on
+   * drain.
+   */
   #waitingChunk: Uint8Array | undefined
   #isBodiless = false
   #bytesSent = 0
   #isRetained = false
-  /** Most requests end before the first sweep, and need no monitors. */
+  /** Most requests end before the first periodic timeout check, and need no monitors. */
   #upload: UploadMonitor | undefined
   #download: DataRateMonitor | undefined
 
@@ -83,16 +86,16 @@ export class Http2Reply implements Reply, StreamObserver {
     this.#stream = stream
     this.#method = section.method as string
     this.isGrpc = isGrpc(headers)
-    this.#messages = this.isGrpc ? new WholeMessages() : undefined
+    this.#messages = this.isGrpc ? new GrpcMessageBuffer() : undefined
     stream.observer = this
   }
 
-  /** As over HTTP/1.1, an aborted reply counts as open until its observer is told. */
+  /** As over HTTP/1.1, an aborted reply counts as open until its observer is notified. */
   get isOpen(): boolean {
     return this.#state === 'open' || this.#state === 'headed'
   }
 
-  get requestFault(): Reply['requestFault'] {
+  get requestProblem(): Reply['requestProblem'] {
     if (this.#stream.isMalformed) return 'malformed'
     return this.#stream.isReceived ? undefined : 'unfinished'
   }
@@ -109,13 +112,13 @@ export class Http2Reply implements Reply, StreamObserver {
 
   writeInformational(status: number, headers: Headers): void {
     if (this.#state === 'open')
-      this.#stream.writeHead(this.#count(headOf(status, headers, headerFlags.trailer)))
+      this.#stream.writeHead(this.#countBytes(headOf(status, headers, headerFlags.trailer)))
   }
 
-  writeHead(given: number, _reason: string | undefined, headers: Headers): void {
+  writeHead(givenStatus: number, _reason: string | undefined, headers: Headers): void {
     if (this.#state !== 'open') return
-    const status = given | 0
-    if (status < 200 || status > 599) throw new RangeError(`no status of an answer in HTTP/2: ${given}`)
+    const status = givenStatus | 0
+    if (status < 200 || status > 599) throw new RangeError(`no status of an answer in HTTP/2: ${givenStatus}`)
     const keepsTrailerField = canHaveTrailers(this.#method, status, headers)
     this.#isBodiless = this.#method === 'HEAD' || isBodilessStatus(status)
     this.#becomesGrpcStatus = this.isGrpc && !isGrpcResponse(status, headers)
@@ -124,14 +127,15 @@ export class Http2Reply implements Reply, StreamObserver {
     this.#state = 'headed'
     if (status >= 300 && !this.#stream.isReceived) this.#bufferError()
     else if (!this.isGrpc && !this.#isBodiless) this.#sendHead(undefined, false)
-    // gRPC sends a status without messages in a head that ends the stream, so such a head waits for the end.
+    // gRPC sends a status without messages as a head that ends the stream (Trailers-Only), so such a head
+    // waits for the end.
     else if (!this.isGrpc || !headers.has('grpc-status'))
       queueMicrotask(() => this.#sendHead(undefined, this.#isBodiless))
   }
 
   write(chunk: Uint8Array, isOwned = false): boolean {
     if (!this.isOpen || chunk.length === 0 || this.#isBodiless) return true
-    if (!this.#buffered) return isOwned ? this.#writeSpare(chunk) : this.#write(chunk)
+    if (!this.#buffered) return isOwned ? this.#writeOwned(chunk) : this.#write(chunk)
     this.#buffered.push(chunk)
     this.#bufferedBytes += chunk.length
     if (this.#bufferedBytes > errorBufferBytesMax) this.#flush()
@@ -139,25 +143,25 @@ export class Http2Reply implements Reply, StreamObserver {
   }
 
   copiesChunk(bytes: number): boolean {
-    return !this.#head && bytes <= this.#stream.room
+    return !this.#head && bytes <= this.#stream.capacity
   }
 
   end(trailers: readonly string[] = []): void {
     if (!this.isOpen) return
-    // Unlike HTTP/1.1, HTTP/2 has trailers beside a length too, and gRPC's status is one.
-    const fields = this.#isBodiless ? [] : makeTrailerFields(trailers)
+    // Unlike HTTP/1.1, HTTP/2 allows trailers together with Content-Length, and gRPC's status is a trailer.
+    const fields = this.#isBodiless ? [] : createTrailerFields(trailers)
     this.#flush(fields.length === 0)
     if (this.#messages) this.#stream.write(this.#messages.release())
     this.#state = 'ended'
     this.#resetIfTooLarge(fields)
-    this.#stream.end(this.#count(fields))
+    this.#stream.end(this.#countBytes(fields))
     this.requestBody?.discard()
   }
 
   upgrade(): undefined {}
 
-  abortRequest(answer: GatewayResponse): void {
-    if (this.isOpen) this.observer.onRequestAborted(answer)
+  abortRequest(response: GatewayResponse): void {
+    if (this.isOpen) this.observer.onRequestAborted(response)
     else this.abort()
   }
 
@@ -186,7 +190,7 @@ export class Http2Reply implements Reply, StreamObserver {
   interruptCall(message: string): void {
     if (!this.isGrpc) return
     const status = grpcStatusFields(503, message)
-    if (this.#stream.hasResponded) this.#stream.end(makeTrailerFields(status))
+    if (this.#stream.hasResponded) this.#stream.end(createTrailerFields(status))
     else this.#stream.writeHead(parsedFields(trailersOnlyHeaders(503, status, undefined)), true)
   }
 
@@ -195,17 +199,18 @@ export class Http2Reply implements Reply, StreamObserver {
     return () => this.#context.onFinish(this)
   }
 
-  /** Returns the timeout that the client has exceeded. Called by every sweep. */
-  expiredTimeout(now: number, limits: ClientLimits): RefusalReason | undefined {
+  /** Returns the timeout that the client has exceeded. Called periodically. */
+  expiredTimeout(now: number, limits: ClientLimits): RejectionReason | undefined {
     const { receivedBytes, sentBytes, lacksWindow } = this.#stream
     this.#upload ??= new UploadMonitor()
     this.#download ??= new DataRateMonitor()
     const isAwaited = this.requestBody?.isAwaited === true
     const progress = { isAwaited, receivedBytes, sentBytes, conversationIdleMs: this.conversationIdleMs }
     if (this.#upload.isTooSlow(progress, now, limits.upload)) return 'slow-upload'
-    // A conversation is alive while its client sends, even if that client is behind with reading.
+    // A bidirectional stream is alive while its client sends, even if that client has fallen behind in
+    // reading.
     const bytes = sentBytes + (this.conversationIdleMs === undefined ? 0 : receivedBytes)
-    // The connection has a monitor of its own for a socket that is not read.
+    // The connection has its own monitor for a client that does not read from the socket.
     if (!lacksWindow) this.#download.restart(bytes, now)
     else if (this.#download.isTooSlow(bytes, now, limits.download)) return 'slow-download'
     return undefined
@@ -238,15 +243,15 @@ export class Http2Reply implements Reply, StreamObserver {
     })
   }
 
-  /** @param isAll  true if nothing follows */
-  #flush(isAll = false): void {
+  /** @param isLast  true if nothing follows */
+  #flush(isLast = false): void {
     const chunks = this.#buffered
     this.#buffered = undefined
     if (chunks && chunks.length > 0) this.#write(Buffer.concat(chunks))
-    else this.#sendHead(undefined, isAll || this.#isBodiless)
+    else this.#sendHead(undefined, isLast || this.#isBodiless)
   }
 
-  #writeSpare(chunk: Uint8Array): boolean {
+  #writeOwned(chunk: Uint8Array): boolean {
     const isCopied = this.#write(chunk)
     if (isCopied) freeBytes(chunk)
     else this.#waitingChunk = chunk
@@ -268,7 +273,7 @@ export class Http2Reply implements Reply, StreamObserver {
       ? parsedFields(trailersOnlyHeaders(Number(head[0]?.value), rawOf(head), first))
       : head
     this.#resetIfTooLarge(fields)
-    this.#stream.writeHead(this.#count(fields), isLast || this.#becomesGrpcStatus)
+    this.#stream.writeHead(this.#countBytes(fields), isLast || this.#becomesGrpcStatus)
   }
 
   /** Metadata beyond the limit that grpc-java has announced would end all calls of its connection. */
@@ -278,17 +283,17 @@ export class Http2Reply implements Reply, StreamObserver {
       this.#stream.reset(new StreamError('enhanceYourCalm', 'the metadata are too large for the client'))
   }
 
-  #count(fields: readonly HeaderField[]): readonly HeaderField[] {
+  #countBytes(fields: readonly HeaderField[]): readonly HeaderField[] {
     for (const { name, value } of fields) this.#bytesSent += name.length + value.length
     return fields
   }
 }
 
 /**
- * Leaves out the fields of an HTTP/1.1 connection (RFC 9113, 8.2.2), and all fields with a flag of `dropped`.
+ * Omits connection-specific fields (RFC 9113, 8.2.2), and all fields that have one of the flags in `dropped`.
  */
 function headOf(status: number, { fields }: Headers, dropped: number): HeaderField[] {
-  if (!statusFields.has(status)) statusFields.set(status, makePseudoField(':status', String(status)))
+  if (!statusFields.has(status)) statusFields.set(status, createPseudoField(':status', String(status)))
   const head = [statusFields.get(status) as HeaderField]
   for (const field of fields)
     if ((field.flags & (dropped | headerFlags.hop | headerFlags.te)) === 0) head.push(field)

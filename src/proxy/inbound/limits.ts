@@ -2,11 +2,11 @@
 import { windowBytesMaxDefault } from '../http/flow-window.ts'
 import type { MinDataRate } from './data-rate-monitor.ts'
 
-/** Limits for one head. */
+/** Limits for one request head (request line and headers). */
 export interface HeadBounds {
   /**
-   * For all header lines together. Higher accepts larger cookies, and each connection can take that much
-   * memory.
+   * For all header lines together. A higher value allows larger cookies, but each connection can use that
+   * much memory.
    */
   readonly headBytesMax: number
   readonly fieldsMax: number
@@ -17,7 +17,7 @@ export interface HeadBounds {
 export interface ClientLimits extends HeadBounds {
   /** From the first byte of a head, or from the start of the connection, to the end of the head. */
   readonly headMs: number
-  /** Between two requests. */
+  /** The keep-alive timeout between two requests. */
   readonly idleMs: number
   readonly upload: MinDataRate
   readonly download: MinDataRate
@@ -29,7 +29,7 @@ export interface ClientLimits extends HeadBounds {
   readonly windowBytesMax: number
 }
 
-/** Times, rates, sizes and streams admit the clients that nginx admits with its defaults. */
+/** The timeouts, rates, sizes and stream limit accept every client that nginx accepts with its defaults. */
 export const defaultLimits: ClientLimits = {
   headBytesMax: 32 * 1024,
   fieldsMax: 256,

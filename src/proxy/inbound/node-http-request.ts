@@ -9,7 +9,7 @@ export class NodeHttpRequest extends http.IncomingMessage implements RequestStre
 
   watch(watcher: BodyWatcher): void {
     this.#watcher = watcher
-    // The body of a pipelined request can arrive before its turn.
+    // The body of a pipelined request can arrive while the request is still queued.
     for (const chunk of bufferedChunks(this)) watcher.onData(chunk)
     if (this.complete) watcher.onEnd()
   }

@@ -6,8 +6,8 @@ import { type Address, canonicalHost } from '../../base/net/address.ts'
 export interface ProxyHeader {
   readonly bytes: number
   /**
-   * Undefined if the header names no IP address: the sender checks the port, or its client has another kind
-   * of address.
+   * Undefined if the header contains no IP address: the sender is running a health check, or its client has
+   * another kind of address.
    */
   readonly client: Address | undefined
 }
@@ -22,8 +22,8 @@ const binarySignature = Buffer.from('\r\n\r\n\0\r\nQUIT\n')
 const lineBytesMax = 107
 
 /**
- * Version 2 allows 64 KiB, which a client could make the node hold. A whole client certificate fits into this
- * size.
+ * Version 2 allows 64 KiB, which a client could make the node buffer. An entire client certificate fits into
+ * this size.
  */
 const binaryBytesMax = 16 * 1024
 
@@ -33,15 +33,15 @@ const binaryBytesMax = 16 * 1024
 const fixedBytes = 16
 
 /**
- * The line allows one family only, so an IPv4 address beside an IPv6 address is mapped to IPv6. It has no
- * zones.
+ * Formats a version 1 header. It allows only one address family, so if the other address is IPv6, an IPv4
+ * address is mapped to IPv6. IPv6 zone ids are removed.
  */
 export function formatProxyHeader(source: Address, destination: Address): string {
-  const isOfIpv4 = isIPv4(source.host) && isIPv4(destination.host)
+  const isAllIpv4 = isIPv4(source.host) && isIPv4(destination.host)
   const hosts = [source, destination].map(({ host }) =>
-    !isOfIpv4 && isIPv4(host) ? mappedToIpv6(host) : host.replace(/%.*/, ''),
+    !isAllIpv4 && isIPv4(host) ? mappedToIpv6(host) : host.replace(/%.*/, ''),
   )
-  return `PROXY TCP${isOfIpv4 ? 4 : 6} ${hosts.join(' ')} ${source.port} ${destination.port}\r\n`
+  return `PROXY TCP${isAllIpv4 ? 4 : 6} ${hosts.join(' ')} ${source.port} ${destination.port}\r\n`
 }
 
 /** Section 2.1 allows hexadecimal groups only, and `URL` writes these. */

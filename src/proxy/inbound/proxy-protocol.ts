@@ -1,6 +1,6 @@
-// Makes a server read the header of the PROXY protocol before anything else. The client that a trusted load
-// balancer names becomes the peer of the socket, so the rest of the gateway treats the connection as if that
-// client had opened it.
+// Makes a server read the header of the PROXY protocol before anything else. The client address that a
+// trusted load balancer sends becomes the peer of the socket, so the rest of the gateway treats the
+// connection as if that client had opened it.
 import type { Server, Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { LogThrottle } from '../../base/logs/log-throttle.ts'
@@ -16,11 +16,11 @@ import { type ProxyHeader, parseProxyHeader } from './proxy-header.ts'
 export interface ProxyProtocolOptions {
   /** True for the address of a trusted load balancer. */
   readonly isTrusted: (peer: string) => boolean
-  /** The peer to use if the PROXY header names no client, or is not trusted. Default: the real peer. */
+  /** The peer to use if the PROXY header has no client address, or is not trusted. Default: the real peer. */
   readonly unknownClient?: Address
-  /** Time for the whole header. */
+  /** The timeout for receiving the complete header. */
   readonly timeoutMs: number
-  /** A connection takes a slot there until its header is complete. Default: no limit. */
+  /** A connection holds a slot in this limit until its header is complete. Default: no limit. */
   readonly connectionLimit?: ConnectionLimit
   readonly clock: Clock
   readonly logger: Logger
@@ -28,12 +28,12 @@ export interface ProxyProtocolOptions {
 
 const problems = {
   invalid: {
-    sentence: 'a connection does not begin with a valid PROXY header',
+    message: 'a connection does not begin with a valid PROXY header',
     remedy: 'let the load balancer send it, or remove proxy_protocol from the listener',
   },
-  slow: { sentence: 'a PROXY header did not arrive in time' },
+  slow: { message: 'a PROXY header did not arrive in time' },
   untrusted: {
-    sentence: 'the PROXY header of a peer that is not trusted was ignored',
+    message: 'the PROXY header of a peer that is not trusted was ignored',
     remedy: 'if the peer is a load balancer, add it to trusted_ips',
   },
 } as const
@@ -46,7 +46,10 @@ export class ProxyProtocol {
   /** Connections that no longer report the load balancer as their peer. */
   readonly #replacedPeers = new ReplacedPeers()
 
-  /** @param server  has all its listeners for `connection`, which get each socket after its header */
+  /**
+   * @param server  must already have all its `connection` listeners, which then get each socket after its
+   *   header
+   */
   constructor(server: Server, options: ProxyProtocolOptions) {
     this.#options = options
     this.#logThrottle = new LogThrottle(options.clock)
@@ -62,7 +65,7 @@ export class ProxyProtocol {
   }
 
   /** False if the peer of a socket is still the load balancer, or the socket is closed. */
-  knowsClient(socket: object | undefined): boolean {
+  hasClientAddress(socket: object | undefined): boolean {
     return this.#replacedPeers.has(socket)
   }
 
@@ -77,8 +80,8 @@ export class ProxyProtocol {
     const { promise, resolve } = Promise.withResolvers<ProxyHeader | undefined>()
     const slot = connectionLimit?.admit(new SocketOccupant(socket))
     let bytes: Buffer = Buffer.alloc(0)
-    const timer = clock.after(timeoutMs, () => refuse('slow'))
-    const refuse = (problem: keyof typeof problems) => {
+    const timer = clock.after(timeoutMs, () => reject('slow'))
+    const reject = (problem: keyof typeof problems) => {
       this.#log(problem, socket)
       onEnd()
     }
@@ -89,7 +92,7 @@ export class ProxyProtocol {
     const onData = (chunk: Buffer) => {
       bytes = Buffer.concat([bytes, chunk])
       const header = parseProxyHeader(bytes)
-      if (header === 'invalid') refuse(header)
+      if (header === 'invalid') reject(header)
       if (typeof header === 'string') return
       finish(header)
       putBack(socket, bytes.subarray(header.bytes))
@@ -115,9 +118,9 @@ export class ProxyProtocol {
   }
 
   #log(problem: keyof typeof problems, { remoteAddress: peer, localPort: port }: Socket): void {
-    const { sentence, ...fields } = problems[problem]
-    this.#logThrottle.log(problem, (keptBack) =>
-      this.#options.logger.warn(sentence, { peer, port, ...fields, keptBack }),
+    const { message, ...fields } = problems[problem]
+    this.#logThrottle.log(problem, (suppressed) =>
+      this.#options.logger.warn(message, { peer, port, ...fields, keptBack: suppressed }),
     )
   }
 }

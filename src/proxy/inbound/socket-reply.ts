@@ -1,4 +1,5 @@
-// The common part of all replies over HTTP/1.1: when their writes are flushed, and what ends their request.
+// The common part of all replies over HTTP/1.1: when their writes are flushed, and how their request is
+// aborted.
 
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
@@ -11,7 +12,7 @@ import type { DateLine } from './date-line.ts'
 import { noObserver, type ReplyObserver } from './inbound.ts'
 import { resetSocket } from './socket-reset.ts'
 
-/** Shared by all replies of an inbound. */
+/** Shared by all replies of an `HttpInbound`. */
 export interface ReplyContext {
   readonly clock: Clock
   readonly memory: Memory
@@ -27,8 +28,8 @@ export abstract class SocketReply implements Flushable {
   observer: ReplyObserver = noObserver
   conversationIdleMs: number | undefined = undefined
   /**
-   * When the response was complete while the client still sent its body, on the monotonic clock; else
-   * Infinity.
+   * The monotonic time at which the response completed while the client was still sending its body (the start
+   * of a lingering close). Otherwise Infinity.
    */
   lingersSince = Number.POSITIVE_INFINITY
   protected readonly socket: Socket
@@ -51,22 +52,25 @@ export abstract class SocketReply implements Flushable {
   /** True if writes may wait for the end of this iteration of the event loop. */
   protected abstract get isBatched(): boolean
 
-  /** Writes what waits: the head with the chunks of this turn, or the end of the response. */
-  protected abstract writeWaiting(): void
+  /**
+   * Writes the pending output: the head with the chunks of this event loop iteration, or the end of the
+   * response.
+   */
+  protected abstract writeBuffered(): void
 
   upgrade(_protocol: string, _headers: Headers): Socket | undefined {
     return undefined
   }
 
-  abortRequest(answer: GatewayResponse): void {
+  abortRequest(response: GatewayResponse): void {
     this.isRequestAborted = true
-    if (this.isOpen) this.observer.onRequestAborted(answer)
+    if (this.isOpen) this.observer.onRequestAborted(response)
     else this.socket.destroy()
   }
 
-  afterFlush(act: () => void): void {
+  afterFlush(callback: () => void): void {
     this.flush()
-    this.socket.write('', 'latin1', act)
+    this.socket.write('', 'latin1', callback)
   }
 
   reset(): void {
@@ -76,10 +80,13 @@ export abstract class SocketReply implements Flushable {
   flush(): void {
     if (!this.isFlushScheduled) return
     this.isFlushScheduled = false
-    this.writeWaiting()
+    this.writeBuffered()
   }
 
-  /** TLS starts a queued write only at the end of the turn, so closing at once would lose that write. */
+  /**
+   * TLS starts a queued write only at the end of the event loop iteration, so closing at once would lose that
+   * write.
+   */
   protected abortSocket(): void {
     const { socket } = this
     this.isAborted = true
@@ -95,7 +102,7 @@ export abstract class SocketReply implements Flushable {
     else queueMicrotask(() => this.flush())
   }
 
-  /** As `scheduleFlush`, when the response is complete. */
+  /** Like `scheduleFlush`, for the end of the response. */
   protected scheduleEnd(isAllWritten: boolean): void {
     if (this.isBatched) {
       this.scheduleFlush()
@@ -104,6 +111,6 @@ export abstract class SocketReply implements Flushable {
       return
     }
     this.isFlushScheduled = false
-    this.writeWaiting()
+    this.writeBuffered()
   }
 }

@@ -1,5 +1,5 @@
 // The listener for the connections of stream routes (`stream_listen`). With `ssl`, it reads the server name
-// from the client's hello, and leaves it to the route whether TLS ends here.
+// from the ClientHello, and the route decides whether the gateway terminates TLS.
 import { createServer, type Server, type Socket } from 'node:net'
 import type { TLSSocket, Server as TlsServer } from 'node:tls'
 import { codeOf, describeError } from '../../base/errors.ts'
@@ -28,22 +28,25 @@ import {
   startStreamHandshake,
 } from './tls-server.ts'
 
-/** A connection of which nothing has been consumed, except for a PROXY header. */
+/** A connection from which no bytes have been consumed, except for a PROXY header. */
 export interface IncomingStream {
   readonly socket: Socket
   readonly writes: WriteBatch
   /** The length of the PROXY header, which `socket.bytesRead` includes; 0 without a header. */
   readonly headerBytes: number
-  /** With the PROXY protocol, it is the client that the header names. */
+  /** The client address. With the PROXY protocol, it comes from the PROXY header. */
   readonly source: Address
   readonly destination: Address
-  /** Empty if a TLS client has named no server, and undefined on a listener without `ssl`. */
+  /** Empty if a TLS client sent no server name (SNI), and undefined on a listener without `ssl`. */
   readonly serverName: string | undefined
-  /** Ends TLS at the gateway. Resolves with undefined if the handshake fails, which closes the connection. */
+  /**
+   * Terminates TLS at the gateway. Resolves with undefined if the handshake fails, which closes the
+   * connection.
+   */
   readonly decrypt: (() => Promise<TLSSocket | undefined>) | undefined
 }
 
-/** Must not throw. It closes the socket in the end. */
+/** Must not throw. The handler is responsible for closing the socket. */
 export type StreamHandler = (stream: IncomingStream) => void
 
 export interface StreamInboundOptions
@@ -75,7 +78,7 @@ export class StreamInbound implements Inbound {
   readonly #tlsServer: TlsServer | undefined
   readonly #proxyProtocol: ProxyProtocol | undefined
   readonly #sockets = new Set<Socket>()
-  /** By TCP socket, the callback for the end of its handshake. */
+  /** Maps a TCP socket to the callback to run when its TLS handshake completes. */
   readonly #handshakes = new WeakMap<Socket, (socket: TLSSocket) => void>()
 
   constructor(options: StreamInboundOptions) {
@@ -88,7 +91,7 @@ export class StreamInbound implements Inbound {
     const connectionLimit = options.connectionLimit ?? new ConnectionLimit({ ...options, connectionsMax })
     this.#connectionLimit = connectionLimit
     this.#writes = options.writes ?? new WriteBatch(clock)
-    // A client that has ended its side may still wait for the answer.
+    // A client that has half-closed the connection may still be waiting for a response.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#onAccept(socket))
     this.#tlsServer = tls && createStreamTlsServer(tls)
     this.#tlsServer?.on('secureConnection', (socket) => this.#onHandshake(socket))
@@ -102,7 +105,7 @@ export class StreamInbound implements Inbound {
         timeoutMs,
         connectionLimit,
       })
-    // `#onAccept` learns of a connection only after its PROXY header.
+    // `#onAccept` receives a connection only after its PROXY header.
     this.#server.on('connection', () => {
       if (!connectionLimit.isExceeded) this.#writes.onAccept()
     })
@@ -118,13 +121,15 @@ export class StreamInbound implements Inbound {
 
   /**
    * Replaces the certificate from the next handshake on, if `tls` is set.
-   * @throws {Error} as `contextOf`
+   * @throws {Error} for the same reasons as `contextOf`
    */
   present(pair: KeyPair): void {
     if (this.#tlsServer) setCertificate(this.#tlsServer, pair, this.#options.tls?.policy)
   }
 
-  /** The gateway does not know the protocol, so it can't ask a client to leave. */
+  /**
+   * Does nothing: the application protocol is unknown, so there is no way to signal a client to disconnect.
+   */
   endKeepAlive(): void {}
 
   drain(): Promise<void> {
@@ -135,11 +140,11 @@ export class StreamInbound implements Inbound {
 
   async stop(): Promise<void> {
     const { clock, graceMs = 1000 } = this.#options
-    const cut = clock.after(graceMs, () => {
+    const graceTimer = clock.after(graceMs, () => {
       for (const socket of this.#sockets) socket.destroy()
     })
     await this.drain()
-    cut.cancel()
+    graceTimer.cancel()
   }
 
   #onAccept(socket: Socket): void {
@@ -174,7 +179,7 @@ export class StreamInbound implements Inbound {
     const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = socket
     // A connection that its client has reset has no address any more.
     if (remoteAddress === undefined || localAddress === undefined) return void socket.destroy()
-    // The gateway does not know the protocol, so it can't tell whether the connection is idle.
+    // The application protocol is unknown, so the gateway cannot detect whether the connection is idle.
     slot.markBusy()
     const tlsServer = this.#tlsServer
     this.#options.handler({
@@ -220,8 +225,8 @@ export class StreamInbound implements Inbound {
     this.#counters.add('handshakesFailed', 1)
     // Port checks connect and disconnect.
     const level = code === 'ECONNRESET' ? 'debug' : 'warn'
-    this.#logThrottle.log(code, (keptBack) =>
-      this.#logger[level]('a TLS handshake failed', { ...fields, keptBack }),
+    this.#logThrottle.log(code, (suppressed) =>
+      this.#logger[level]('a TLS handshake failed', { ...fields, keptBack: suppressed }),
     )
     socket.destroy()
   }

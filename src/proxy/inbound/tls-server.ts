@@ -22,12 +22,13 @@ import { canUseKey, offerOf, peekAtHellos } from './client-hello.ts'
 /** A key pair in the form that handshakes need. */
 export interface ServerContext {
   readonly pair: KeyPair
-  readonly usual: SecureContext
+  readonly primary: SecureContext
+  /** A second certificate with a different key type. It is preferred if the client supports its key. */
   readonly alternative?: { readonly context: SecureContext; readonly key: KeyObject }
 }
 
 /**
- * Returns the context for a server name, or undefined for the listener's own certificate. An error ends the
+ * Returns the context for a server name, or undefined for the listener's own certificate. An error aborts the
  * handshake.
  */
 export type ContextFor = (
@@ -35,13 +36,13 @@ export type ContextFor = (
 ) => ServerContext | undefined | Promise<ServerContext | undefined>
 
 /**
- * Returns the authorities that the request for a client's certificate names, in PEM, or undefined if the
- * client is not asked.
- * @param serverName  empty if the client has named no server
+ * Returns the CA certificates (PEM) to list in the request for a client certificate, or undefined if no
+ * client certificate is requested.
+ * @param serverName  empty if the client sent no server name
  */
 export type ClientAuthoritiesFor = (serverName: string) => readonly string[] | undefined
 
-/** The limits of a listener. They hold for every server name. */
+/** A listener's TLS version and cipher restrictions. They apply to every server name. */
 export type TlsPolicy = Pick<SecureContextOptions, 'minVersion' | 'ciphers'>
 
 export interface TlsOptions {
@@ -50,13 +51,18 @@ export interface TlsOptions {
   readonly policy: TlsPolicy | undefined
   /** Default: `pair` for all names. Not called for clients without a server name. */
   readonly contextFor?: ContextFor
-  /** Called only while `needsHellos` returns true. Default: no client is asked for a certificate. */
+  /** Called only while `needsHellos` returns true. Default: no client certificate is requested. */
   readonly clientAuthoritiesFor?: ClientAuthoritiesFor
-  /** True while the first bytes of clients have to be read (client-hello.ts). Default: never. */
+  /** True while each ClientHello has to be parsed before the handshake (client-hello.ts). Default: never. */
   readonly needsHellos?: () => boolean
-  /** 48 random bytes. Threads that share them resume each other's sessions. Default: the thread's own. */
+  /**
+   * 48 random bytes. Threads that share them resume each other's sessions. Default: separate keys for each
+   * thread.
+   */
   readonly ticketKeys?: Buffer
-  /** For the handshake. If the first bytes are read, they get as much time again. Default 60,000. */
+  /**
+   * Reading the ClientHello beforehand, if needed, has a separate timeout of the same length. Default 60,000.
+   */
   readonly handshakeTimeoutMs?: number
   /** Offers HTTP/2 to clients. Default true. */
   readonly http2?: boolean
@@ -64,7 +70,7 @@ export interface TlsOptions {
 
 export const defaultHandshakeTimeoutMs = 60_000
 
-/** The port is not open yet. */
+/** The returned server is not listening yet. */
 export function createTlsServer(http: https.ServerOptions, options: TlsOptions, clock: Clock): https.Server {
   const { needsHellos, handshakeTimeoutMs = defaultHandshakeTimeoutMs } = options
   const server = https.createServer({
@@ -80,7 +86,7 @@ export function createTlsServer(http: https.ServerOptions, options: TlsOptions, 
   return server
 }
 
-/** A client that offers only other protocols is refused. Node's own list lacks HTTP/1.0. */
+/** A client that offers only other protocols is rejected. Node's own list lacks HTTP/1.0. */
 function protocolsOf({ http2 = true }: TlsOptions): string[] {
   return [...(http2 ? ['h2'] : []), 'http/1.1', 'http/1.0']
 }
@@ -94,13 +100,13 @@ export const mixesCertificates = major === 25 || (major === 24 && minor < 20) ||
 
 const delegatesOf = new WeakMap<Server, Delegates>()
 
-/** Each list of announced authorities needs a server, which takes some tens of kB. */
+/** Each distinct list of client CAs needs its own delegate server, which uses some tens of kB. */
 const delegatesMax = 100
 
 /**
  * TLS servers without a port, which perform some of a listener's handshakes and hand the connections back.
- * Mutual TLS needs one, since `requestCert` applies to all clients of a server. `mixesCertificates` needs one
- * without a default certificate.
+ * Mutual TLS needs a delegate, since `requestCert` applies to all clients of a server. `mixesCertificates`
+ * needs a delegate without a default certificate.
  */
 class Delegates {
   readonly #listener: Server
@@ -116,10 +122,10 @@ class Delegates {
 
   serverFor(serverName: string): Server | undefined {
     const authorities = this.#options.clientAuthoritiesFor?.(serverName)
-    const isBare = mixesCertificates && serverName !== ''
-    if (!authorities && !isBare) return undefined
-    const key = `${isBare} ${authorities?.join()}`
-    const server = this.#servers.get(key) ?? this.#create(authorities, isBare)
+    const omitsDefaultCertificate = mixesCertificates && serverName !== ''
+    if (!authorities && !omitsDefaultCertificate) return undefined
+    const key = `${omitsDefaultCertificate} ${authorities?.join()}`
+    const server = this.#servers.get(key) ?? this.#create(authorities, omitsDefaultCertificate)
     this.#servers.set(key, server)
     return server
   }
@@ -129,41 +135,46 @@ class Delegates {
     this.#servers.clear()
   }
 
-  #create(authorities: readonly string[] | undefined, isBare: boolean): Server {
+  #create(authorities: readonly string[] | undefined, omitsDefaultCertificate: boolean): Server {
     const ca = authorities && withoutIssuerCycles(authorities).map(distrusted)
-    const options = isBare ? withOwnPairBySni(this.#options) : this.#options
+    const options = omitsDefaultCertificate ? withDefaultCertificateBySni(this.#options) : this.#options
     return new Server({
-      ...serverOptions(ca?.length ? announcing(options, ca) : options),
+      ...serverOptions(ca?.length ? withClientAuthorities(options, ca) : options),
       ALPNProtocols: this.#protocols,
-      ...(ca && askingOptions(ca)),
-      ...(isBare && { cert: undefined, key: undefined }),
+      ...(ca && clientCertificateOptions(ca)),
+      ...(omitsDefaultCertificate && { cert: undefined, key: undefined }),
     })
       .on('secureConnection', (socket) => this.#listener.emit('secureConnection', socket))
       .on('tlsClientError', (error, socket) => this.#listener.emit('tlsClientError', error, socket))
   }
 }
 
-function askingOptions(ca: string[]): ServerOptions {
+function clientCertificateOptions(ca: string[]): ServerOptions {
   return {
     ca,
     requestCert: true,
     // Plugins verify the certificate, since the authorities depend on the route.
     rejectUnauthorized: false,
-    // No session is resumed: one of another name has no certificate, and tickets lack the intermediate ones.
+    // Sessions are not resumed: a session for another server name has no client certificate, and tickets lack
+    // the intermediate certificates.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET,
   }
 }
 
-/** Makes `contextFor` return the listener's own certificate for names that have no other. */
-function withOwnPairBySni(options: TlsOptions): TlsOptions {
-  const own = contextOf(options.pair)
-  const contextFor: ContextFor = (name) => andThen(options.contextFor?.(name), (context) => context ?? own)
+/**
+ * Makes `contextFor` return the listener's own certificate for names that have no certificate of their own.
+ */
+function withDefaultCertificateBySni(options: TlsOptions): TlsOptions {
+  const defaultContext = contextOf(options.pair)
+  const contextFor: ContextFor = (name) =>
+    andThen(options.contextFor?.(name), (context) => context ?? defaultContext)
   return { ...options, contextFor }
 }
 
 /**
- * Returns the authority in OpenSSL's form with trust settings, rejected for any purpose. Its name is still
- * announced. Node 24 drops the intermediate certificates of a client that it has verified itself.
+ * Returns the CA certificate in OpenSSL's TRUSTED CERTIFICATE format, marked as rejected for any purpose. Its
+ * name is still sent to clients. This keeps Node from verifying the client certificate itself, after which
+ * Node 24 would drop the client's intermediate certificates.
  */
 function distrusted(authority: string): string {
   const rejection = sequence(element(0xa0, oid('2.5.29.37.0')))
@@ -172,14 +183,14 @@ function distrusted(authority: string): string {
 }
 
 /** The context of a server name replaces the server's list of authorities, so it needs them too. */
-function announcing(options: TlsOptions, ca: string[]): TlsOptions {
+function withClientAuthorities(options: TlsOptions, ca: string[]): TlsOptions {
   const withAuthorities = memoize(({ pair }: ServerContext) => contextOf(pair, ca))
   const contextFor: ContextFor = (serverName) =>
     andThen(options.contextFor?.(serverName), (context) => context && withAuthorities(context))
   return { ...options, contextFor }
 }
 
-/** It agrees on no application protocol with clients, since only the service knows its own. */
+/** The server does not negotiate ALPN, since only the upstream knows which application protocol it speaks. */
 export function createStreamTlsServer(options: TlsOptions): Server {
   const server = new Server(serverOptions(options))
   delegatesOf.set(server, new Delegates(server, { ...options, clientAuthoritiesFor: () => undefined }))
@@ -210,17 +221,17 @@ export function setCertificate(server: Server, pair: KeyPair, policy: TlsPolicy 
 }
 
 /**
- * @param ca  the authorities to name to a client that is asked for its certificate
- * @throws {Error} if key and certificate don't match, or TLS refuses them
+ * @param ca  the CA certificates to list when a client certificate is requested
+ * @throws {Error} if key and certificate don't match, or OpenSSL rejects them
  */
 export function contextOf(pair: KeyPair, ca?: string[]): ServerContext {
   const { alternative, ...first } = pair
-  const usual = createSecureContext({ ...contextOptions(first), ca })
-  if (!alternative) return { pair, usual }
+  const primary = createSecureContext({ ...contextOptions(first), ca })
+  if (!alternative) return { pair, primary }
   const context = createSecureContext({ ...contextOptions(alternative), ca })
   return {
     pair,
-    usual,
+    primary,
     alternative: { context, key: new X509Certificate(alternative.certificate).publicKey },
   }
 }
@@ -231,14 +242,14 @@ function contextOptions({ certificate, key, alternative }: KeyPair): SecureConte
     key: alternative ? [key, alternative.key] : key,
     minVersion: 'TLSv1.2',
     maxVersion: 'TLSv1.3',
-    // Otherwise a client could request handshakes without end on one connection.
+    // Otherwise a client could request unlimited renegotiations on one connection.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   }
 }
 
 function sniCallback(contextFor: ContextFor): https.ServerOptions['SNICallback'] {
   return function (this: TLSSocket, serverName, done) {
-    const serve = (context: ServerContext | undefined) => done(null, context && chooseFor(this, context))
+    const serve = (context: ServerContext | undefined) => done(null, context && chooseContext(this, context))
     try {
       const found = contextFor(serverName)
       if (found instanceof Promise) found.then(serve).catch(done)
@@ -250,8 +261,8 @@ function sniCallback(contextFor: ContextFor): https.ServerOptions['SNICallback']
   }
 }
 
-function chooseFor(socket: TLSSocket, { usual, alternative }: ServerContext): SecureContext {
+function chooseContext(socket: TLSSocket, { primary, alternative }: ServerContext): SecureContext {
   // The client can disconnect while the context is looked up.
-  if (!alternative || socket.destroyed) return usual
-  return canUseKey(offerOf(socket), alternative.key) ? alternative.context : usual
+  if (!alternative || socket.destroyed) return primary
+  return canUseKey(offerOf(socket), alternative.key) ? alternative.context : primary
 }

@@ -1,5 +1,5 @@
-// The reply to a client that asks for another protocol. node:http gives up such a connection, so this reply
-// is the last one on it: another protocol, or an HTTP response and the end.
+// The reply to an upgrade request. node:http releases such a connection, so this reply is the last one on it:
+// either the protocol switches, or an HTTP response is sent and the connection closes.
 
 import type { Socket } from 'node:net'
 import { tunnelledBytes } from '../../base/node-internals/accepted-bytes.ts'
@@ -19,7 +19,7 @@ export class UpgradeReply extends FastReply {
     socket.once('close', () => this.onSocketClose())
   }
 
-  /** Includes the other protocol. */
+  /** Includes the bytes sent after the upgrade. */
   override get bytesSent(): number {
     return this.socket.bytesWritten - this.#writtenBefore
   }
@@ -43,7 +43,8 @@ export class UpgradeReply extends FastReply {
     sent.append('Upgrade', protocol)
     this.state = 'ended'
     this.isUpgraded = true
-    // node:http allows this on all its sockets, but node:https ends a socket as soon as the client has.
+    // node:http allows half-open connections on all its sockets, but node:https ends a socket as soon as the
+    // client ends its side.
     this.socket.allowHalfOpen = true
     this.socket.write(headText(101, undefined, sent), 'latin1')
     return this.socket

@@ -6,14 +6,17 @@ export interface UploadProgress {
   readonly isAwaited: boolean
   readonly receivedBytes: number
   readonly sentBytes: number
-  /** See `Reply`. */
+  /** The idle timeout of a bidirectional stream, or undefined for an ordinary upload. See `Reply`. */
   readonly conversationIdleMs: number | undefined
 }
 
 export class UploadMonitor {
   readonly #monitor = new DataRateMonitor()
 
-  /** Called by every sweep. An upload has to keep to `rate`, while any byte keeps a conversation alive. */
+  /**
+   * Called periodically. An upload must maintain `rate`, while a bidirectional stream stays alive with any
+   * byte in either direction.
+   */
   isTooSlow(progress: UploadProgress, now: number, rate: MinDataRate): boolean {
     const { isAwaited, receivedBytes, sentBytes, conversationIdleMs } = progress
     const isUpload = conversationIdleMs === undefined

@@ -1,5 +1,5 @@
-// The addresses of one name and port as connections see them: which are current, which have failed, and whose
-// turn it is.
+// Round-robin over the IP addresses of one upstream host and port. Tracks the current DNS answer, the
+// addresses that have failed, and the next address to use.
 import type { LookupAddress } from 'node:dns'
 import type { LookupFunction } from 'node:net'
 import { type Clock, withTimeout } from '../../base/clock.ts'
@@ -8,46 +8,50 @@ import { briefWaitMs, type HostResolver, lookupBy } from './host-resolver.ts'
 import { StalledConnections } from './stalled-connections.ts'
 import { sweepMsMax } from './timeouts.ts'
 
-type Resolver = Pick<HostResolver, 'resolve' | 'expiryOf' | 'askAgain'>
+type Resolver = Pick<HostResolver, 'resolve' | 'expiryOf' | 'reresolve'>
 
 /**
- * Kept connections rely on an answer for at least this time, so that a time to live of 0 does not delay each
- * request.
+ * Pooled connections treat a DNS answer as valid for at least this time, so that a TTL of 0 does not delay
+ * each request.
  */
 const validMsMin = 1000
 /**
- * Interval at which the addresses are compared with the resolver's, which may have newer ones before they
- * expire.
+ * Interval at which the addresses are compared with the resolver's, which may have a newer answer before the
+ * current one expires.
  */
 const compareMs = 5000
-/** Time for which an address has no turn after it accepted no connection. */
+/** How long an address is skipped after a failed connection attempt. */
 const unreachableMs = 10_000
 /**
- * The same after it accepted a connection and failed its first request. That time is longer, since each try
- * costs a request.
+ * How long an address is skipped after it accepted a connection but failed its first request. This is longer,
+ * since each try costs a request.
  */
-const faultyMs = 60_000
-/** Time for which an address comes first after it has overtaken a stalled one, so that the retry finds it. */
+const failedRequestPauseMs = 60_000
+/**
+ * How long an address is tried first after it connected ahead of a stalled address, so that the retry uses
+ * it.
+ */
 const winnerMs = 2000
 
 export class AddressRotation {
   /**
-   * Rises with each answer, so that a pool knows when to look for connections to addresses that have gone.
+   * Increases with each DNS answer, so that a pool can tell when to check for connections to removed
+   * addresses.
    */
   answerCount = 0
-  /** The number of good responses, while the name has several addresses. */
+  /** The number of successful responses. Only counted while the name has several addresses. */
   served = 0
   readonly stalled: StalledConnections
-  /** The value of `served` after the last good response of each address. */
+  /** The value of `served` after the last successful response of each address. */
   readonly #servedAt = new Map<string, number>()
   readonly #host: string
   readonly #resolver: Resolver
   readonly #clock: Clock
   #addresses: readonly LookupAddress[] = []
-  /** The addresses that take turns. */
-  #inTurn: readonly LookupAddress[] = []
+  /** The addresses that are currently in the round-robin. */
+  #inRotation: readonly LookupAddress[] = []
   #hasChoice = false
-  /** Failed addresses, and when they get a turn again. */
+  /** Failed addresses, and when each rejoins the rotation. */
   readonly #pausedUntil = new Map<string, number>()
   #winner: { readonly address: string; readonly until: number } | undefined
   #answeredAt = 0
@@ -63,17 +67,17 @@ export class AddressRotation {
     this.stalled = new StalledConnections(clock, () => this.#lookUpAgain(), this.#onOvertaken)
   }
 
-  /** For `net.connect`. Gives the address whose turn it is first, and failed addresses last. */
+  /** For `net.connect`. Returns the next address of the rotation first, and failed addresses last. */
   readonly lookup: LookupFunction = lookupBy(async () => {
     const found = await this.#resolver.resolve(this.#host)
     if (this.#clock.monotonic() >= this.#expiresAt) this.#adopt(found)
     this.#endPauses()
     const all = this.#inKnownOrder(found)
-    const working = this.#chooseInTurn(all)
-    const inTurn = working.length > 0 ? working : preferredAddresses(all)
-    const first = this.#connectionCount++ % inTurn.length
-    const others = found.filter((one) => !inTurn.includes(one))
-    const ordered = [...inTurn.slice(first), ...inTurn.slice(0, first), ...others]
+    const working = this.#selectRotation(all)
+    const inRotation = working.length > 0 ? working : preferredAddresses(all)
+    const first = this.#connectionCount++ % inRotation.length
+    const others = found.filter((one) => !inRotation.includes(one))
+    const ordered = [...inRotation.slice(first), ...inRotation.slice(0, first), ...others]
     const winner = this.#winner && this.#clock.monotonic() < this.#winner.until && this.#winner.address
     return ordered.sort((a, b) => Number(b.address === winner) - Number(a.address === winner))
   })
@@ -89,11 +93,11 @@ export class AddressRotation {
    */
   next(): string | undefined {
     if (!this.#hasChoice) return undefined
-    return this.#inTurn[this.#requestCount++ % this.#inTurn.length]?.address
+    return this.#inRotation[this.#requestCount++ % this.#inRotation.length]?.address
   }
 
-  /** True from a failed connection that has caused a lookup until its answer. */
-  get isAskingAgain(): boolean {
+  /** True while a DNS lookup that a failed connection triggered is pending. */
+  get isReresolving(): boolean {
     return this.#expiresAt === 0 && this.#addresses.length > 0
   }
 
@@ -103,14 +107,17 @@ export class AddressRotation {
 
   /**
    * True if a request has to wait for `refresh`.
-   * @param sweptAt  time of the last sweep, which saves a look at the clock for most requests
+   * @param sweptAt  time of the last periodic `sweep` call, which avoids reading the clock for most requests
    */
   hasExpired(sweptAt: number): boolean {
     if (sweptAt + 2 * sweepMsMax < this.#expiresAt || this.#addresses.length === 0) return false
     return this.#clock.monotonic() >= this.#expiresAt
   }
 
-  /** Takes the resolver's addresses, or none if it has none within a brief time. Never rejects. */
+  /**
+   * Replaces the addresses with the resolver's, or with an empty list if it returns none within a short
+   * timeout. Never rejects.
+   */
   refresh(): Promise<void> {
     this.#refreshing ??= this.#resolveBriefly().then((found) => {
       this.#refreshing = undefined
@@ -124,15 +131,18 @@ export class AddressRotation {
     if (this.answerCount > 0 && now - this.#answeredAt >= compareMs) void this.refresh()
   }
 
-  /** The address has accepted no connection. The service may have moved, so the name is looked up again. */
+  /**
+   * Called when a connection attempt to the address has failed. The service may have moved, so the name is
+   * looked up again.
+   */
   readonly onUnreachable = (address: string): void => {
     this.#pause(address, unreachableMs)
-    if (this.#resolver.askAgain(this.#host)) this.#expiresAt = 0
+    if (this.#resolver.reresolve(this.#host)) this.#expiresAt = 0
   }
 
-  /** The address has accepted a connection, and failed its first request. */
-  onFaulty(address: string): void {
-    this.#pause(address, faultyMs)
+  /** Called when the address has accepted a connection but failed its first request. */
+  onFirstRequestFailed(address: string): void {
+    this.#pause(address, failedRequestPauseMs)
   }
 
   onServed(address: string): void {
@@ -140,24 +150,26 @@ export class AddressRotation {
   }
 
   /** True if the address has served nothing since `served` was `before`, while other addresses have. */
-  isSilentAlone(address: string, before: number): boolean {
+  isUnresponsiveOutlier(address: string, before: number): boolean {
     return this.served > before && (this.#servedAt.get(address) ?? 0) <= before
   }
 
   countUntried(tried: readonly (string | undefined)[]): number {
-    return this.#inTurn.filter(({ address }) => !tried.includes(address)).length
+    return this.#inRotation.filter(({ address }) => !tried.includes(address)).length
   }
 
   async #lookUpAgain(): Promise<readonly string[]> {
-    this.#resolver.askAgain(this.#host)
+    this.#resolver.reresolve(this.#host)
     await this.refresh()
     return this.#addresses.map(({ address }) => address)
   }
 
   /** The resolver takes longer than its brief wait only if it has no address to fall back on. */
   #resolveBriefly(): Promise<readonly LookupAddress[]> {
-    const late = () => new Error('the name servers are not responding')
-    return withTimeout(this.#clock, 4 * briefWaitMs, this.#resolver.resolve(this.#host), late).catch(() => [])
+    const timeoutError = () => new Error('the name servers are not responding')
+    return withTimeout(this.#clock, 4 * briefWaitMs, this.#resolver.resolve(this.#host), timeoutError).catch(
+      () => [],
+    )
   }
 
   #adopt(found: readonly LookupAddress[]): void {
@@ -167,35 +179,35 @@ export class AddressRotation {
     this.#expiresAt = found.length > 0 ? expiry : 0
     this.#addresses = this.#inKnownOrder(found)
     for (const address of this.#servedAt.keys()) if (!this.has(address)) this.#servedAt.delete(address)
-    this.#updateTurns()
+    this.#updateRotation()
   }
 
-  /** Name servers shuffle their answers, which would make the turns uneven. */
+  /** Name servers shuffle their answers, which would make the round-robin uneven. */
   #inKnownOrder(found: readonly LookupAddress[]): readonly LookupAddress[] {
-    const places = new Map(this.#addresses.map(({ address }, i) => [address, i]))
-    const placeOf = ({ address }: LookupAddress) => places.get(address) ?? places.size
-    return found.toSorted((a, b) => placeOf(a) - placeOf(b))
+    const ranks = new Map(this.#addresses.map(({ address }, i) => [address, i]))
+    const rankOf = ({ address }: LookupAddress) => ranks.get(address) ?? ranks.size
+    return found.toSorted((a, b) => rankOf(a) - rankOf(b))
   }
 
-  #updateTurns(): void {
-    this.#inTurn = this.#chooseInTurn(this.#addresses)
-    this.#hasChoice = this.#inTurn.length > 0 && preferredAddresses(this.#addresses).length > 1
+  #updateRotation(): void {
+    this.#inRotation = this.#selectRotation(this.#addresses)
+    this.#hasChoice = this.#inRotation.length > 0 && preferredAddresses(this.#addresses).length > 1
   }
 
-  /** Beside IPv4 addresses, IPv6 addresses get no turn, and are only tried after them. */
-  #chooseInTurn(addresses: readonly LookupAddress[]): readonly LookupAddress[] {
+  /** If there are IPv4 addresses, IPv6 addresses are not in the rotation, and are only tried after them. */
+  #selectRotation(addresses: readonly LookupAddress[]): readonly LookupAddress[] {
     return preferredAddresses(addresses).filter(({ address }) => !this.#pausedUntil.has(address))
   }
 
   #pause(address: string, ms: number): void {
     this.#pausedUntil.set(address, this.#clock.monotonic() + ms)
-    this.#updateTurns()
+    this.#updateRotation()
   }
 
   #endPauses(): void {
     if (this.#pausedUntil.size === 0) return
     const now = this.#clock.monotonic()
     for (const [address, until] of this.#pausedUntil) if (until <= now) this.#pausedUntil.delete(address)
-    this.#updateTurns()
+    this.#updateRotation()
   }
 }

@@ -1,5 +1,6 @@
 // Sends one request, or opens one connection of a stream route: chooses a target, sends, and after a failure
-// decides whether to try again (Kong 3's `retries`).
+// decides whether to try again (Kong 3's `retries`). A "trial" is a request that is sent to an unhealthy
+// target to test whether it has recovered.
 
 import { isIP } from 'node:net'
 import type { Timer } from '../../base/clock.ts'
@@ -17,7 +18,7 @@ import { ReadAhead, type ReadAheadLimits } from './read-ahead.ts'
 import { RequestBody } from './request-body.ts'
 import { isResumableUpload } from './resumable-upload.ts'
 import type { RetryBudget } from './retry-budget.ts'
-import { fallbackRules, listsFailure, type RetryRules, usualRetryRules } from './retry-rules.ts'
+import { defaultRetryRules, fallbackRules, isRetryableFailure, type RetryRules } from './retry-rules.ts'
 import { addressGoneCode, overtakenCode } from './stalled-connections.ts'
 import { budgetPollMs, StatusRetries } from './status-retries.ts'
 import type { Timeouts } from './timeouts.ts'
@@ -28,14 +29,17 @@ import {
   type UpstreamAttempt,
 } from './upstream-attempt.ts'
 
-/** Shared by all requests of an outbound. */
+/** Shared by all requests of an `Outbound`. */
 export interface AttemptsContext<Receiver = ResponseReceiver> {
   /** For upstreams without time-outs of their own. */
   readonly timeouts: Timeouts
-  /** For buffered bodies. Its time applies only to resumable uploads with a length. */
+  /**
+   * Limits for buffering a request body before it is sent. The time limit applies only to resumable uploads
+   * with a length.
+   */
   readonly readAhead: ReadAheadLimits
   readonly balancing: BalancingContext
-  /** See `HttpOutboundOptions`. */
+  /** After this deadline, the node's list of targets may be stale. See `HttpOutboundOptions`. */
   readonly freshness: Deadline | undefined
   /** Undefined: each request gets all `retries` of its service. */
   readonly retryBudget?: RetryBudget | undefined
@@ -45,40 +49,50 @@ export interface AttemptsContext<Receiver = ResponseReceiver> {
   readonly counters: ProxyCounters
   createAttempt(owner: AttemptOwner<Receiver>): UpstreamAttempt
   /** True if a failed connection has just caused a lookup of the upstream's name. */
-  isAskingAgain(upstream: Upstream): boolean
+  isReresolving(upstream: Upstream): boolean
   /** Returns why the client certificate of a service cannot be presented. */
-  tlsFault(service: ServiceConnection): UpstreamFailed | undefined
+  tlsError(service: ServiceConnection): UpstreamFailed | undefined
 }
 
-/** An upstream that refuses a request, or closes an idle connection, has rarely accepted more. */
+/**
+ * How much of a streamed request body is kept for a retry. An upstream that rejects a request, or closes an
+ * idle connection, has rarely accepted more by then.
+ */
 const keptBytesMax = 64 * 1024
 
 /**
- * For a buffered body that streams on, or that a plugin holds. It cannot go to disk, so a larger bound takes
- * memory from other requests while a service is slow.
+ * The same limit for a buffered body whose remainder is streamed, or that a plugin holds. Such a body cannot
+ * be spilled to disk, so a higher limit takes memory from other requests while a service is slow.
  */
 const bufferedBytesMax = 512 * 1024
 
 /**
- * A request is repeated this often without using up its `retries`, after failures that need not be the
+ * A request is retried this many times without using up its `retries`, after failures that need not be the
  * upstream's fault. A healthy upstream causes one or two such failures.
  */
 const freeRetriesMax = 2
 
 /**
- * Targets that may leave just before the request is sent to them. Each time, another thread or an operator
- * has changed something.
+ * How many times the chosen target may be removed or marked unhealthy just before the request is sent to it.
+ * Each time means that another thread or an operator has changed something.
  */
-const leavesMax = 10
+const targetRemovalsMax = 10
 
 /** Failures before the upstream is contacted: DNS gave no address, or this node has no socket left. */
 const localFailures: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'exhausted'])
 
 /** After these failures, a service may be found by SRV records. */
-const unreached: ReadonlySet<UpstreamFailureReason> = new Set(['unresolved', 'refused', 'connect-timeout'])
+const unreachableReasons: ReadonlySet<UpstreamFailureReason> = new Set([
+  'unresolved',
+  'refused',
+  'connect-timeout',
+])
 
-/** Retries after these failures add to the load of a service that may have too much already. */
-const budgeted: ReadonlySet<UpstreamFailureReason> = new Set([
+/**
+ * Retries after these failures count against the retry budget, since they add load to a service that may
+ * already be overloaded.
+ */
+const budgetedReasons: ReadonlySet<UpstreamFailureReason> = new Set([
   'status',
   'connect-timeout',
   'send-timeout',
@@ -86,20 +100,22 @@ const budgeted: ReadonlySet<UpstreamFailureReason> = new Set([
 ])
 
 /**
- * A trial waits no longer for its connection while a healthy target could serve the client. It allows for one
- * lost packet.
+ * The connect timeout of a trial while a healthy target could serve the client. It allows for one lost
+ * packet.
  */
 const trialConnectMs = 2000
 
 /**
- * A client that leaves later after its complete upload has given up waiting, so a service that has not yet
- * got the request is spared it. A connection to a healthy service takes less time.
+ * A client that disconnects more than this long after completing its upload has given up waiting, so the
+ * request is dropped if the upstream has not received it yet. Connecting to a healthy service takes less
+ * time.
  */
 const givesUpAfterMs = 1000
 
 /**
- * A client that has been silent for longer in the middle of its body may have repeated its request, so the
- * part is not sent again (resumable-upload.ts). An idle connection that its server has closed fails sooner.
+ * A client that has been silent for longer in the middle of its body may have retried its request, so the
+ * partial body is not sent again (resumable-upload.ts). An idle connection that its server has closed fails
+ * sooner.
  */
 const silentMsMax = 1000
 
@@ -115,21 +131,21 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #hasFailed = false
   #freeRetries = 0
   #retries = 0
-  #leaves = 0
+  #targetRemovals = 0
   /** Undefined unless the rules limit the time for retries. */
   #retriesEndAt: number | undefined
-  /** True if the newest attempt was taken from the budget for retries after a timeout. */
+  /** True if the newest attempt is a retry after a timeout that was charged to the retry budget. */
   #isBudgeted = false
   /** Exists from the first status that needs a budgeted retry until the request's outcome is known. */
   #statusRetries: StatusRetries | undefined
   /** Runs while a response is held until the budget decides about its retry. */
   #budgetPoll: Timer | undefined
   /**
-   * True after a 429 from one of several servers. It has asked for fewer requests, so retries go only to
-   * untried ones. A single address can hide many servers, so it may be tried again.
+   * True after a 429 from one of several servers. That server is rate limiting, so retries go only to untried
+   * servers. A single address can hide many servers, so it may be tried again.
    */
   #isThrottled = false
-  /** Undefined if the upstream's host is a plain one. */
+  /** Undefined if the host is an ordinary host name or address, without load-balanced targets. */
   #balanced: BalancedRequest | undefined
   /** Undefined unless the first attempt has had to wait for the body. */
   #readAhead: ReadAhead | undefined
@@ -143,29 +159,29 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     this.#balancing = context.balancing
     this.request = request
     this.receiver = receiver
-    // nginx has other directives for gRPC and for streams, and all calls of gRPC are POSTs.
+    // nginx has other directives for gRPC and for streams, and all gRPC calls are POSTs.
     const { service, isGrpc, isStream } = request.upstream
-    const rules = service && !isGrpc && !isStream ? context.retryRules : usualRetryRules
+    const rules = service && !isGrpc && !isStream ? context.retryRules : defaultRetryRules
     this.retryRules = request.hasFallback ? fallbackRules : rules
     this.body = request.body
       ? new RequestBody(request.body, request, receiver, context.readAhead.clock)
       : undefined
   }
 
-  /** @throws {TypeError} for the first attempt, as `Outbound.send` */
+  /** @throws {TypeError} for the first attempt, for the same reasons as `Outbound.send` */
   start(): void {
-    if (this.body && this.request.isBuffered && !this.body.isAtHand) this.#holdBody(this.body)
+    if (this.body && this.request.isBuffered && !this.body.isInMemory) this.#holdBody(this.body)
     else this.#begin()
   }
 
   #holdBody(body: RequestBody): void {
     const { readAhead } = this.#context
-    const goesOnInPart = body.declaredBytes !== undefined && isResumableUpload(this.request)
-    const limits = goesOnInPart ? readAhead : { ...readAhead, ms: Infinity }
+    const mayStartBeforeComplete = body.declaredBytes !== undefined && isResumableUpload(this.request)
+    const limits = mayStartBeforeComplete ? readAhead : { ...readAhead, ms: Infinity }
     this.#balancing = heldBalancing(this.#balancing, this.request)
     this.awaitsBody = true
     this.#readAhead = new ReadAhead(body, limits, {
-      onNoRoom: (error) => this.receiver.onBodyError?.(error),
+      onNoCapacity: (error) => this.receiver.onBodyError?.(error),
       onDone: (excess) => {
         this.awaitsBody = false
         if (body.isReceived) this.#receivedAt = readAhead.clock.monotonic()
@@ -187,17 +203,17 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     else this.#giveUp(this.#noTarget())
   }
 
-  /** Returns false if the request has no place to go, and expects none. */
-  #findTarget(staysIfPossible: boolean): boolean {
+  /** Returns false if no target is available for the request, and none is expected to become available. */
+  #findTarget(prefersSameTarget: boolean): boolean {
     this.#balanced ??= this.#balance()
     const balanced = this.#balanced
-    return !balanced || balanced.chooseTarget(staysIfPossible, this.#isThrottled) || balanced.expectsTargets
+    return !balanced || balanced.chooseTarget(prefersSameTarget, this.#isThrottled) || balanced.expectsTargets
   }
 
   #balance(): BalancedRequest | undefined {
     const balancing = this.#balancing
     const { upstream } = this.request
-    // APIs never have several targets.
+    // Kong 0.8 APIs, which have no service, never have several targets.
     const balancer = upstream.service && balancing.find(upstream)
     return balancer && new BalancedRequest(balancing, balancer, this.request)
   }
@@ -207,11 +223,11 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     else this.#sendLater(this.#balanced.waitForTarget(this.timeouts.connectMs), this.#noTarget())
   }
 
-  /** Sends the request if `isReady` gives true, and fails with `error` otherwise. */
+  /** Sends the request if `isReady` resolves to true, and fails with `error` otherwise. */
   #sendLater(isReady: Promise<boolean>, error: UpstreamFailed): void {
     this.#attempt = undefined
     isReady
-      .then((mayGo) => (mayGo && !this.#hasFailed ? this.#send() : this.#giveUp(error)))
+      .then((canSend) => (canSend && !this.#hasFailed ? this.#send() : this.#giveUp(error)))
       .catch((cause) => {
         this.#giveUp(new UpstreamFailed('protocol', `the request cannot be sent: ${describeError(cause)}`))
       })
@@ -231,15 +247,15 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
       this.body?.discard()
       if (this.#hasFailed) return
       this.#hasFailed = true
-      if (!this.body?.isBrokenOff) this.receiver.onFailure(error)
+      if (!this.body?.isClientDisconnected) this.receiver.onFailure(error)
     })
   }
 
   #startAttempt(): void {
     const { encrypted, service } = this.request.upstream
-    const fault = encrypted && service?.clientCertificate && this.#context.tlsFault(service)
-    if (fault) {
-      this.#giveUp(fault)
+    const tlsError = encrypted && service?.clientCertificate && this.#context.tlsError(service)
+    if (tlsError) {
+      this.#giveUp(tlsError)
       return
     }
     const attempt = this.#context.createAttempt(this)
@@ -250,17 +266,17 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   onFailure(failure: AttemptFailure): void {
     const { error, isHarmless } = failure
     this.#budgetPoll?.cancel()
-    if (this.#hasTargetLeft(failure)) {
+    if (this.#replaceRemovedTarget(failure)) {
       this.body?.pause()
       this.#send()
       return
     }
-    // The client may be resuming its upload already, and the target is not to blame for half a request.
-    if (this.body?.isBrokenOff) {
+    // The client may be resuming its upload already, and the target is not to blame for a truncated request.
+    if (this.body?.isClientDisconnected) {
       this.body.discard()
       return
     }
-    // Under critical memory pressure a worker suspends its reads, so the target may have answered in time.
+    // Under critical memory pressure a worker suspends its reads, so the target may have responded in time.
     const isUnread =
       (this.#context.memory?.pressure ?? Pressure.none) >= Pressure.critical &&
       error.reason.endsWith('-timeout')
@@ -292,7 +308,7 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   #prepareRetry(failure: AttemptFailure): boolean {
     const { error, isHarmless } = failure
     const { upstream } = this.request
-    // `onHead` has granted the retry before it gave up the response, unless it did so for a fallback.
+    // `onHead` has granted the retry before it discarded the response, unless it discarded it for a fallback.
     const isGranted = error instanceof StatusRejected ? !this.request.hasFallback : this.#grantRetry(failure)
     if (!isGranted || !this.#findTarget(isHarmless)) return false
     this.#context.counters.add('retries', 1)
@@ -304,22 +320,27 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   /** Only a retry after a status can be `pending`. */
   #grantRetry(failure: AttemptFailure): boolean | 'pending' {
     if (this.#isThrottled && this.#untriedServers === 0) return false
-    return this.#takeRetry(failure) && this.#fitsBudget(failure.error)
+    return this.#takeRetry(failure) && this.#takeFromBudget(failure.error)
   }
 
-  #fitsBudget({ reason }: UpstreamFailed): boolean | 'pending' {
+  #takeFromBudget({ reason }: UpstreamFailed): boolean | 'pending' {
     const { retryBudget, counters } = this.#context
     const key = this.request.upstream.service?.key
     this.#isBudgeted = false
-    if (!retryBudget || key === undefined || !budgeted.has(reason) || this.#evadesDeadServer(reason))
+    if (
+      !retryBudget ||
+      key === undefined ||
+      !budgetedReasons.has(reason) ||
+      this.#canAvoidFailedServer(reason)
+    )
       return true
     if (reason === 'status') {
       this.#statusRetries ??= new StatusRetries(retryBudget, key)
       // `#retries` already includes this retry.
       const reachable = Math.min(this.#untriedServers, this.#retriesMax - this.#retries + 1)
-      const verdict = this.#statusRetries.take(reachable)
-      if (verdict === 'pending') this.#retries--
-      if (verdict) return verdict
+      const decision = this.#statusRetries.take(reachable)
+      if (decision === 'pending') this.#retries--
+      if (decision) return decision
     } else this.#isBudgeted = retryBudget.take(key)
     if (!this.#isBudgeted) counters.add('retriesDenied', 1)
     return this.#isBudgeted
@@ -346,36 +367,39 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
    * True if the failure points to one faulty server rather than to an overloaded service, and a retry can go
    * to another server.
    */
-  #evadesDeadServer(reason: UpstreamFailureReason): boolean {
+  #canAvoidFailedServer(reason: UpstreamFailureReason): boolean {
     const balanced = this.#balanced
     if (balanced?.isTrial) return balanced.hasOtherTarget
-    if (reason === 'status') return balanced?.isTargetFailingAlone === true && balanced.hasOtherTarget
+    if (reason === 'status') return balanced?.isTargetFailureOutlier === true && balanced.hasOtherTarget
     const isUnsent = reason === 'connect-timeout'
-    if (balanced) return (isUnsent || balanced.isTargetSilentAlone) && balanced.hasOtherTarget
+    if (balanced) return (isUnsent || balanced.isTargetUnresponsiveOutlier) && balanced.hasOtherTarget
     // A name may have more addresses, until an attempt returns to one that has failed.
     if (isIP(this.request.upstream.host) !== 0 || this.#failuresAtAddress() > 1) return false
-    return isUnsent || this.#attempt?.isSilentAlone === true
+    return isUnsent || this.#attempt?.isUnresponsiveOutlier === true
   }
 
-  /** Counts the failed attempts at the address of the newest one. */
+  /** Counts the failed attempts at the address of the latest attempt. */
   #failuresAtAddress(): number {
     const { address } = this.#current
     return this.failed?.filter((attempt) => attempt.address === address).length ?? 0
   }
 
-  /** Returns undefined unless the host of a service could not be reached, and SRV records would count. */
+  /**
+   * Returns undefined unless the host of a service could not be reached, and SRV records could apply to it.
+   */
   #lookUpRecords({ error: { reason, cause }, repeatable }: AttemptFailure): Promise<void> | undefined {
     const { upstream } = this.request
     if (this.#balanced || !upstream.service || isIP(upstream.host) !== 0) return undefined
     if (codeOf(cause) === overtakenCode) return undefined
-    if (repeatable !== 'all' || !unreached.has(reason) || this.body?.canBeSent === false) return undefined
+    if (repeatable !== 'all' || !unreachableReasons.has(reason) || this.body?.canBeSent === false)
+      return undefined
     return this.#balancing.lookUpRecords(upstream, reason !== 'unresolved')
   }
 
   /** Returns undefined unless a retry may find that the name of an unreachable target has other addresses. */
   #waitForAddresses({ error: { reason }, repeatable }: AttemptFailure): Promise<void> | undefined {
     const mayRetry = repeatable === 'all' && this.#retries < this.#retriesMax
-    return mayRetry && unreached.has(reason) ? this.#balanced?.waitForAddresses() : undefined
+    return mayRetry && unreachableReasons.has(reason) ? this.#balanced?.waitForAddresses() : undefined
   }
 
   /** Returns false if the service has no records. Otherwise their servers get all its retries. */
@@ -387,52 +411,53 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
   }
 
   /**
-   * True if the target left before it got anything, and another one is chosen or expected. That is no
-   * attempt.
+   * True if the target was removed or marked unhealthy before anything was sent to it, and another target is
+   * chosen or expected. That does not count as an attempt.
    */
-  #hasTargetLeft({ repeatable }: AttemptFailure): boolean {
+  #replaceRemovedTarget({ repeatable }: AttemptFailure): boolean {
     const balanced = this.#balanced
-    if (repeatable !== 'all' || !balanced?.isTargetOut || this.body?.canBeSent === false) return false
-    return this.#leaves++ < leavesMax && this.#findTarget(false)
+    if (repeatable !== 'all' || !balanced?.isTargetUnavailable || this.body?.canBeSent === false) return false
+    return this.#targetRemovals++ < targetRemovalsMax && this.#findTarget(false)
   }
 
-  get isTargetOut(): boolean {
-    return this.#balanced?.isTargetOut === true
+  get isTargetUnavailable(): boolean {
+    return this.#balanced?.isTargetUnavailable === true
   }
 
   onHead(status: number): StatusRejected | 'pending' | undefined {
     const { afterStatuses } = this.retryRules
     const balanced = this.#balanced
-    const isListed = afterStatuses.size > 0 && afterStatuses.has(status)
+    const isRetryStatus = afterStatuses.size > 0 && afterStatuses.has(status)
     this.onStatus(status)
-    if (afterStatuses.size > 0) balanced?.updateFailureStreak(isListed)
-    if (!isListed && !balanced?.failsTrial(status)) return undefined
-    if (this.request.hasFallback) return isListed ? new StatusRejected(status) : undefined
+    if (afterStatuses.size > 0) balanced?.updateFailureStreak(isRetryStatus)
+    if (!isRetryStatus && !balanced?.failsTrial(status)) return undefined
+    if (this.request.hasFallback) return isRetryStatus ? new StatusRejected(status) : undefined
     this.#isThrottled ||= status === 429 && !this.#hasSingleAddress
-    return this.#judge(new StatusRejected(status))
+    return this.#decideStatusRetry(new StatusRejected(status))
   }
 
-  #judge(error: StatusRejected): StatusRejected | 'pending' | undefined {
+  #decideStatusRetry(error: StatusRejected): StatusRejected | 'pending' | undefined {
     const balanced = this.#balanced
-    // The status may have taken the last target out, and the client then gets this response.
+    // The status may have made the last target unhealthy, and the client then gets this response.
     const hasTarget = !balanced || (balanced.isTrial ? balanced.hasOtherTarget : balanced.hasAnyTarget)
-    const verdict = hasTarget && this.#grantRetry({ error, repeatable: 'idempotent', isHarmless: false })
-    if (verdict === true) return error
-    if (verdict === false) return void this.#endStatusRetries(false)
+    const decision = hasTarget && this.#grantRetry({ error, repeatable: 'idempotent', isHarmless: false })
+    if (decision === true) return error
+    if (decision === false) return void this.#endStatusRetries(false)
     this.#budgetPoll = this.#balancing.clock.after(budgetPollMs, () => {
-      const next = this.#judge(error)
-      if (next !== 'pending') this.#attempt?.onVerdict?.(next)
+      const next = this.#decideStatusRetry(error)
+      if (next !== 'pending') this.#attempt?.onRetryDecision?.(next)
     })
-    return verdict
+    return decision
   }
 
   onStatus(status: number): void {
     this.#balanced?.onStatus(status)
     if (!this.failed || this.retryRules.afterStatuses.has(status)) return
     this.#endStatusRetries(status < 500)
-    // Another address of the name has answered, so the failure was the fault of one server.
+    // Another address of the name has responded, so only one server had failed, and the retry is refunded to
+    // the budget.
     if (!this.#balanced && this.#isBudgeted && this.#failuresAtAddress() === 0)
-      this.#context.retryBudget?.giveBack(this.request.upstream.service?.key as number)
+      this.#context.retryBudget?.refund(this.request.upstream.service?.key as number)
   }
 
   onOutcome(outcome: number, error?: UpstreamFailed): void {
@@ -453,41 +478,41 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     // A trial has found no free connection, so nothing was sent. The requests that made the target unhealthy
     // can still hold all its connections.
     if (error.reason === 'busy' && this.#balanced?.isTrial) return this.body?.canBeSent !== false
-    // The response has begun or the failure is final, or the body is no longer there to be sent.
+    // The response has begun or the failure is final, or the body is no longer available to be resent.
     if (!repeatable || this.body?.canBeSent === false) return false
     // Another attempt would lack the address or the socket, too.
     if (localFailures.has(error.reason)) return false
     // The upstream may have acted on the request.
-    if (repeatable === 'idempotent' && !this.#mayArriveTwice) return false
+    if (repeatable === 'idempotent' && !this.#isSafeToResend) return false
     // The retry is free if the upstream need not be at fault, or if the gateway gave up the connection before
     // its time-out.
     const isAbandoned = [addressGoneCode, overtakenCode].includes(codeOf(error.cause) ?? '')
     if ((isHarmless || isAbandoned) && this.#freeRetries++ < freeRetriesMax) return true
-    // An API of Kong 0.8 has no `retries`, but follows a server that has moved.
+    // A Kong 0.8 API has no `retries`, but gets one retry if its server may have moved to a new address.
     if (!upstream.service && error.reason === 'refused' && this.failed?.length === 1)
-      return this.#context.isAskingAgain(upstream)
+      return this.#context.isReresolving(upstream)
     // The gateway chose to try an unhealthy target, so a failed trial uses up no retry.
     if (this.#balanced?.isTrial) return repeatable === 'all' || upstream.service?.retries !== 0
     const isLate = this.#retriesEndAt !== undefined && this.#balancing.clock.monotonic() >= this.#retriesEndAt
     // Any other failure uses up one of the service's `retries`.
-    return listsFailure(this.retryRules, error) && !isLate && this.#retries++ < this.#retriesMax
+    return isRetryableFailure(this.retryRules, error) && !isLate && this.#retries++ < this.#retriesMax
   }
 
   get #retriesMax(): number {
     return Math.min(this.request.upstream.service?.retries ?? 0, this.retryRules.retriesMax)
   }
 
-  get #isMethodRepeated(): boolean {
+  get #isMethodRetryable(): boolean {
     return this.retryRules.repeatsAllMethods || isIdempotent(this.request.method)
   }
 
   /** A POST must not take effect twice, and a part of a body must not arrive late. */
-  get #mayArriveTwice(): boolean {
-    if (!this.#isMethodRepeated) return false
+  get #isSafeToResend(): boolean {
+    if (!this.#isMethodRetryable) return false
     return (this.body?.silentMs ?? 0) <= silentMsMax || isResumableUpload(this.request)
   }
 
-  get knowsTargets(): boolean {
+  get hasFreshTargets(): boolean {
     return !this.#balanced || this.#context.freshness?.hasPassed() !== true
   }
 
@@ -499,18 +524,18 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
 
   get keptBytesMax(): number {
     const { upstream, isBuffered } = this.request
-    const isRepeated = upstream.service && this.#isMethodRepeated
-    if (isRepeated && isBuffered) return this.#bufferedBytesMax
-    // Over HTTP/2, the upstream can say that it did not process a request.
-    // A target can leave before it gets anything.
-    const isKept = upstream.isGrpc || upstream.target || isRepeated
+    const isRetryable = upstream.service && this.#isMethodRetryable
+    if (isRetryable && isBuffered) return this.#bufferedBytesMax
+    // Over HTTP/2, the upstream can signal that it did not process a request.
+    // A target can be removed before anything is sent to it.
+    const isKept = upstream.isGrpc || upstream.target || isRetryable
     return isKept ? keptBytesMax : 0
   }
 
   get attempts(): readonly AttemptRecord[] {
     const failed = this.failed ?? []
-    const own = this.#hasFailed ? failed : [...failed, this.#current]
-    return this.request.earlierAttempts?.concat(own) ?? own
+    const records = this.#hasFailed ? failed : [...failed, this.#current]
+    return this.request.earlierAttempts?.concat(records) ?? records
   }
 
   /** The upstream of the newest attempt. */
@@ -531,13 +556,13 @@ export class Attempts<Receiver extends FailureReceiver> implements Exchange, Att
     this.#attempt?.resume()
   }
 
-  breakOff(isUnfinished: boolean): Promise<void> | undefined {
+  finishWithoutClient(isUnfinished: boolean): Promise<void> | undefined {
     if (!this.#readAhead || !this.body) return undefined
     const isComplete = !isUnfinished && this.body.hasDeclaredBytes
     if (!isComplete && !isResumableUpload(this.request)) return undefined
     const now = this.#context.readAhead.clock.monotonic()
     const hasGivenUp = now - (this.#receivedAt ?? now) > givesUpAfterMs && !this.body.isReplaying
-    return hasGivenUp ? undefined : this.body.breakOff()
+    return hasGivenUp ? undefined : this.body.truncate()
   }
 
   abort(): void {

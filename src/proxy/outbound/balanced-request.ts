@@ -1,5 +1,6 @@
 // A request to an upstream with several targets: chooses the target of each attempt, and reports the outcome
-// to its health.
+// to the health checks. A "trial" is an attempt on an unhealthy target that tests whether it has recovered. A
+// "tier" is a priority level of targets, and a "standby" is a backup target.
 
 import { isIP } from 'node:net'
 import { type Clock, type Timer, waitAtMost } from '../../base/clock.ts'
@@ -17,11 +18,11 @@ import type { OutboundRequest } from './outbound.ts'
 import type { TargetUpstreams } from './target-upstreams.ts'
 import { isIdempotent } from './upstream-attempt.ts'
 
-/** Shared by all requests of an outbound. */
+/** Shared by all requests of an `Outbound`. */
 export interface BalancingContext {
-  /** Returns undefined for a service whose host is a plain one. */
+  /** Returns undefined for a service whose host is an ordinary host name or address, without targets. */
   readonly find: (service: Upstream) => Balancer | undefined
-  /** As `find`, but ignores the SRV records of services. */
+  /** Like `find`, but ignores the SRV records of services. */
   readonly findUpstream: (name: string) => Balancer | undefined
   /** See `SrvHosts.lookUp`. */
   readonly lookUpRecords: (service: Upstream, hasAddress: boolean) => Promise<void> | undefined
@@ -30,8 +31,11 @@ export interface BalancingContext {
   readonly random: Random
 }
 
-/** Others are no fault of the target, but of this node. */
-const reports: Partial<Record<UpstreamFailureReason, Failure['report']>> = {
+/**
+ * How each failure reason is reported to passive health checks. The other reasons are caused by this node,
+ * not by the target.
+ */
+const passiveCheckReports: Partial<Record<UpstreamFailureReason, Failure['report']>> = {
   refused: 'tcp',
   tls: 'tcp',
   broken: 'tcp',
@@ -42,14 +46,17 @@ const reports: Partial<Record<UpstreamFailureReason, Failure['report']>> = {
 }
 
 /** A standby can take a request after these failures, as nginx's `backup` does. */
-const beforeStandby: ReadonlySet<UpstreamFailureReason> = new Set([
+const failoverReasons: ReadonlySet<UpstreamFailureReason> = new Set([
   'refused',
   'tls',
   'connect-timeout',
   'status',
 ])
 
-/** Time that the main thread gets to look up the name of a target again, once it has heard of a failure. */
+/**
+ * Time that the main thread gets to look up the name of a target again, once it has been notified of a
+ * failure.
+ */
 const lookupMs = 250
 
 /** A stream may never end, so a trial also passes if its response has not failed this long after its head. */
@@ -61,33 +68,39 @@ const trialStreamMs = 2000
  */
 const failureStreakMax = 8
 
-const none: readonly TargetAddress[] = []
+const noTargets: readonly TargetAddress[] = []
 
 export class BalancedRequest {
   /** `Set-Cookie` for a client without the cookie that its target depends on. */
   readonly cookie: string | undefined
   readonly #context: BalancingContext
-  /** That of the last choice. A transaction can give the name to another upstream. */
+  /**
+   * The balancer that the last target was chosen from. A configuration change can reassign the name to
+   * another upstream.
+   */
   #balancer: Balancer
   readonly #request: OutboundRequest
   /** Its host is the name of the balanced upstream. */
   readonly #service: Upstream
-  /** Decides about the target in consistent hashing. */
-  readonly #value: string | undefined
-  /** True unless the client or a plugin has named the host. */
-  readonly #ownsHost: boolean
-  /** Targets before the current one. */
-  #tried: readonly TargetAddress[] = none
+  /** The key for consistent hashing. */
+  readonly #hashKey: string | undefined
+  /**
+   * True if the `Host` header follows the chosen target. False if it was preserved from the client or set by
+   * a plugin.
+   */
+  readonly #rewritesHost: boolean
+  /** The targets that were tried before the current one. */
+  #tried: readonly TargetAddress[] = noTargets
   /** The targets whose last attempt failed only after they had accepted the connection. */
-  #reached: readonly TargetAddress[] = none
+  #failedAfterConnect: readonly TargetAddress[] = noTargets
   /** The targets whose passive checks have counted a failure of this request. Each counts at most one. */
-  #blamed: readonly TargetAddress[] = none
+  #blamed: readonly TargetAddress[] = noTargets
   #target: TargetAddress | undefined
   #isOpen = false
   #expectsTargets = false
   #isTrial = false
   #status: number | undefined
-  /** Runs from the good head of a trial until its outcome. */
+  /** Runs from a trial's successful response headers until its outcome. */
   #trialTimer: Timer | undefined
   #startedAt: number | undefined
   /** The value of `Balancer.served` when the request began. */
@@ -103,15 +116,15 @@ export class BalancedRequest {
     this.#request = request
     this.#service = request.upstream
     const { headers, preservesHost, upstream, origin } = request
-    this.#ownsHost = !preservesHost && headers.get('Host') === upstream.authority
+    this.#rewritesHost = !preservesHost && headers.get('Host') === upstream.authority
     this.#zones = balancer.comparisonFor(origin?.route?.id ?? upstream.service?.key)
     const { algorithm, hashOn, hashFallback, cookiePath } = balancer.settings
     if (algorithm !== 'consistent-hashing' || !origin) return
-    this.#value = hashValue(origin, balancer.settings)
+    this.#hashKey = hashValue(origin, balancer.settings)
     const cookie = [hashOn, hashFallback].find(({ kind }) => kind === 'cookie')
-    if (this.#value !== undefined || !cookie) return
-    this.#value = context.random.uuid()
-    this.cookie = `${cookie.name}=${this.#value}; Path=${cookiePath}; SameSite=Lax; HttpOnly`
+    if (this.#hashKey !== undefined || !cookie) return
+    this.#hashKey = context.random.uuid()
+    this.cookie = `${cookie.name}=${this.#hashKey}; Path=${cookiePath}; SameSite=Lax; HttpOnly`
   }
 
   /** The host of the service. */
@@ -120,8 +133,8 @@ export class BalancedRequest {
   }
 
   /** True if the target was removed, or found unhealthy, since it was chosen. */
-  get isTargetOut(): boolean {
-    const memory = this.#target?.memory
+  get isTargetUnavailable(): boolean {
+    const memory = this.#target?.state
     return memory !== undefined && !memory.isAvailable && !(this.#isTrial && memory.isOnTrial)
   }
 
@@ -133,60 +146,66 @@ export class BalancedRequest {
   /** True if a retry would go to a healthy target that this request has not tried. */
   get hasOtherTarget(): boolean {
     const tried = this.#target ? [...this.#tried, this.#target] : this.#tried
-    return this.#balancer.hasUntried(tried, this.#heldTier)
-  }
-
-  /** A slow or broken response can be the fault of the request, so only health checks judge it. */
-  get #heldTier(): number | undefined {
-    return this.#reached.findLast(({ memory }) => memory.isAvailable)?.tier
+    return this.#balancer.hasUntried(tried, this.#pinnedTier)
   }
 
   /**
-   * True if the target has served nothing since the request began, while other targets have. Far targets get
-   * no requests to show that, so they are trusted until they fail too.
+   * The tier that retries must stay in. A slow or broken response can be caused by the request, so it causes
+   * no failover to another tier until health checks mark the target unhealthy.
    */
-  get isTargetSilentAlone(): boolean {
+  get #pinnedTier(): number | undefined {
+    return this.#failedAfterConnect.findLast(({ state }) => state.isAvailable)?.tier
+  }
+
+  /**
+   * True if the target has served nothing since the request began, while other targets have. Targets in
+   * remote zones get no requests that could show this, so they are assumed healthy until they fail too.
+   */
+  get isTargetUnresponsiveOutlier(): boolean {
     const [target, before] = [this.#target, this.#servedBefore]
     if (!target || target.servedAt > before) return false
     return (
-      this.#balancer.served > before || (this.#tried.length === 0 && this.#balancer.hasRefugeFrom(target))
+      this.#balancer.served > before ||
+      (this.#tried.length === 0 && this.#balancer.hasRemoteFallbackFor(target))
     )
   }
 
   /** Records whether `proxy.retry_on` lists the status of the target's response. */
-  updateFailureStreak(isListed: boolean): void {
-    const target = this.#judgedTarget
+  updateFailureStreak(isRetryStatus: boolean): void {
+    const target = this.#attributedTarget
     if (!target) return
     // A target that has never succeeded must not look healthier than its peers.
     const streak = (target.failureStreak ?? failureStreakMax) + 1
-    target.failureStreak = isListed ? Math.min(streak, failureStreakMax) : 0
+    target.failureStreak = isRetryStatus ? Math.min(streak, failureStreakMax) : 0
   }
 
   /**
    * True if three quarters of the other targets that have responded have a shorter failure streak. Standbys
    * count only for a target that has no peer.
    */
-  get isTargetFailingAlone(): boolean {
-    const target = this.#judgedTarget
-    const own = target?.failureStreak ?? 0
+  get isTargetFailureOutlier(): boolean {
+    const target = this.#attributedTarget
+    const targetStreak = target?.failureStreak ?? 0
     // A request that has failed before may be at fault itself, so it takes a full streak to blame the target.
-    if (!target || (this.#tried.length > 0 && own < failureStreakMax)) return false
-    const available = this.#balancer.addresses.filter((other) => other !== target && other.memory.isAvailable)
+    if (!target || (this.#tried.length > 0 && targetStreak < failureStreakMax)) return false
+    const available = this.#balancer.addresses.filter((other) => other !== target && other.state.isAvailable)
     const peers = available.filter(({ tier }) => tier === target.tier)
     const streaks = (peers.length > 0 ? peers : available).flatMap(({ failureStreak }) => failureStreak ?? [])
-    return streaks.length > 0 && 4 * streaks.filter((streak) => streak >= own).length <= streaks.length
+    return (
+      streaks.length > 0 && 4 * streaks.filter((streak) => streak >= targetStreak).length <= streaks.length
+    )
   }
 
-  /** True if a retry finds a target, even if that is one which has failed this request. */
+  /** True if a retry finds a target, even a target that has already failed this request. */
   get hasAnyTarget(): boolean {
-    return this.#balancer.hasUntried(none)
+    return this.#balancer.hasUntried(noTargets)
   }
 
   /** The number of available targets that this request has not tried, or 0 if a retry would reach none. */
   get untriedTargets(): number {
     if (!this.hasOtherTarget) return 0
     const isUntried = (target: TargetAddress) => target !== this.#target && !this.#tried.includes(target)
-    return this.#balancer.addresses.filter((target) => target.memory.isAvailable && isUntried(target)).length
+    return this.#balancer.addresses.filter((target) => target.state.isAvailable && isUntried(target)).length
   }
 
   failsTrial(status: number): boolean {
@@ -195,20 +214,20 @@ export class BalancedRequest {
 
   /**
    * Chooses a target for the request. Returns false if too few are available.
-   * @param staysIfPossible  true to try the same one again
+   * @param prefersSameTarget  true to try the same target again
    * @param needsUntried  true to fail rather than return to an earlier target
    */
-  chooseTarget(staysIfPossible: boolean, needsUntried = false): boolean {
+  chooseTarget(prefersSameTarget: boolean, needsUntried = false): boolean {
     const { upstreams } = this.#context
     const before = this.#target
-    const stays = staysIfPossible && before !== undefined && !this.isTargetOut
+    const stays = prefersSameTarget && before !== undefined && !this.isTargetUnavailable
     if (before && !stays) this.#tried = [...this.#tried, before]
     const leavesZone = !before && this.#zones?.sendsFar(this.#context.clock.monotonic())
-    const target = stays ? before : this.#chooseOfNewest(leavesZone)
+    const target = stays ? before : this.#chooseFromLatest(leavesZone)
     if (!target || (needsUntried && this.#tried.includes(target))) return false
     this.#target = target
-    // Counted before the last look at its health: a write that removes the target sees either the count, or
-    // no request.
+    // The request is counted before the final check of the target's health. So a write that removes the
+    // target either sees the count, or the request is never sent to that target.
     this.#startedAt = this.#balancer.begin(target)
     this.#isOpen = true
     this.#status = undefined
@@ -216,15 +235,15 @@ export class BalancedRequest {
     const { settings } = this.#balancer
     const { upstream, hostField } = upstreams.find(target, this.#service, settings)
     this.#request.upstream = upstream
-    if (this.#ownsHost) this.#request.headers.replace(hostField)
+    if (this.#rewritesHost) this.#request.headers.replace(hostField)
     return true
   }
 
   /**
-   * The addresses can be replaced during a choice, which then finds no target or only a standby. It is
-   * repeated with their successors.
+   * The address list can be replaced during a choice, which then finds no target or only a standby. In that
+   * case the choice is repeated with the new list.
    */
-  #chooseOfNewest(leavesZone?: boolean): TargetAddress | undefined {
+  #chooseFromLatest(leavesZone?: boolean): TargetAddress | undefined {
     let searched: readonly TargetAddress[] | undefined
     let target: TargetAddress | undefined
     for (;;) {
@@ -236,19 +255,22 @@ export class BalancedRequest {
       searched = balancer.addresses
       const trial =
         this.#service.targetPort === undefined
-          ? balancer.takeTrial(this.#tried, this.#isRepeatable, this.#value)
+          ? balancer.takeTrial(this.#tried, this.#isRepeatable, this.#hashKey)
           : undefined
       this.#isTrial = trial !== undefined
-      target = trial ?? balancer.choose(this.#tried, this.#value, this.#heldTier, leavesZone)
+      target = trial ?? balancer.choose(this.#tried, this.#hashKey, this.#pinnedTier, leavesZone)
       if (trial || target?.isStandby === false) return target
     }
   }
 
-  /** Trials and standbys say nothing about the servers that a request would get on either side. */
+  /**
+   * Trials and standbys are excluded from the zone comparison: they are not representative of the servers
+   * that a request would get in the local or a remote zone.
+   */
   #beginComparison(zones: ZoneComparison): void {
-    const isCompared = !this.#isTrial && this.#judgedTarget?.isStandby === false
-    const isNear = this.#target?.zone === this.#balancer.preferredZone
-    this.#compared = isCompared ? zones.begin(isNear, this.#context.clock.monotonic()) : undefined
+    const isCompared = !this.#isTrial && this.#attributedTarget?.isStandby === false
+    const isLocal = this.#target?.zone === this.#balancer.preferredZone
+    this.#compared = isCompared ? zones.begin(isLocal, this.#context.clock.monotonic()) : undefined
   }
 
   /** @param status  undefined if the attempt has ended without a response */
@@ -271,7 +293,10 @@ export class BalancedRequest {
     return this.#expectsTargets
   }
 
-  /** Chooses a target as soon as one has an address. Returns false if none has within `limitMs`. */
+  /**
+   * Chooses a target as soon as one has an address. Returns false if no target has an address within
+   * `limitMs`.
+   */
   async waitForTarget(limitMs: number): Promise<boolean> {
     const { clock } = this.#context
     const until = clock.monotonic() + limitMs
@@ -289,20 +314,23 @@ export class BalancedRequest {
   waitForAddresses(): Promise<void> | undefined {
     const { clock } = this.#context
     const target = this.#target
-    // The main thread does not follow the servers of a service's SRV records, whose ids are negative.
+    // The main thread does not track the servers from a service's SRV records, whose ids are negative.
     if (!target || target.id < 0 || isIP(target.host) !== 0 || this.hasOtherTarget) return undefined
-    const leftMs = target.toldAt + lookupMs - clock.monotonic()
+    const leftMs = target.notifiedAt + lookupMs - clock.monotonic()
     return leftMs > 0 ? waitAtMost(clock, leftMs, this.#balancer.nextChange()) : undefined
   }
 
-  /** A request to another port reaches another server, so it says nothing about its target. */
-  get #judgedTarget(): TargetAddress | undefined {
+  /**
+   * The target to which the outcome is attributed. Undefined if the request goes to another port, since that
+   * is a different server.
+   */
+  get #attributedTarget(): TargetAddress | undefined {
     return this.#service.targetPort === undefined ? this.#target : undefined
   }
 
-  /** Passive checks read the head alone, as in Kong (kong/runloop/handler.lua). */
+  /** Passive checks only evaluate the response status, as in Kong (kong/runloop/handler.lua). */
   onStatus(status: number): void {
-    const target = this.#judgedTarget
+    const target = this.#attributedTarget
     if (!target) return
     this.#status = status
     this.#compare(status)
@@ -318,25 +346,25 @@ export class BalancedRequest {
   }
 
   onOutcome(outcome: number, error: UpstreamFailed | undefined): void {
-    const target = this.#judgedTarget
+    const target = this.#attributedTarget
     if (!target) return
     this.#trialTimer?.cancel()
-    // Only the outcome tells whether the service had a reason to cancel.
+    // Only the outcome shows whether the service had a reason to cancel.
     if (outcome >= 500 && error instanceof CallReset && error.isCancellation) this.onFailure(error)
     // `release` and `onStatus` have counted a missing or bad head.
     if (this.#status === undefined) return
     if (outcome !== this.#status && outcome >= clientClosedRequest) {
-      target.memory.raiseDoubt()
+      target.state.raiseFailureScore()
       if (outcome >= 500) this.#compare(outcome)
     } else if (this.#trialTimer) this.#balancer.onTrialPassed(target)
   }
 
   onFailure(error: UpstreamFailed): void {
     const target = this.#target
-    const others = this.#reached.filter((reached) => reached !== target)
-    this.#reached = target && !beforeStandby.has(error.reason) ? [...others, target] : others
+    const others = this.#failedAfterConnect.filter((reached) => reached !== target)
+    this.#failedAfterConnect = target && !failoverReasons.has(error.reason) ? [...others, target] : others
     const failure = targetFailure(error)
-    if (!failure || !target || !this.#judgedTarget) return
+    if (!failure || !target || !this.#attributedTarget) return
     if (this.#balancer.report(target, failure, this.#blamed.includes(target)))
       this.#blamed = [...this.#blamed, target]
     if (this.#status === undefined) this.#compare(statusOf(error))
@@ -346,7 +374,7 @@ export class BalancedRequest {
     if (!this.#isOpen || !this.#target) return
     this.#isOpen = false
     this.#balancer.end(this.#target)
-    if (this.#status !== undefined || !this.#judgedTarget) return
+    if (this.#status !== undefined || !this.#attributedTarget) return
     this.#balancer.onUnserved(this.#target, this.#startedAt)
     this.#compare(undefined)
   }
@@ -354,9 +382,9 @@ export class BalancedRequest {
 
 /** Returns undefined if the target is not at fault. */
 function targetFailure({ reason, cause, message }: UpstreamFailed): Failure | undefined {
-  const report = reports[reason]
+  const report = passiveCheckReports[reason]
   // Without a cause, the client's body did not fit its length, or the target was out before it got anything.
   if (!report || (!cause && (reason === 'broken' || reason === 'refused'))) return undefined
-  const text = cause ? describeError(cause) : message
-  return { report, reason: reason === 'tls' ? `TLS failed: ${text}` : text }
+  const description = cause ? describeError(cause) : message
+  return { report, reason: reason === 'tls' ? `TLS failed: ${description}` : description }
 }

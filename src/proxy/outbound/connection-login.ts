@@ -7,7 +7,7 @@ export interface LoginOwner {
   readonly address: string | undefined
 }
 
-/** @param value  of a field with the flag `authentication`, which can list several schemes */
+/** @param value  the value of a header with the `authentication` flag, which can list several schemes */
 export function isConnectionLogin(value: string): boolean {
   return /(?:^|,)\s*(?:ntlm|negotiate)(?:[\s,]|$)/i.test(value)
 }

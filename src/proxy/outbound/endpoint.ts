@@ -21,7 +21,7 @@ import type { UpstreamTlsContext } from './upstream-tls-context.ts'
 
 export interface Endpoint {
   readonly upstream: Upstream
-  /** See `siteOf`. */
+  /** The TLS server name (SNI), if it differs from the upstream's host. See `siteOf`. */
   readonly site: string | undefined
   readonly lookup: LookupFunction
   /** Undefined if connections go to a fixed address. */
@@ -31,8 +31,8 @@ export interface Endpoint {
 }
 
 /**
- * Returns the host that TLS asks for in place of the upstream's own. Connections to different sites are kept
- * apart. Undefined without `preserve_host`, and for an address (RFC 6066, 3).
+ * Returns the "site": the server name (SNI) to send instead of the upstream's host. Connections to different
+ * sites are pooled separately. Undefined without `preserve_host`, and for an IP address (RFC 6066, 3).
  */
 export function siteOf({ upstream, tlsHost }: OutboundRequest): string | undefined {
   if (tlsHost === undefined || tlsHost.startsWith('[')) return undefined
@@ -50,8 +50,8 @@ export function avoidAddresses(endpoint: Endpoint, failed: readonly AttemptRecor
   const lookup: LookupFunction = (host, options, done) =>
     endpoint.lookup(host, options, (error, found, family) => {
       if (!Array.isArray(found)) return done(error, found, family)
-      const open = found.filter((one) => !failuresOf(one).some(isThrottled))
-      const sorted = (open.length > 0 ? open : found).toSorted(
+      const unthrottled = found.filter((one) => !failuresOf(one).some(isThrottled))
+      const sorted = (unthrottled.length > 0 ? unthrottled : found).toSorted(
         (a, b) => failuresOf(a).length - failuresOf(b).length,
       )
       done(error, sorted, family)
@@ -69,10 +69,10 @@ export function atAddress<E extends Endpoint>(endpoint: E, address: string): E {
 }
 
 /**
- * Tells `onAttempt` each address of a name that a new socket tries, and tells the rotation which of them fail
- * or stall.
+ * Calls `onAttempt` with each address that a new socket tries, and reports the addresses that fail or stall
+ * to the rotation.
  */
-export function followAttempts(
+export function watchConnectAttempts(
   socket: Socket,
   { rotation }: Endpoint,
   onAttempt: (address: string) => void,
@@ -81,7 +81,7 @@ export function followAttempts(
   rotation.stalled.watch(socket)
   socket.on('connectionAttempt', onAttempt)
   socket.on('connectionAttemptFailed', rotation.onUnreachable)
-  // Node reports no failed attempt if the only address fails at once, as one without a route does.
+  // Node reports no failed attempt if the only address fails at once, as an unroutable address does.
   socket.prependOnceListener(
     'error',
     ({ syscall, address }: NodeJS.ErrnoException & { address?: string }) => {
@@ -100,7 +100,8 @@ export function tcpOptions({ upstream: { host, port, target }, lookup }: Endpoin
     noDelay: true,
     keepAlive: true,
     keepAliveInitialDelay: keepAliveMs,
-    // Node would end a slow handshake to try the next address. stalled-connections.ts tries both at once.
+    // Node would abort a slow TCP handshake to try the next address. stalled-connections.ts tries both at
+    // once.
     autoSelectFamilyAttemptTimeout: timerMsMax,
   }
 }

@@ -1,10 +1,11 @@
-// An attempt to send a request over HTTP/1.1, and the response.
+// One attempt to send a request to an upstream over HTTP/1.1, and to read its response. A "head" is a request
+// line or status line with its headers. A "sweep" is the periodic timeout check.
 
 import type { Clock } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { copyBytes } from '../../base/spare-bytes.ts'
 import type { Flushable, WriteBatch } from '../../base/write-batch.ts'
-import { roomWaitMs } from '../http/body-account.ts'
+import { memoryWaitMs } from '../http/body-account.ts'
 import { standstillMs } from '../http/body-queue.ts'
 import { type StatusRejected, UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import { Headers } from '../http/headers.ts'
@@ -29,10 +30,10 @@ import {
 } from './upstream-attempt.ts'
 import type { ConnectionUser, UpstreamConnection } from './upstream-connection.ts'
 
-/** Shared by all exchanges of an outbound. */
+/** Shared by all exchanges of an `HttpOutbound`. */
 export interface ExchangeContext {
   readonly clock: Clock
-  /** See `HttpOutboundOptions`. */
+  /** The maximum size of a buffered request body (`proxy.held_body_max`). */
   readonly heldBytesMax: number
   readonly counters: ProxyCounters
   readonly writes: WriteBatch
@@ -43,23 +44,29 @@ export interface ExchangeContext {
 
 /**
  * What the exchange waits for, each with its own timeout:
- * - `pool`: a connection of the pool, `connect`: its handshakes
- * - `send`: the upstream, to take more of the body
+ * - `pool`: a connection from the pool
+ * - `connect`: the TCP and TLS handshakes
+ * - `send`: the upstream, to accept more of the body
  * - `client`: the client, to send more of the body
  * - `read`: the upstream, to send more of the response
- * - `verdict`: the retry budget, to decide whether the response is given up
- * - `drain`: the client, to take more of the response
+ * - `verdict`: the retry budget, to decide whether the response is discarded for a retry
+ * - `drain`: the client, to accept more of the response
  * - `tunnel`: either side, after a protocol switch
+ * - `none`: nothing, because the attempt has ended
  */
 type Waiting = 'pool' | 'connect' | 'send' | 'client' | 'read' | 'verdict' | 'drain' | 'tunnel' | 'none'
 
 /**
- * Time for which a body without a length is buffered while the upstream's version is unknown. Longer finds
- * the length of slower uploads, and delays clients that wait for a response before they end their body.
+ * How long a body without Content-Length is buffered while the upstream's HTTP version is unknown. A longer
+ * time determines the length of slower uploads, but delays clients that wait for a response before they
+ * finish their body.
  */
 const unknownVersionMs = 500
 
-/** Informational heads of a response. Each restarts the read timeout, so their number is limited. */
+/**
+ * The maximum number of informational (1xx) responses to a request. Each restarts the read timeout, so their
+ * number is limited.
+ */
 const informationalMax = 100
 
 export class HttpExchange implements UpstreamAttempt, ConnectionUser, ConnectionWaiter, BodySink, Flushable {
@@ -71,27 +78,31 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   readonly #body: RequestBody | undefined
   #connection: UpstreamConnection | undefined
   #head: string
+  /** True if the request uses NTLM or Negotiate, which authenticate the connection (connection-login.ts). */
   readonly #isLogin: boolean
   /** True until the head is written. */
   #isHeadPending = true
-  #isGathering = false
+  #isCorked = false
   /** Content-Length of the body; undefined for a chunked one. */
   #length: number | undefined
   #readAhead: ReadAhead | undefined
   #waiting: Waiting = 'pool'
   /** When the first sweep saw the current wait; undefined before. */
-  #since: number | undefined
+  #waitingSince: number | undefined
   #sentBytes = 0
   #informationalCount = 0
   #hasHead = false
-  /** The events of a response that waits for its verdict. The connection is paused, so they are few. */
-  #held: (() => void)[] | undefined
+  /**
+   * Parser events that are deferred until the retry decision. The connection is paused, so there are few of
+   * them.
+   */
+  #deferredEvents: (() => void)[] | undefined
   #tunnel: Tunnel | undefined
   #isCountedInUse = false
   /** The value of `AddressRotation.served` when the attempt began. */
   readonly #servedBefore: number
 
-  /** @throws {TypeError} as `requestHead` */
+  /** @throws {TypeError} for the same reasons as `requestHead` */
   constructor(context: ExchangeContext, pool: Pool, owner: AttemptOwner) {
     this.#context = context
     this.#pool = pool
@@ -122,9 +133,12 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     return this.#connection?.address
   }
 
-  get isSilentAlone(): boolean {
+  get isUnresponsiveOutlier(): boolean {
     const address = this.#connection?.dialled
-    return address !== undefined && this.#pool.rotation?.isSilentAlone(address, this.#servedBefore) === true
+    return (
+      address !== undefined &&
+      this.#pool.rotation?.isUnresponsiveOutlier(address, this.#servedBefore) === true
+    )
   }
 
   get untriedAddresses(): number {
@@ -153,26 +167,29 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     else this.#findLength(body)
   }
 
-  /** Reads a body ahead that is meant to stream, since the upstream may not support chunks. */
+  /**
+   * Buffers a body that would normally be streamed, to determine its length, since the upstream may not
+   * support chunked encoding.
+   */
   #findLength(body: RequestBody): void {
     const { clock, heldBytesMax } = this.#context
     const limits = { clock, heldBytesMax, ms: this.#pool.traits.isHttp10 ? Infinity : unknownVersionMs }
     this.#wait('client')
     this.#readAhead = new ReadAhead(body, limits, {
-      onNoRoom: (error) => this.#receiver.onBodyError?.(error),
+      onNoCapacity: (error) => this.#receiver.onBodyError?.(error),
       onDone: (excess) => this.#frameAndConnect(body, excess !== undefined),
     })
     this.#readAhead.start()
   }
 
-  /** Gives a body that was read ahead its length, if it can have one. */
+  /** Sets Content-Length for a buffered body if possible, and acquires a connection. */
   #frameAndConnect(body: RequestBody, isTooLarge: boolean): void {
     const { isHttp10 } = this.#pool.traits
     if (isTooLarge && isHttp10) {
-      this.#refuseUnsized()
+      this.#respondLengthRequired()
       return
     }
-    // Trailers need chunks, so HTTP/1.0 drops them.
+    // Trailers need chunked encoding, so they are dropped for an HTTP/1.0 upstream.
     if (!isTooLarge && body.isReceived && (isHttp10 || this.#request.trailers().length === 0)) {
       this.#head = requestHead(this.#request, body.bytes).text
       this.#length = body.bytes
@@ -181,12 +198,15 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#pool.acquire(this)
   }
 
-  /** Responds in place of an HTTP/1.0 upstream, which would read the body as empty. */
-  #refuseUnsized(): void {
+  /**
+   * Responds with 411 on behalf of an HTTP/1.0 upstream, which would treat a body without Content-Length as
+   * empty.
+   */
+  #respondLengthRequired(): void {
     if (!this.#settle()) return
-    const most = `${this.#context.heldBytesMax} bytes (proxy.held_body_max)`
+    const limit = `${this.#context.heldBytesMax} bytes (proxy.held_body_max)`
     const text = Buffer.from(
-      `The upstream speaks HTTP/1.0: a body of more than ${most} needs a Content-Length\n`,
+      `The upstream speaks HTTP/1.0: a body of more than ${limit} needs a Content-Length\n`,
     )
     const headers = ['Content-Type', 'text/plain', 'Content-Length', String(text.length)]
     this.#receiver.onHead(411, 'Length Required', Headers.from(headers))
@@ -208,16 +228,18 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   abort(): void {
-    const isAwaited = this.#awaitsResponse
+    const wasAwaitingResponse = this.#awaitsResponse
     const isUnsent = this.#isUnsent
-    const waitedMs = this.#since === undefined ? 0 : this.#context.clock.monotonic() - this.#since
+    const waitedMs =
+      this.#waitingSince === undefined ? 0 : this.#context.clock.monotonic() - this.#waitingSince
     if (!this.#settle()) return
     if (isUnsent) this.#request.origin?.lateReader?.('unsent')
-    if (!isAwaited || !this.#readLate('abort', this.#connection, waitedMs)) this.#connection?.destroy()
+    if (!wasAwaitingResponse || !this.#handOverToLateReader('abort', this.#connection, waitedMs))
+      this.#connection?.destroy()
     this.#tunnel?.close()
   }
 
-  /** True if the upstream has the whole request, and its response is incomplete. */
+  /** True if the upstream has been sent the entire request, and its response is incomplete. */
   get #awaitsResponse(): boolean {
     return (this.#waiting === 'read' || this.#waiting === 'drain') && !this.#isUnsent
   }
@@ -226,8 +248,15 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     return this.#isHeadPending || !this.#isBodyEnded
   }
 
-  /** Returns true if a plugin takes over the response, and with it the connection. */
-  #readLate(cause: 'timeout' | 'abort' | 'end', connection?: UpstreamConnection, waitedMs = 0): boolean {
+  /**
+   * Returns true if a plugin takes over the response and its connection, to read it after the request has
+   * ended (late-responses.ts).
+   */
+  #handOverToLateReader(
+    cause: 'timeout' | 'abort' | 'end',
+    connection?: UpstreamConnection,
+    waitedMs = 0,
+  ): boolean {
     const reader = this.#request.origin?.lateReader?.(cause)
     if (!reader) return false
     const rest = connection && { connection, readMs: this.#owner.timeouts.readMs, waitedMs }
@@ -235,18 +264,22 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     return true
   }
 
-  /** Fails if the current wait exceeds its timeout. Sweeps are rare, so this can be late, but never early. */
+  /**
+   * Fails if the current wait exceeds its timeout. Sweeps are infrequent, so this can be late, but never
+   * early.
+   */
   checkTimeouts(now: number): void {
-    if (this.#tunnel?.hasMoved() || (this.#waiting === 'read' && this.#body?.isFlowing)) this.#since = now
-    this.#since ??= now
+    if (this.#tunnel?.hasMoved() || (this.#waiting === 'read' && this.#body?.isFlowing))
+      this.#waitingSince = now
+    this.#waitingSince ??= now
     const { connectMs, sendMs, readMs } = this.#owner.timeouts
-    const waited = now - this.#since
+    const waited = now - this.#waitingSince
     if (this.#waiting === 'pool' && waited >= this.#poolWaitMs) {
       const cause = this.#pool.isAtLimit ? '' : ', because the node is low on memory'
       this.#fail('busy', `no connection to the upstream became free within ${this.#poolWaitMs} ms${cause}`)
     } else if (this.#waiting === 'connect' && waited >= connectMs) {
       this.#fail('connect-timeout', `the upstream did not accept a connection within ${connectMs} ms`, 'all')
-    } else if (this.#waiting === 'connect' && this.#request.upstream.target?.memory.isGone) {
+    } else if (this.#waiting === 'connect' && this.#request.upstream.target?.state.isRemoved) {
       this.#fail('refused', 'the target was removed', 'all')
     } else if (this.#waiting === 'send' && waited >= sendMs) {
       this.#fail(
@@ -261,37 +294,40 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     }
   }
 
-  /** A short connect timeout is meant for a dead service, not for a burst that waits for memory. */
+  /**
+   * The maximum wait for a pooled connection. A short connect timeout is meant for a dead service, so it does
+   * not apply to a burst of requests that waits for free memory.
+   */
   get #poolWaitMs(): number {
     const { connectMs } = this.#owner.timeouts
     if (this.#pool.isAtLimit) return connectMs
-    return this.#pool.holdsBack(this) ? standstillMs : Math.max(connectMs, roomWaitMs)
+    return this.#pool.isThrottled(this) ? standstillMs : Math.max(connectMs, memoryWaitMs)
   }
 
   onConnect(): void {
     this.#context.counters.add('upstreamInUse', 1)
     this.#isCountedInUse = true
-    // Some clients send their body only after the response's head, so the head doesn't wait for it. Chunks of
-    // this turn go out with it.
+    // Some clients send their body only after the response's head, so the head doesn't wait for it. Chunks
+    // that arrive in this event loop iteration are sent together with the head.
     this.#context.writes.add(this)
     if (!this.#body) {
       this.#wait('read')
       return
     }
     this.#wait('client')
-    // Until the head is sent, the target can leave, and the next one needs the whole body.
+    // Until the head is sent, the target can be removed, and the next target then needs the entire body.
     this.#body.sendTo(this, Number.POSITIVE_INFINITY)
     if (this.#waiting === 'client') this.#body.resume()
   }
 
   flush(): void {
     if (this.#waiting !== 'none') this.#sendHead()
-    if (this.#isGathering) this.#connection?.uncork()
-    this.#isGathering = false
+    if (this.#isCorked) this.#connection?.uncork()
+    this.#isCorked = false
   }
 
   onDrain(): void {
-    this.#since = undefined
+    this.#waitingSince = undefined
     if (this.#waiting === 'send') this.#wait(this.#isBodyEnded ? 'read' : 'client')
     if (!this.#isBodyEnded) this.#body?.resume()
   }
@@ -302,8 +338,8 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   /**
-   * An informational response restarts the timeout, as 102 is meant to. 100 is not passed on: only the
-   * gateway could have asked for it, and it did not.
+   * An informational response restarts the timeout, as 102 is meant to. 100 Continue is not forwarded: only
+   * the gateway could have requested it with `Expect`, and it did not.
    */
   onInformational(status: number, headers: Headers): void {
     if (this.#waiting === 'none') return
@@ -317,36 +353,37 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   onHead(status: number, reason: string, headers: Headers): void {
     if (this.#waiting === 'none') return
-    // Some servers end an idle connection with a 408, which can come while the request waits for its batch.
+    // Some servers close an idle connection with a 408, which can arrive while the request waits for the next
+    // write batch.
     if (this.#isHeadPending && this.#connection?.isReused) {
       this.#fail('protocol', 'the upstream responded before it received a request', 'all')
       return
     }
-    if (this.#body?.isBrokenOff) {
+    if (this.#body?.isClientDisconnected) {
       this.abort()
       return
     }
-    if (status < 400 && !this.#learnVersion()) return
+    if (status < 400 && !this.#recordHttpVersion()) return
     const rejected = this.#owner.onHead(status)
-    if (!rejected) this.#passHead(status, reason, headers)
+    if (!rejected) this.#forwardHead(status, reason, headers)
     else if (rejected !== 'pending') this.#failWith(rejected, 'idempotent')
     else {
-      this.#held = [this.#passHead.bind(this, status, reason, headers)]
+      this.#deferredEvents = [this.#forwardHead.bind(this, status, reason, headers)]
       this.#wait('verdict')
       this.#connection?.pause()
     }
   }
 
-  onVerdict(rejected: StatusRejected | undefined): void {
-    const held = this.#held ?? []
-    this.#held = undefined
+  onRetryDecision(rejected: StatusRejected | undefined): void {
+    const deferredEvents = this.#deferredEvents ?? []
+    this.#deferredEvents = undefined
     if (rejected) this.#failWith(rejected, 'idempotent')
     if (this.#waiting === 'none') return
     this.#connection?.resume()
-    for (const replay of held) replay()
+    for (const replay of deferredEvents) replay()
   }
 
-  #passHead(status: number, reason: string, headers: Headers): void {
+  #forwardHead(status: number, reason: string, headers: Headers): void {
     this.#hasHead = true
     this.#wait('read')
     this.#body?.release()
@@ -355,8 +392,11 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#receiver.onHead(status, reason, headers)
   }
 
-  /** Returns false for a response that can't belong to the request. */
-  #learnVersion(): boolean {
+  /**
+   * Records the upstream's HTTP version. Fails and returns false if a chunked body was sent to an HTTP/1.0
+   * upstream, which cannot have read it.
+   */
+  #recordHttpVersion(): boolean {
     const { traits } = this.#pool
     const isHttp10 = this.#connection?.parser.isHttp10 === true
     if (traits.isHttp10 !== isHttp10) traits.isHttp10 = isHttp10
@@ -368,12 +408,12 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   onData(bytes: Buffer, from: number, to: number): void {
     if (this.#waiting === 'none') return
     const chunk = bytes.subarray(from, to)
-    if (this.#held?.push(this.onData.bind(this, Buffer.from(chunk), 0, chunk.length))) return
-    const isLent = this.#connection?.sharesBuffer !== false
-    const needsCopy = isLent && !this.#receiver.copiesChunk?.(chunk.length)
-    if (this.#receiver.onData(needsCopy ? copyBytes(chunk) : chunk, needsCopy || !isLent)) {
+    if (this.#deferredEvents?.push(this.onData.bind(this, Buffer.from(chunk), 0, chunk.length))) return
+    const isBorrowed = this.#connection?.sharesBuffer !== false
+    const needsCopy = isBorrowed && !this.#receiver.copiesChunk?.(chunk.length)
+    if (this.#receiver.onData(needsCopy ? copyBytes(chunk) : chunk, needsCopy || !isBorrowed)) {
       // `onData` can have ended the exchange.
-      if (this.#waiting === 'read') this.#since = undefined
+      if (this.#waiting === 'read') this.#waitingSince = undefined
       return
     }
     if (this.#waiting !== 'read' && this.#waiting !== 'drain') return
@@ -382,12 +422,12 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   onEnd(trailers: readonly string[], isReusable: boolean): void {
-    if (this.#held?.push(this.onEnd.bind(this, trailers, isReusable))) return
+    if (this.#deferredEvents?.push(this.onEnd.bind(this, trailers, isReusable))) return
     if (!this.#settle()) return
     // After an early response, the rest of the body is not sent, so the connection can't be reused.
     const connection = this.#connection
     connection?.release(isReusable && this.#isBodyEnded, connection.hasLogin ? this.#loginOwner : undefined)
-    this.#readLate('end')
+    this.#handOverToLateReader('end')
     this.#receiver.onEnd(trailers)
   }
 
@@ -409,18 +449,19 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
   }
 
   onMalformed(error: MalformedResponse): void {
-    if (this.#held?.push(this.onMalformed.bind(this, error))) return
+    if (this.#deferredEvents?.push(this.onMalformed.bind(this, error))) return
     const connection = this.#connection
     const hasBegun = connection?.parser.hasStatus || this.#informationalCount > 0
-    // A body that the response before must not have, such as one to HEAD, arrives in place of this response.
+    // If the previous response had a forbidden body, such as a body in response to HEAD, those bytes arrive
+    // instead of this response.
     const isLeftOver = connection?.isReused === true && !hasBegun
-    const isListed = this.#owner.retryRules.afterInvalidHead && !this.#hasHead
+    const retriesInvalidHead = this.#owner.retryRules.afterInvalidHead && !this.#hasHead
     const failure = new UpstreamFailed('protocol', `the upstream sent an invalid response: ${error.message}`)
-    this.#failWith(failure, isLeftOver || isListed ? 'idempotent' : undefined, isLeftOver)
+    this.#failWith(failure, isLeftOver || retriesInvalidHead ? 'idempotent' : undefined, isLeftOver)
   }
 
   onClose(cause: Error | undefined): void {
-    if (this.#held?.push(this.onClose.bind(this, cause))) return
+    if (this.#deferredEvents?.push(this.onClose.bind(this, cause))) return
     if (this.#tunnel) {
       this.#settle()
       return
@@ -431,14 +472,17 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     this.#fail(reason, `${describeReason(reason)}: ${describeError(error)}`, this.#repeatable, error)
   }
 
-  /** Returns false if the target has left: whoever removes it waits only for requests that it got before. */
+  /**
+   * Returns false if the target has become unavailable. Removing a target only waits for the requests that
+   * were already sent to it, so no new request may be sent.
+   */
   #sendHead(): boolean {
     if (!this.#isHeadPending) return true
-    if (this.#owner.isTargetOut) {
+    if (this.#owner.isTargetUnavailable) {
       this.#fail('refused', 'the target was removed or found unhealthy', 'all')
       return false
     }
-    if (!this.#owner.knowsTargets) {
+    if (!this.#owner.hasFreshTargets) {
       this.#fail('no-target', targetsUnknown)
       return false
     }
@@ -461,23 +505,23 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
       return
     }
     const beginsRequest = this.#isHeadPending
-    this.#gatherWrites(connection)
+    this.#corkUntilFlush(connection)
     if (!this.#sendHead()) return
     if (this.#length === undefined) connection.write(`${chunk.length.toString(16)}\r\n`)
     connection.writeBytes(chunk, isOwned)
     if (this.#length === undefined) connection.write('\r\n')
     // The head must not wait after its target was checked, since that target could be removed meanwhile.
     if (beginsRequest || connection.needsDrain) this.flush()
-    const more = !connection.needsDrain
-    if (!more) this.#body?.pause()
+    const canWriteMore = !connection.needsDrain
+    if (!canWriteMore) this.#body?.pause()
     // Once the response has begun, the body has no timeout.
-    if (this.#waiting === 'send' || this.#waiting === 'client') this.#wait(more ? 'client' : 'send')
+    if (this.#waiting === 'send' || this.#waiting === 'client') this.#wait(canWriteMore ? 'client' : 'send')
   }
 
   onBodyEnd(): void {
     const connection = this.#connection
     if (this.#waiting === 'none' || !connection) return
-    if (this.#body?.isBrokenOff) {
+    if (this.#body?.isClientDisconnected) {
       this.#wait('send')
       connection.closeAfterWrites()
       return
@@ -492,14 +536,17 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
       connection.write(`0\r\n${trailerText(this.#request.trailers())}\r\n`)
       connection.uncork()
     }
-    // The system has the whole request.
+    // The operating system has accepted the entire request.
     if (this.#waiting === 'client' || (this.#waiting === 'send' && !connection.needsDrain)) this.#wait('read')
   }
 
-  /** Holds writes back until `flush`. TLS and HTTP/2 deliver several pieces of a body in one turn. */
-  #gatherWrites(connection: UpstreamConnection): void {
-    if (this.#isGathering) return
-    this.#isGathering = true
+  /**
+   * Buffers writes until `flush`. TLS and HTTP/2 deliver several pieces of a body in one event loop
+   * iteration.
+   */
+  #corkUntilFlush(connection: UpstreamConnection): void {
+    if (this.#isCorked) return
+    this.#isCorked = true
     connection.cork()
     this.#context.writes.add(this)
   }
@@ -519,7 +566,7 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     return connection && { connection, address }
   }
 
-  /** @param repeatable  default: no request may be sent again */
+  /** @param repeatable  which requests may be retried; default: none */
   #fail(reason: UpstreamFailureReason, message: string, repeatable?: Repeatable, cause?: Error): void {
     const error = new UpstreamFailed(reason, message, cause)
     // The upstream can close an idle connection just when a request is sent on it.
@@ -531,18 +578,21 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
     const isLate = error.reason === 'read-timeout' && this.#awaitsResponse
     if (!this.#stop()) return
     if (connection) this.#pool.onFailure(connection, error.reason)
-    if (!isLate || !this.#readLate('timeout', connection)) connection?.destroy()
+    if (!isLate || !this.#handOverToLateReader('timeout', connection)) connection?.destroy()
     this.#owner.onFailure({ error, repeatable, isHarmless })
   }
 
-  /** Ends the request. Returns true for the first call only. */
+  /**
+   * Ends the attempt and discards the request body, so there is no retry. Returns true for the first call
+   * only.
+   */
   #settle(): boolean {
     if (!this.#stop()) return false
     this.#body?.discard()
     return true
   }
 
-  /** Ends the attempt. */
+  /** Ends the attempt, but keeps the body for a retry. Returns false if the attempt had already ended. */
   #stop(): boolean {
     if (this.#waiting === 'none') return false
     this.#pool.openRequests--
@@ -556,6 +606,6 @@ export class HttpExchange implements UpstreamAttempt, ConnectionUser, Connection
 
   #wait(waiting: Waiting): void {
     this.#waiting = waiting
-    this.#since = undefined
+    this.#waitingSince = undefined
   }
 }

@@ -1,4 +1,4 @@
-// Maps errors of upstream connections to reasons.
+// Maps errors of upstream connections to an `UpstreamFailureReason`.
 import { codeOf } from '../../base/errors.ts'
 import type { UpstreamFailureReason } from '../http/errors.ts'
 import { addressGoneCode, overtakenCode } from './stalled-connections.ts'

@@ -1,6 +1,7 @@
-// Finds the targets of a request whose body is held. An upload can outlast a deployment, which can remove or
-// rename its upstream, or give that name to the upstream of another service. The request has passed the
-// plugins of its own service, so it then keeps the upstream that it knew, and DNS never sees the name.
+// Finds the targets of a request whose body is buffered before it is sent. An upload can outlast a
+// configuration change, which can remove or rename its upstream, or reassign that name to another service's
+// upstream. The request has already passed its own service's plugins, so it then keeps its original upstream,
+// and the name is never looked up in DNS.
 import type { Balancer } from '../balancing/balancer.ts'
 import type { Upstream } from '../http/upstream.ts'
 import type { BalancingContext } from './balanced-request.ts'

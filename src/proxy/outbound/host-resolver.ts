@@ -1,5 +1,5 @@
-// Resolves upstream hosts by the hosts file, then by DNS, with a cache that respects time to live. Node's own
-// lookup asks the system for every connection, on a few threads that a slow name server blocks for all.
+// Resolves upstream hosts by the hosts file, then by DNS, with a cache that respects TTLs. Node's own lookup
+// calls the system resolver for every connection, on a small thread pool that one slow name server can block.
 import type { LookupAddress, SrvRecord } from 'node:dns'
 import { readFile } from 'node:fs/promises'
 import type { LookupFunction } from 'node:net'
@@ -8,8 +8,8 @@ import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { isOutOfFiles } from '../../base/os/open-files.ts'
 import { ProxyCounters } from '../stats/proxy-counters.ts'
-import { isAbsence, NameServers } from './name-servers.ts'
-import { type Hosts, parseHosts, parseSearch, type Search, searchCandidates } from './resolver-files.ts'
+import { isNotFoundAnswer, NameServers } from './name-servers.ts'
+import { type Hosts, parseHosts, parseSearch, type SearchRules, searchCandidates } from './resolver-files.ts'
 
 export interface HostResolverOptions {
   readonly clock: Clock
@@ -20,7 +20,7 @@ export interface HostResolverOptions {
   readonly resolvFile?: string
   /** Timeout of a query, which is sent twice. Default 2,000. */
   readonly timeoutMs?: number
-  /** Replaces the time to live of all records. */
+  /** Overrides the TTL of all records. */
   readonly validMs?: number | undefined
   /**
    * Time after their expiry for which addresses stay in use while the name servers fail. Default: no limit.
@@ -30,7 +30,7 @@ export interface HostResolverOptions {
   readonly notFoundMs?: number
   /** Time before a failed lookup is repeated. Default 0. */
   readonly errorMs?: number
-  /** Default: counters of this resolver's own. */
+  /** Default: separate counters for this resolver. */
   readonly counters?: ProxyCounters
 }
 
@@ -40,28 +40,26 @@ export interface HostResolverOptions {
  */
 export const briefWaitMs = 500
 
-/** Cached names; each takes some hundred bytes. */
+/** The maximum number of cached names. Each takes a few hundred bytes. */
 const namesMax = 10_000
 const notFoundMsDefault = 5000
 /**
- * Least time between two lookups that failed connections cause, and between two failed lookups of a name with
- * known addresses.
+ * The minimum time between two lookups triggered by failed connections, and between two failed lookups of a
+ * name with known addresses.
  */
 const askAgainMs = 1000
 /**
- * Time after a lookup without an answer in which no caller waits for the next one. Later, the name servers
- * may well be back.
+ * For this long after a lookup got no answer, callers get the stale addresses without waiting for the next
+ * lookup. After that, the name servers may well have recovered.
  */
 const outageMs = 60_000
 /** Time that an IPv4 result waits for IPv6 (RFC 8305, 3). */
 const otherFamilyMs = 50
-/**
- * Time for which SRV records are kept, since node:dns does not tell theirs; and that of names that exist
- * without any.
- */
-const servicesMs = 5000
-const noServicesMs = 30_000
-/** Interval at which the system's files are read. */
+/** How long SRV records are cached, since node:dns does not return their TTL. */
+const srvTtlMs = 5000
+/** How long to cache that a name exists but has no SRV records. */
+const noSrvTtlMs = 30_000
+/** Interval at which the hosts file and resolv.conf are read again. */
 const filesMs = 5000
 
 const loopback: readonly LookupAddress[] = [
@@ -88,7 +86,10 @@ interface ResolvedHost {
 
 interface Lookup {
   readonly result: Promise<ResolvedHost>
-  /** Resolves with the result, at the latest `briefWaitMs` after the first caller began to wait. */
+  /**
+   * Resolves with the result, or with the stale addresses once `briefWaitMs` has passed since the first
+   * caller began to wait.
+   */
   brief?: Promise<ResolvedHost>
 }
 
@@ -104,7 +105,7 @@ interface DnsRecord extends LookupAddress {
 
 interface Files {
   readonly hosts: Hosts
-  readonly search: Search
+  readonly search: SearchRules
   readonly resolv: string
   readonly readAt: number
 }
@@ -117,7 +118,7 @@ export class HostResolver {
   /** Lookups in progress, by name; concurrent callers share one. */
   readonly #lookups = new Map<string, Lookup>()
   /** When failed connections last caused a lookup, by name. */
-  readonly #askedAgainAt = new QuickLRU<string, number>({ maxSize: namesMax })
+  readonly #reresolvedAt = new QuickLRU<string, number>({ maxSize: namesMax })
   #files: Files | undefined
   #servers: NameServers
 
@@ -127,19 +128,19 @@ export class HostResolver {
     this.#servers = this.#newServers()
   }
 
-  /** For `net.connect`, which tries the addresses in turn. */
+  /** For `net.connect`, which tries the addresses one after another. */
   readonly lookup: LookupFunction = lookupBy((host) => this.resolve(host))
 
   /**
-   * Returns one or more addresses in the order to try them. Each call starts with another address of a
-   * family.
+   * Returns one or more addresses in the order to try them. Within each address family, the order rotates
+   * with each call.
    * @throws {Error} `ENOTFOUND` if there is none, else the resolver's error
    */
   async resolve(host: string): Promise<readonly LookupAddress[]> {
     const name = host.toLowerCase()
     const { hosts, search } = await this.#readFiles()
-    const own = ownAddresses(name, hosts)
-    if (own) return own
+    const local = localAddresses(name, hosts)
+    if (local) return local
     const cached = await this.#find(name, search)
     const { addresses } = cached
     if (addresses.length === 0) throw notFound(host)
@@ -153,31 +154,33 @@ export class HostResolver {
   }
 
   /**
-   * Returns when the addresses that `resolve` has just given are looked up again. Those of the hosts file do
-   * not expire.
+   * Returns when the addresses that `resolve` has just returned will be looked up again. Addresses from the
+   * hosts file do not expire.
    */
   expiryOf(host: string): number {
     return this.#cache.get(host.toLowerCase())?.until ?? Number.POSITIVE_INFINITY
   }
 
   /**
-   * Lets the records of `host` expire, since one of its addresses has accepted no connection. Returns false
-   * if they did so a moment ago, or are not from DNS.
+   * Expires the cached records of `host`, because a connection to one of its addresses has failed. Returns
+   * false if they were expired this way a moment ago, or are not from DNS.
    */
-  askAgain(host: string): boolean {
+  reresolve(host: string): boolean {
     const name = host.toLowerCase()
     const now = this.#options.clock.monotonic()
     const cached = this.#cache.get(name)
-    if (!cached || now < (this.#askedAgainAt.get(name) ?? now - askAgainMs) + askAgainMs) return false
-    this.#askedAgainAt.set(name, now)
+    if (!cached || now < (this.#reresolvedAt.get(name) ?? now - askAgainMs) + askAgainMs) return false
+    this.#reresolvedAt.set(name, now)
     const records = this.#services.get(name)?.records ?? []
     if (records.length > 0) this.#services.delete(name)
-    for (const record of records) this.askAgain(`${record.name}.`)
+    for (const record of records) this.reresolve(`${record.name}.`)
     if (cached.addresses.length > 0) cached.until = now
     return true
   }
 
-  /** Lets all records expire. Known addresses remain only for the case that the name servers fail. */
+  /**
+   * Expires all cached records. Known addresses are kept only as a fallback in case the name servers fail.
+   */
   expireAll(): void {
     for (const cached of this.#cache.values()) cached.until = Number.NEGATIVE_INFINITY
     this.#services.clear()
@@ -185,26 +188,26 @@ export class HostResolver {
   }
 
   /**
-   * Returns the name under which `host` has addresses, with its search domain and a last dot. Undefined if it
-   * has none.
-   * @throws {Error} the resolver's
+   * Returns the name under which `host` has addresses, with its search domain and a trailing dot. Undefined
+   * if it has none.
+   * @throws {Error} the resolver's error
    */
   async completeName(host: string): Promise<string | undefined> {
     const given = host.toLowerCase()
     const { hosts, search } = await this.#readFiles()
-    if (ownAddresses(given, hosts)) return given
+    if (localAddresses(given, hosts)) return given
     const { name } = await this.#find(given, search)
     return name && `${name}.`
   }
 
   /**
    * Returns the SRV records, or none.
-   * @throws {Error} the resolver's
+   * @throws {Error} the resolver's error
    */
   async resolveServices(host: string): Promise<readonly SrvRecord[]> {
     const name = host.toLowerCase()
     const { hosts, search } = await this.#readFiles()
-    if (ownAddresses(name, hosts)) return []
+    if (localAddresses(name, hosts)) return []
     const cached = this.#services.get(name)
     if (cached && this.#options.clock.monotonic() < cached.until) return cached.records
     const found = await this.#lookUpServices(searchCandidates(name, search))
@@ -212,25 +215,28 @@ export class HostResolver {
     return found.records
   }
 
-  /** A name that does not exist is asked again as soon as its address is, since both may appear together. */
+  /**
+   * If a name does not exist, its SRV records are queried again as soon as its addresses are, since both may
+   * appear together.
+   */
   async #lookUpServices(names: readonly string[]): Promise<ResolvedServices> {
     const { clock, validMs, notFoundMs = notFoundMsDefault } = this.#options
     let exists = false
     for (const name of names) {
       const all = await this.#servers
-        .ask((resolver) => resolver.resolveSrv(name))
+        .query((resolver) => resolver.resolveSrv(name))
         .catch((error) => {
           exists ||= codeOf(error) === 'ENODATA'
           return noneIfAbsent(error)
         })
-      // A record without a name says that there is no service (RFC 2782).
+      // A record without a name means that the service is not available (RFC 2782).
       const records = all.filter((record) => record.name !== '' && record.name !== '.')
-      if (records.length > 0) return { records, until: clock.monotonic() + (validMs ?? servicesMs) }
+      if (records.length > 0) return { records, until: clock.monotonic() + (validMs ?? srvTtlMs) }
     }
-    return { records: [], until: clock.monotonic() + (exists ? noServicesMs : notFoundMs) }
+    return { records: [], until: clock.monotonic() + (exists ? noSrvTtlMs : notFoundMs) }
   }
 
-  #find(name: string, search: Search): ResolvedHost | Promise<ResolvedHost> {
+  #find(name: string, search: SearchRules): ResolvedHost | Promise<ResolvedHost> {
     const now = this.#options.clock.monotonic()
     const cached = this.#cache.get(name)
     if (cached && now < cached.until) return cached.error ? Promise.reject(cached.error) : cached
@@ -258,14 +264,14 @@ export class HostResolver {
     return found ?? known
   }
 
-  #startLookup(name: string, search: Search): Lookup {
+  #startLookup(name: string, search: SearchRules): Lookup {
     const lookup = { result: this.#lookUp(name, search).finally(() => this.#lookups.delete(name)) }
     lookup.result.catch(() => undefined)
     this.#lookups.set(name, lookup)
     return lookup
   }
 
-  async #lookUp(name: string, search: Search): Promise<ResolvedHost> {
+  async #lookUp(name: string, search: SearchRules): Promise<ResolvedHost> {
     const before = this.#cache.get(name)
     // A name server that drops queries for IPv6 must not delay requests after each expiry.
     const expectsIpv6 = !before?.name || before.addresses.some(({ family }) => family === 6)
@@ -273,21 +279,21 @@ export class HostResolver {
       this.#afterFailure(before, error),
     )
     found.uses = before?.uses ?? 0
-    if (before && found.addresses.length === 0) this.#expectReturn(found, before)
+    if (before && found.addresses.length === 0) this.#scheduleEarlyRecheck(found, before)
     this.#cache.set(name, found)
     if (found.error) throw found.error
     return found
   }
 
   /**
-   * Docker drops the name of a container while it restarts. So a name that has gone early is asked each
-   * second, until its addresses would have expired.
+   * Docker removes a container's name while it restarts. So a name that has disappeared before its TTL is
+   * queried every second, until its addresses would have expired.
    */
-  #expectReturn(gone: ResolvedHost, { expiresAt }: ResolvedHost): void {
+  #scheduleEarlyRecheck(missing: ResolvedHost, { expiresAt }: ResolvedHost): void {
     const now = this.#options.clock.monotonic()
     if (now >= expiresAt) return
-    gone.until = Math.min(gone.until, now + askAgainMs)
-    gone.expiresAt = expiresAt
+    missing.until = Math.min(missing.until, now + askAgainMs)
+    missing.expiresAt = expiresAt
   }
 
   #afterFailure(before: ResolvedHost | undefined, error: unknown): ResolvedHost {
@@ -301,23 +307,23 @@ export class HostResolver {
 
   /**
    * Returns the first of `names` with addresses. As in glibc, the failing server of one domain does not hide
-   * the names after it. Once an answer is late, all remaining names are asked at once, so that their
+   * the names after it. Once an answer is late, all remaining names are queried concurrently, so that their
    * time-outs do not add up.
    */
   async #lookUpFirst(names: readonly string[], expectsIpv6: boolean): Promise<ResolvedHost> {
     const { clock, notFoundMs = notFoundMsDefault } = this.#options
     const failures: unknown[] = []
-    const asked = new Map<string, Promise<ResolvedHost | undefined>>()
-    const ask = (name: string) => {
+    const queries = new Map<string, Promise<ResolvedHost | undefined>>()
+    const query = (name: string) => {
       const answer =
-        asked.get(name) ?? this.#records(name, expectsIpv6).catch((error) => void failures.push(error))
-      asked.set(name, answer)
+        queries.get(name) ?? this.#records(name, expectsIpv6).catch((error) => void failures.push(error))
+      queries.set(name, answer)
       return answer
     }
-    const timer = names.length > 1 ? clock.after(briefWaitMs, () => names.forEach(ask)) : undefined
+    const timer = names.length > 1 ? clock.after(briefWaitMs, () => names.forEach(query)) : undefined
     try {
       for (const name of names) {
-        const found = await ask(name)
+        const found = await query(name)
         if (found) return found
       }
     } finally {
@@ -366,7 +372,7 @@ export class HostResolver {
 
   async #recordsOf(name: string, family: 4 | 6): Promise<DnsRecord[]> {
     const records = await this.#servers
-      .ask((resolver) => resolver[`resolve${family}`](name, { ttl: true }))
+      .query((resolver) => resolver[`resolve${family}`](name, { ttl: true }))
       .catch(noneIfAbsent)
     return records.map((record) => ({ ...record, family }))
   }
@@ -375,9 +381,11 @@ export class HostResolver {
     const { clock, hostsFile = '/etc/hosts', resolvFile = '/etc/resolv.conf' } = this.#options
     const before = this.#files
     if (before && clock.monotonic() - before.readAt < filesMs) return before
-    const texts = await Promise.all([textOf(hostsFile), textOf(resolvFile)]).catch(() => undefined)
-    if (!texts && before) return before
-    const [hosts, resolv] = texts ?? ['', '']
+    const contents = await Promise.all([readFileOrEmpty(hostsFile), readFileOrEmpty(resolvFile)]).catch(
+      () => undefined,
+    )
+    if (!contents && before) return before
+    const [hosts, resolv] = contents ?? ['', '']
     // A resolver reads resolv.conf only when it is created.
     if (before && before.resolv !== resolv) this.#servers = this.#newServers()
     this.#files = {
@@ -408,14 +416,14 @@ export function lookupBy(resolve: (host: string) => Promise<readonly LookupAddre
 }
 
 /** Returns the addresses of names that are never sent to a name server: RFC 6761, 6.3, and the hosts file. */
-function ownAddresses(name: string, hosts: Hosts): readonly LookupAddress[] | undefined {
+function localAddresses(name: string, hosts: Hosts): readonly LookupAddress[] | undefined {
   const undotted = name.replace(/\.$/, '')
   const isLocal = undotted === 'localhost' || undotted.endsWith('.localhost')
   return isLocal ? loopback : hosts.get(undotted)
 }
 
 function noneIfAbsent(error: unknown): [] {
-  if (isAbsence(error)) return []
+  if (isNotFoundAnswer(error)) return []
   throw error
 }
 
@@ -424,7 +432,7 @@ function toAddress({ address, family }: DnsRecord): LookupAddress {
 }
 
 /** Returns '' for an unreadable file. Rejects if no file descriptor is left. */
-function textOf(path: string): Promise<string> {
+function readFileOrEmpty(path: string): Promise<string> {
   return readFile(path, 'utf8').catch((error) => {
     if (isOutOfFiles(error)) throw error
     return ''

@@ -35,11 +35,11 @@ import type {
   StreamExchange,
   StreamReceiver,
   StreamRequest,
-  TargetForecast,
+  TargetPreview,
 } from './outbound.ts'
 import { Pool } from './pool.ts'
 import type { RetryBudget } from './retry-budget.ts'
-import { type RetryRules, usualRetryRules } from './retry-rules.ts'
+import { defaultRetryRules, type RetryRules } from './retry-rules.ts'
 import { StreamAttempt } from './stream-attempt.ts'
 import { TargetUpstreams } from './target-upstreams.ts'
 import { defaultTimeouts, sweepMs, sweepMsMax, type Timeouts } from './timeouts.ts'
@@ -50,15 +50,18 @@ import { UpstreamTraits } from './upstream-traits.ts'
 export interface HttpOutboundOptions {
   readonly clock: Clock
   readonly timeouts?: Partial<Timeouts>
-  /** Memory of ProxyCounters. Default: memory that only this object reads. */
+  /** The backing array of `ProxyCounters`. Default: a private array. */
   readonly counters?: Float64Array
-  /** Default: a batch of this outbound's own. */
+  /** Default: a separate batch for this instance. */
   readonly writes?: WriteBatch
-  /** Default: a resolver of this outbound's own. */
+  /** Default: a separate resolver for this instance. */
   readonly resolver?: HostResolver
   /** Default: no upstream has several targets. */
   readonly balancing?: Pick<Balancing, 'find'> | undefined
-  /** After it, targets get no requests. Undefined: they always do. */
+  /**
+   * After this deadline, the node's list of targets may be stale, so no requests are sent to targets.
+   * Undefined: no deadline.
+   */
   readonly freshness: Deadline | undefined
   /** Undefined: each request gets all `retries` of its service. */
   readonly retryBudget: RetryBudget | undefined
@@ -68,8 +71,8 @@ export interface HttpOutboundOptions {
   /** Default: unlimited. */
   readonly memory?: Memory | undefined
   /**
-   * Connections to one upstream. Each takes a socket on both sides, and an address has about 28,000 ports.
-   * Default 4096: further requests wait, and get 503 after the connect timeout.
+   * The maximum number of connections to one upstream. Each takes a socket on both sides, and an address has
+   * about 28,000 ports. Default 4096: further requests wait, and get 503 after the connect timeout.
    */
   readonly socketsMax?: number
   /**
@@ -79,25 +82,27 @@ export interface HttpOutboundOptions {
   readonly requestsMax?: number
   /**
    * Idle connections that this thread keeps, since each takes a file descriptor of the process. Connections
-   * in use do not count: a service that hangs would take the kept connections from all others. Default 8,192.
+   * in use do not count: a service that hangs would otherwise take the keep-alive connections away from all
+   * other services. Default 8,192.
    */
   readonly keptMax?: number
   /**
-   * Sites with idle connections (endpoint.ts). Beyond them, a connection closes after its response: where an
-   * API matches any host, clients choose the sites. Default 1,000.
+   * The maximum number of sites (distinct TLS server names, see endpoint.ts) with idle connections. Above it,
+   * a connection closes after its response, because clients choose the names if an API matches any host.
+   * Default 1,000.
    */
   readonly sitesMax?: number
   /**
-   * Maximum idle time. Longer saves handshakes, and finds more connections closed by the upstream. Default
-   * 30,000.
+   * Maximum idle time. A longer time saves handshakes, but more connections turn out to have been closed by
+   * the upstream. Default 30,000.
    */
   readonly idleMs?: number
   /**
-   * Age at which a connection to a gRPC server is replaced, so that few calls also reach all servers behind
-   * one address. Lower takes more handshakes. Default 60,000.
+   * Age at which a connection to a gRPC server is replaced, so that calls reach all servers behind one
+   * address even at low traffic. A lower value needs more handshakes. Default 60,000.
    */
   readonly ageMs?: number
-  /** Bytes that gRPC servers may send to this thread before clients take them. Default 128 MiB. */
+  /** Bytes that gRPC servers may send to this thread before clients read them. Default 128 MiB. */
   readonly windowBytesMax?: number
   /** The setting `proxy.held_body_max`. Default 8 MiB. */
   readonly heldBytesMax?: number | undefined
@@ -118,7 +123,7 @@ interface PoolEntry {
   sweepAt: number
 }
 
-/** Names and ports whose turns and failed addresses are remembered; each takes some hundred bytes. */
+/** The maximum number of `AddressRotation`s, one for each host and port. Each takes a few hundred bytes. */
 const rotationsMax = 10_000
 
 export class HttpOutbound implements Outbound {
@@ -127,20 +132,20 @@ export class HttpOutbound implements Outbound {
   readonly #srvHosts: SrvHosts
   readonly #tlsContext: UpstreamTlsContext
   readonly #context: OutboundContext
-  /** By all that requests on the same connections must have in common. */
+  /** Keyed by everything that requests must have in common to share connections. */
   readonly #pools = new Map<string, PoolEntry>()
   /** Pools by upstream, which saves building the key for each request. */
   #poolByUpstream = new WeakMap<Upstream, Pool | Http2Pool>()
   readonly #traits = new WeakMap<Upstream, UpstreamTraits>()
-  /** By host and port. A rotation outlives its pools, which end whenever they have no connection. */
+  /** By host and port. A rotation outlives its pools, which are removed whenever they have no connection. */
   readonly #rotations = new QuickLRU<string, AddressRotation>({ maxSize: rotationsMax })
-  /** Number of pools with a site. */
+  /** Number of pools with their own TLS server name (see `siteOf`). */
   #sites = 0
   #isStopped = false
   /** Time of the last sweep. */
   #now: number
   #sweepTimer: Timer | undefined
-  /** Until the next sweep. */
+  /** The delay of the currently scheduled sweep. */
   #sweepMs = sweepMsMax
 
   constructor(options: HttpOutboundOptions) {
@@ -163,7 +168,7 @@ export class HttpOutbound implements Outbound {
       readAhead: { clock, heldBytesMax, ms: uploadPauseMs },
       retryBudget: options.retryBudget,
       memory: options.memory,
-      retryRules: options.retryRules ?? usualRetryRules,
+      retryRules: options.retryRules ?? defaultRetryRules,
       freshness: options.freshness,
       http: {
         clock,
@@ -188,8 +193,8 @@ export class HttpOutbound implements Outbound {
         random: systemRandom,
       },
       createAttempt: (owner) => this.#createExchange(owner),
-      isAskingAgain: (upstream) => this.#rotations.get(formatAddress(upstream))?.isAskingAgain === true,
-      tlsFault: (service) => this.#tlsContext.forService(service).fault,
+      isReresolving: (upstream) => this.#rotations.get(formatAddress(upstream))?.isReresolving === true,
+      tlsError: (service) => this.#tlsContext.forService(service).certificateError,
     }
   }
 
@@ -207,7 +212,7 @@ export class HttpOutbound implements Outbound {
     return attempts
   }
 
-  forecast(upstream: Upstream, origin: HashedRequest): TargetForecast | undefined {
+  previewTargets(upstream: Upstream, origin: HashedRequest): TargetPreview | undefined {
     const { balancing } = this.#context
     const balancer = upstream.service && balancing.find(upstream)
     if (!balancer) return undefined
@@ -216,9 +221,9 @@ export class HttpOutbound implements Outbound {
     return {
       next: target && balancing.upstreams.find(target, upstream, settings).upstream,
       unusable: settings.unusable,
-      targets: addresses.map(({ address: host, port, memory, isStandby, zone }) => ({
+      targets: addresses.map(({ address: host, port, state, isStandby, zone }) => ({
         address: formatAddress({ host, port }),
-        isHealthy: memory.isAvailable,
+        isHealthy: state.isAvailable,
         ...(isStandby && { isStandby }),
         ...(zone && { zone, isNear: zone === preferredZone }),
       })),
@@ -286,7 +291,7 @@ export class HttpOutbound implements Outbound {
     const tlsContext = encrypted ? this.#tlsContext.forService(service) : this.#tlsContext
     const ms = sweepMs(timeouts)
     if (!this.#sweepTimer || ms < this.#sweepMs) this.#scheduleSweep(ms)
-    // Calls to a gRPC server share connections, and so the time that these may take to open.
+    // Calls to a gRPC server share connections, so they must also share the connect timeout.
     const connectMs = isGrpc ? timeouts.connectMs : undefined
     const key = [isGrpc, encrypted, host, port, site, tlsContext.key, ms, connectMs, target?.id].join(' ')
     let entry = this.#pools.get(key)
@@ -332,7 +337,10 @@ export class HttpOutbound implements Outbound {
     return new Pool({ ...common, clock, traits })
   }
 
-  /** One timer for all requests and connections costs less than a timer for each. */
+  /**
+   * Schedules the next sweep, which checks all timeouts. One timer for all requests and connections costs
+   * less than a timer for each.
+   */
   #scheduleSweep(ms: number): void {
     const { clock } = this.#options
     this.#sweepTimer?.cancel()
@@ -365,12 +373,14 @@ export class HttpOutbound implements Outbound {
   #removePool({ key, pool }: PoolEntry): void {
     this.#pools.delete(key)
     if (pool.site !== undefined) this.#sites--
-    // Upstreams of this pool find its successor by key.
+    // Clear the cache, so that this pool's upstreams find its replacement by key.
     this.#poolByUpstream = new WeakMap()
   }
 }
 
-/** To balancers and retries, a connection is a request of which only the client's address is known. */
+/**
+ * Presents a TCP connection to the balancer and the retry logic as a request that only has a client address.
+ */
 function asConnectRequest(request: StreamRequest): OutboundRequest {
   const { clientAddress } = request
   const headers = new Headers()

@@ -1,4 +1,5 @@
-// An attempt to send a request to a gRPC server, and the response. Both can stream for any time.
+// One attempt to send a request to a gRPC server over HTTP/2, and to read its response. Both can stream
+// indefinitely.
 
 import { describeError } from '../../base/errors.ts'
 import { copyBytes } from '../../base/spare-bytes.ts'
@@ -11,7 +12,7 @@ import {
 import { type HeaderField, rawOf } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import { PeerReset, StreamError } from '../http2/errors.ts'
-import { makeTrailerFields } from '../http2/field.ts'
+import { createTrailerFields } from '../http2/field.ts'
 import { errorCodes } from '../http2/frames.ts'
 import type { Stream, StreamObserver, StreamReader } from '../http2/stream.ts'
 import { failureReason } from './failure-reason.ts'
@@ -28,7 +29,7 @@ import {
 
 /** The pool of an exchange. */
 export interface Http2ConnectionSource {
-  /** Calls `onConnection`, now or when a connection has room, or `onConnectError`. */
+  /** Calls `onConnection`, now or when a connection has capacity, or `onConnectError`. */
   acquire(exchange: Http2Exchange): void
   /**
    * True while exchanges wait for the lookup of an expired name, which is brief and does not count as
@@ -39,21 +40,21 @@ export interface Http2ConnectionSource {
   cancel(exchange: Http2Exchange): void
 }
 
-/** Shared by all exchanges of an outbound. */
+/** Shared by all exchanges of an `HttpOutbound`. */
 export interface Http2ExchangeContext {
   /** Exchanges that have begun and not ended. */
   readonly open: Set<OpenEntry>
 }
 
 /**
- * The discarded tables of a set keep its entries alive until a full garbage collection, so an exchange
- * empties its entry.
+ * A `Set`'s discarded internal hash tables keep its entries alive until a full garbage collection, so an
+ * exchange clears its entry when it ends.
  */
 interface OpenEntry {
   exchange: Http2Exchange | undefined
 }
 
-/** Informational heads of a response, as over HTTP/1.1. */
+/** The maximum number of informational (1xx) responses to a request, as over HTTP/1.1. */
 const informationalMax = 100
 
 const cancelled = new StreamError('cancel', 'the request was cancelled')
@@ -76,8 +77,8 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
   #hasHead = false
   #isSettled = false
   #isDraining = false
-  /** Time of the first sweep without progress; undefined after progress. */
-  #since: number | undefined
+  /** Time of the first timeout check without progress; undefined after progress. */
+  #stalledSince: number | undefined
   /** Bytes read from the connection at that time, or when the request was sent. */
   #bytesBefore = 0
   /** Bytes written to the connection before the request. */
@@ -110,20 +111,20 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
 
   onConnection(connection: Http2UpstreamConnection): void {
     const body = this.#body
-    this.#since = undefined
+    this.#stalledSince = undefined
     this.#bytesBefore = connection.bytesRead
     this.#writtenBefore = connection.bytesWritten
-    if (this.#owner.isTargetOut) {
-      // As above.
+    if (this.#owner.isTargetUnavailable) {
+      // The receiver must not be called before `send` has returned.
       queueMicrotask(() => this.#fail('refused', 'the target was removed or found unhealthy', 'all'))
       return
     }
-    if (!this.#owner.knowsTargets) {
+    if (!this.#owner.hasFreshTargets) {
       queueMicrotask(() => this.#fail('no-target', targetsUnknown))
       return
     }
     if (this.head.bytes > (connection.headerBytesMax ?? Number.POSITIVE_INFINITY)) {
-      this.#refuseHeaders()
+      this.#rejectOversizedHeaders()
       return
     }
     this.#stream = connection.request(this.head, body !== undefined)
@@ -145,7 +146,7 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
 
   resume(): void {
     this.#isDraining = false
-    this.#since = undefined
+    this.#stalledSince = undefined
     this.#stream?.resume()
   }
 
@@ -155,20 +156,21 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
   }
 
   /**
-   * Gives up when nothing has moved for too long. Told seldom, it may be late by that, and is never early.
+   * Fails if there has been no progress for too long. It is only called periodically, so a timeout can be
+   * late, but never early.
    */
   checkTimeouts(now: number): void {
     const { connectMs, readMs } = this.#owner.timeouts
     const connection = this.#connection
-    if (this.#isDraining || (!connection && this.#connections.awaitsLookup)) this.#since = undefined
-    if (this.#since === undefined) {
-      this.#since = now
+    if (this.#isDraining || (!connection && this.#connections.awaitsLookup)) this.#stalledSince = undefined
+    if (this.#stalledSince === undefined) {
+      this.#stalledSince = now
       this.#bytesBefore = connection?.bytesRead ?? 0
     }
-    const waited = now - this.#since
+    const waited = now - this.#stalledSince
     if (!connection && waited >= connectMs) {
       this.#fail('connect-timeout', `the upstream did not accept a connection within ${connectMs} ms`, 'all')
-    } else if (!connection && this.#request.upstream.target?.memory.isGone) {
+    } else if (!connection && this.#request.upstream.target?.state.isRemoved) {
       this.#fail('refused', 'the target was removed', 'all')
     } else if (connection && waited >= readMs) {
       this.#fail(
@@ -187,8 +189,9 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
 
   onBodyEnd(): void {
     if (!this.#recordProgress()) return
-    // For trailers that were not announced, it is too late to choose a connection of their own.
-    const trailers = this.head.announcesTrailers ? makeTrailerFields(this.#request.trailers()) : undefined
+    // Trailers that were not announced are dropped, since it is too late to give the request a dedicated
+    // connection.
+    const trailers = this.head.announcesTrailers ? createTrailerFields(this.#request.trailers()) : undefined
     // The upstream may read the trailers, and close the connection, even after its response.
     if (trailers?.length) this.#connection?.retire()
     this.#stream?.end(trailers)
@@ -210,9 +213,9 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
     else if (status !== 100) this.#receiver.onInformational(status, new Headers(fields))
   }
 
-  onData(data: Buffer, isLent: boolean): void {
+  onData(data: Buffer, isBorrowed: boolean): void {
     this.#recordProgress()
-    const needsCopy = isLent && !this.#receiver.copiesChunk?.(data.length)
+    const needsCopy = isBorrowed && !this.#receiver.copiesChunk?.(data.length)
     if (this.#receiver.onData(needsCopy ? copyBytes(data) : data, needsCopy)) return
     this.#isDraining = true
     this.#stream?.pause()
@@ -225,13 +228,14 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
   onClose(): void {
     const stream = this.#stream as Stream
     if (this.#isSettled) return
-    // A stream keeps its reader if the whole response waits for a client. That client may read only when it
-    // has sent all.
+    // A closed stream keeps its reader if the complete response is waiting for the client. That client may
+    // only start reading after it has sent its entire body.
     if (stream.reader) {
       this.#body?.discard()
       return
     }
-    // A response with too large metadata would come again, so its client must not be invited to retry.
+    // A response with oversized metadata would recur, so the client must not get a status that invites a
+    // retry.
     const isTooLarge = stream.error?.errorCode === errorCodes.enhanceYourCalm
     if (isTooLarge || (stream.error instanceof PeerReset && !stream.isRefused)) {
       const { errorCode, message } = stream.error as StreamError
@@ -245,7 +249,7 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
 
   /** Records progress. Returns false if the exchange has ended. */
   #recordProgress(): boolean {
-    this.#since = undefined
+    this.#stalledSince = undefined
     return !this.#isSettled
   }
 
@@ -261,13 +265,13 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
     )
   }
 
-  #refuseHeaders(): void {
+  #rejectOversizedHeaders(): void {
     queueMicrotask(() => {
-      if (this.#settle()) this.#receiver.onRefusal?.(headersTooLargeForService)
+      if (this.#settle()) this.#receiver.onRejection?.(headersTooLargeForService)
     })
   }
 
-  /** @param repeatable  default: no request may be sent again */
+  /** @param repeatable  which requests may be retried; default: none */
   #fail(reason: UpstreamFailureReason, message: string, repeatable?: Repeatable, cause?: Error): void {
     this.#failWith(new UpstreamFailed(reason, message, cause), repeatable)
   }
@@ -277,21 +281,24 @@ export class Http2Exchange implements UpstreamAttempt, BodySink, StreamObserver,
     if (this.#stop()) this.#owner.onFailure({ error, repeatable, isHarmless })
   }
 
-  /** Ends the request. Returns true for the first call only. */
+  /**
+   * Ends the attempt and discards the request body, so there is no retry. Returns true for the first call
+   * only.
+   */
   #settle(): boolean {
     if (!this.#stop()) return false
     this.#body?.discard()
     return true
   }
 
-  /** Ends the attempt. */
+  /** Ends the attempt, but keeps the body for a retry. Returns false if the attempt had already ended. */
   #stop(): boolean {
     if (this.#isSettled) return false
     this.#isSettled = true
     this.#context.open.delete(this.#entry)
     this.#entry.exchange = undefined
     this.#owner.onRelease()
-    // The stream must be closed before the connection gives its place to another request.
+    // The stream must be closed before the connection gives its stream slot to another request.
     this.#stream?.reset(cancelled)
     const connection = this.#connection
     this.#connection = undefined

@@ -1,11 +1,13 @@
 // The connections to one gRPC server, and the calls that wait for one.
 //
 // The server's SETTINGS, its first frame, limit the calls on a connection. Calls wait for them, as in gRPC's
-// own libraries: a server resets calls beyond the limit, and need not say that it did not process them.
+// own libraries: a server resets calls beyond the limit, and need not signal that it did not process them.
 //
-// A call that may make the server close its connection has one to itself (http2-request-head.ts).
+// A call that may make the server close its connection is "risky", and gets a dedicated connection
+// (http2-request-head.ts).
 //
-// The addresses of a name take turns, with spare connections as in pool.ts.
+// The addresses of a host name are used round-robin. As in pool.ts, a spare connection is opened in the
+// background to an address that has none.
 import type { AddressRotation } from './address-rotation.ts'
 import { atAddress } from './endpoint.ts'
 import type { Http2ConnectionSource, Http2Exchange } from './http2-exchange.ts'
@@ -18,11 +20,11 @@ import {
 export interface Http2PoolDeps extends Http2UpstreamDeps {
   readonly connectMs: number
   readonly idleMs: number
-  /** See `HttpOutboundOptions`. */
+  /** The age at which a connection is replaced. See `HttpOutboundOptions`. */
   readonly ageMs: number
   readonly socketsMax: number
   readonly requestsMax: number
-  /** Returns the time of the last sweep. */
+  /** Returns the time of the last periodic `sweep`. */
   readonly now: () => number
   /** Returns false if an idle connection should close. */
   readonly mayKeep: () => boolean
@@ -32,10 +34,10 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
   awaitsLookup = false
   readonly #deps: Http2PoolDeps
   readonly #connections = new Set<Http2UpstreamConnection>()
-  /** Old connections by the new ones that will replace them. */
+  /** Maps each new connection to the old connection that it will replace. */
   readonly #replaced = new Map<Http2UpstreamConnection, Http2UpstreamConnection>()
   readonly #waiters = new Set<Http2Exchange>()
-  /** Connections that no call waits for, until they are open. */
+  /** Connections that are opening in the background, without a call waiting for them. */
   readonly #spares = new Set<Http2UpstreamConnection>()
   /** The `answerCount` of the rotation when the connections were last compared with its addresses. */
   #answerCount = 0
@@ -67,14 +69,15 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
   sweep(now: number): void {
     const { connectMs, idleMs, upstream, rotation } = this.#deps
     rotation?.sweep(now)
-    if (upstream.target?.memory.isGone) this.closeIdle()
+    if (upstream.target?.state.isRemoved) this.closeIdle()
     for (const connection of this.#connections) {
       connection.adjustWindow()
       if (connection.isOpening && now - connection.since >= connectMs) connection.destroy()
       // A retired connection stays open until the server closes its side, which a silent server never does.
       else if (connection.isIdle && now - connection.idleSince >= 2 * idleMs) connection.destroy()
       else if (connection.isIdle && now - connection.idleSince >= idleMs) connection.retire()
-      else if (connection.takesRequests && this.#isSpent(connection, now)) this.#replace(connection, now)
+      else if (connection.acceptsRequests && this.#needsReplacement(connection, now))
+        this.#replace(connection, now)
     }
     this.#serveWaiting()
   }
@@ -104,7 +107,7 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
     const wasSpare = this.#spares.delete(connection)
     if (connection.hasFailed) this.#reportUnreachable(connection)
     if (wasSpare || !connection.hasFailed) this.#serveWaiting()
-    // A call can wait again at once.
+    // Iterate over a copy, since a call can retry and rejoin the waiters synchronously.
     else if (this.#opening.length === 0)
       for (const call of [...this.#waiters]) call.onConnectError(connection)
   }
@@ -134,20 +137,23 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
 
   #serveNow(): void {
     this.#retireMoved()
-    let takesRisky = true
+    let canServeRisky = true
     for (const call of this.#waiters) {
-      if (call.head.isRisky() && !takesRisky) continue
+      if (call.head.isRisky() && !canServeRisky) continue
       const connection = this.#chooseConnection(call)
       if (connection) {
         this.#waiters.delete(call)
         call.onConnection(connection)
-      } else if (call.head.isRisky()) takesRisky = false
+      } else if (call.head.isRisky()) canServeRisky = false
       else break
     }
     if (this.#waiters.size > 0) this.#connectForWaiting()
   }
 
-  /** Lets connections to addresses that the upstream's name no longer has end with their calls. */
+  /**
+   * Retires the connections to addresses that the upstream's name no longer resolves to. They close once
+   * their calls end.
+   */
   #retireMoved(): void {
     const { rotation } = this.#deps
     if (!rotation || rotation.answerCount === this.#answerCount) return
@@ -157,12 +163,12 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
   }
 
   #chooseConnection({ head }: Http2Exchange): Http2UpstreamConnection | undefined {
-    const any = this.#connections.values().find((one) => one.hasRoomFor(head))
-    const address = any && this.#deps.rotation?.next()
-    if (address === undefined) return any
-    for (const one of this.#connections) if (one.dialled === address && one.hasRoomFor(head)) return one
+    const available = this.#connections.values().find((one) => one.hasCapacityFor(head))
+    const address = available && this.#deps.rotation?.next()
+    if (address === undefined) return available
+    for (const one of this.#connections) if (one.dialled === address && one.hasCapacityFor(head)) return one
     this.#openSpare(address)
-    return any
+    return available
   }
 
   #openSpare(address: string): void {
@@ -177,25 +183,28 @@ export class Http2Pool implements Http2ConnectionSource, Http2UpstreamOwner {
     return this.#connections.size < this.#deps.socketsMax
   }
 
-  #isSpent({ since, requestCount, requestCountBefore }: Http2UpstreamConnection, now: number): boolean {
+  #needsReplacement(
+    { since, requestCount, requestCountBefore }: Http2UpstreamConnection,
+    now: number,
+  ): boolean {
     return now - since >= this.#deps.ageMs || requestCount - requestCountBefore >= this.#deps.requestsMax
   }
 
   /**
-   * A connection that takes longer than a tenth of the timeout is not relied on: another attempt may reach
-   * the next address, or a new one in DNS.
+   * A connection that has been opening for more than a tenth of the connect timeout is not counted on:
+   * another attempt may reach the next address, or a new one in DNS.
    */
   #connectForWaiting(): void {
     const { connectMs, exactNow } = this.#deps
-    const soon = exactNow() - connectMs / 10
-    let room = 0
+    const recentSince = exactNow() - connectMs / 10
+    let capacity = 0
     for (const connection of this.#opening) {
-      if (connection.since > soon) room += this.#callsMax
+      if (connection.since > recentSince) capacity += this.#callsMax
       else this.#reportUnreachable(connection)
     }
     let needed = 0
     for (const call of this.#waiters) needed += call.head.isRisky() ? this.#callsMax : 1
-    for (; room < needed && this.#mayConnect; room += this.#callsMax) this.#connect()
+    for (; capacity < needed && this.#mayConnect; capacity += this.#callsMax) this.#connect()
   }
 
   /**

@@ -1,12 +1,12 @@
 // The head of a request to a gRPC server, and whether that request is safe on a shared connection.
 import { headerFlags } from '../http/field-names.ts'
-import { type HeaderField, makeHeaderField } from '../http/header-field.ts'
-import { isOfConnection, makePseudoField, sectionBytes } from '../http2/field.ts'
+import { createHeaderField, type HeaderField } from '../http/header-field.ts'
+import { createPseudoField, isConnectionSpecific, sectionBytes } from '../http2/field.ts'
 import type { OutboundRequest } from './outbound.ts'
 
 /**
- * Size of the headers that any server is taken to accept: gRPC suggests this limit, and nginx has it for one
- * field. Beyond their limit, many servers close the whole connection.
+ * Size of the headers that any server is assumed to accept: gRPC suggests this limit, and nginx has it for
+ * one field. Beyond their limit, many servers close the whole connection.
  */
 const safeHeaderBytes = 8 * 1024
 
@@ -14,13 +14,13 @@ const safeHeaderBytes = 8 * 1024
 const strictBase64 =
   /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/][AQgw](?:==)?|[A-Za-z\d+/]{2}[AEIMQUYcgkosw048]=?)?$/
 
-const takesTrailers = makeHeaderField('te', 'trailers')
+const teTrailersField = createHeaderField('te', 'trailers')
 
 export class Http2RequestHead {
   readonly fields: readonly HeaderField[]
   /** The size of the fields, as HTTP/2 counts it. */
   readonly bytes: number
-  /** A request of gRPC has no trailers, and grpc-go closes the connection that brings any. */
+  /** A gRPC request has no trailers, and grpc-go closes a connection on which it receives any. */
   readonly announcesTrailers: boolean
   /** grpc-java and gRPC's C core close the connection if they cannot decode binary metadata. */
   readonly #hasInvalidBase64: boolean
@@ -45,19 +45,19 @@ export class Http2RequestHead {
 
 /**
  * Pseudo-header fields come first. `te` announces support for trailers, which gRPC servers may require. A
- * service gets `te` only if the client sent it, while an API of Kong 0.8 always gets it.
+ * service gets `te` only if the client sent it, while a Kong 0.8 API always gets it.
  */
 function fieldsOf({ upstream, method, target, headers }: OutboundRequest): HeaderField[] {
   const head = [
-    makePseudoField(':method', method),
-    makePseudoField(':scheme', upstream.encrypted ? 'https' : 'http'),
-    makePseudoField(':authority', headers.get('Host') ?? upstream.authority),
-    makePseudoField(':path', target),
+    createPseudoField(':method', method),
+    createPseudoField(':scheme', upstream.encrypted ? 'https' : 'http'),
+    createPseudoField(':authority', headers.get('Host') ?? upstream.authority),
+    createPseudoField(':path', target),
   ]
   const dropped = upstream.service ? headerFlags.host : headerFlags.host | headerFlags.te
   for (const field of headers.fields)
-    if ((field.flags & dropped) === 0 && !isOfConnection(field.header, field.value)) head.push(field)
-  if (!upstream.service) head.push(takesTrailers)
+    if ((field.flags & dropped) === 0 && !isConnectionSpecific(field.header, field.value)) head.push(field)
+  if (!upstream.service) head.push(teTrailersField)
   return head
 }
 

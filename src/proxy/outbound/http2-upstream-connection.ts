@@ -9,12 +9,12 @@ import type { Session } from '../http2/session.ts'
 import { type SessionOwner, SessionSocket } from '../http2/session-socket.ts'
 import type { Stream } from '../http2/stream.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import { connectTls, type Endpoint, followAttempts, tcpOptions } from './endpoint.ts'
+import { connectTls, type Endpoint, tcpOptions, watchConnectAttempts } from './endpoint.ts'
 import type { Http2RequestHead } from './http2-request-head.ts'
 import { readBuffer } from './upstream-connection.ts'
 
 export interface Http2UpstreamDeps extends Endpoint {
-  /** See `HttpOutboundOptions`. */
+  /** The total size of this thread's receive windows for gRPC servers. See `HttpOutboundOptions`. */
   readonly windowBytesMax?: number | undefined
   readonly counters: ProxyCounters
   readonly writes: WriteBatch
@@ -44,8 +44,9 @@ const headerLimits: SectionLimits = {
 const streamsMax = 100
 
 /**
- * After this many resets, a connection takes no more requests. With those still open, it sees fewer than 200.
- * Servers take more for a flood: Netty 200 within 30 s, node:http2 1,000 at once.
+ * After this many resets, a connection accepts no more requests. Together with the streams that are still
+ * open, the upstream then sees fewer than 200 resets. Servers treat more as a flood: Netty 200 within 30 s,
+ * node:http2 1,000 at once.
  */
 const resetsMax = 100
 
@@ -65,8 +66,8 @@ export class Http2UpstreamConnection implements SessionOwner {
   /** True while the connection belongs to one request, which may make the upstream close it. */
   #isExclusive = false
   /**
-   * The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a
-   * name.
+   * The address of the upstream's name that was tried last, in the resolver's format. Undefined if the
+   * upstream has a fixed address.
    */
   dialled: string | undefined
   /** Requests so far. */
@@ -91,7 +92,7 @@ export class Http2UpstreamConnection implements SessionOwner {
     this.#socket = encrypted
       ? connectTls(deps, { ALPNProtocols: ['h2'] }).on('data', (bytes) => this.#onRead(bytes))
       : net.connect({ ...tcpOptions(deps), onread })
-    followAttempts(this.#socket, deps, (address) => {
+    watchConnectAttempts(this.#socket, deps, (address) => {
       this.dialled = address
     })
     deps.memory.track(this.#socket)
@@ -150,7 +151,7 @@ export class Http2UpstreamConnection implements SessionOwner {
     return Math.min(this.#session.peerStreamsMax, streamsMax)
   }
 
-  get takesRequests(): boolean {
+  get acceptsRequests(): boolean {
     const isUsable = this.isOpen && this.#socket.writable && this.#session.canRequest
     return isUsable && !this.#isUnconfirmed && !this.#isRetired
   }
@@ -160,12 +161,12 @@ export class Http2UpstreamConnection implements SessionOwner {
     return this.#session.peerHeaderBytesMax
   }
 
-  hasRoomFor(head: Http2RequestHead): boolean {
-    if (!this.takesRequests || this.#isExclusive) return false
+  hasCapacityFor(head: Http2RequestHead): boolean {
+    if (!this.acceptsRequests || this.#isExclusive) return false
     return this.#requests < this.requestsMax && (this.#requests === 0 || !head.isRisky(this.headerBytesMax))
   }
 
-  /** Needs `hasRoomFor`. */
+  /** The caller must check `hasCapacityFor` first. */
   request(head: Http2RequestHead, hasBody: boolean): Stream {
     const stream = this.#session.request(head.fields, hasBody)
     this.#isExclusive = head.isRisky(this.headerBytesMax)
@@ -176,7 +177,10 @@ export class Http2UpstreamConnection implements SessionOwner {
     return stream
   }
 
-  /** Called for each request and by every sweep, since the window of a stream depends on all of them. */
+  /**
+   * Called for each request and periodically, since the stream window size depends on the number of open
+   * requests.
+   */
   adjustWindow(): void {
     if (this.isOpen) adjustWindow(this.#session, this.#deps.requests.size, this.#deps.windowBytesMax)
   }
@@ -210,16 +214,16 @@ export class Http2UpstreamConnection implements SessionOwner {
    * with many of them.
    */
   checkAlive(bytesBefore: number): void {
-    if (!this.takesRequests || this.bytesRead !== bytesBefore) return
+    if (!this.acceptsRequests || this.bytesRead !== bytesBefore) return
     this.#isUnconfirmed = true
     this.#session.announceWindow(this.#session.windowBytes)
   }
 
-  /** Takes no more requests, and closes after the current ones. */
+  /** Stops accepting requests, and closes after the current ones. */
   retire(): void {
     this.#isRetired = true
     if (this.#requests > 0) return
-    // An unreachable upstream would never answer the GOAWAY.
+    // An unreachable upstream would never react to the GOAWAY.
     if (this.#isUnconfirmed || !this.isOpen) this.destroy()
     else this.#session.close()
   }

@@ -1,5 +1,5 @@
 // Reads responses after their requests have ended, for plugins that need the result (api/late-reader.ts). No
-// client waits for this work, so it ends at a shutdown, and when memory or file descriptors run short.
+// client waits for this work, so it ends at a shutdown, and when memory or file descriptors run low.
 
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
@@ -9,23 +9,29 @@ import type { Headers } from '../http/headers.ts'
 import type { Exchange, Outbound, OutboundRequest } from './outbound.ts'
 import type { ConnectionUser, UpstreamConnection } from './upstream-connection.ts'
 
-/** The SDKs of OpenAI and Anthropic wait this long for an answer by default. */
+/** The SDKs of OpenAI and Anthropic wait this long for a response by default. */
 const readMsMax = 10 * 60_000
 
-/** For each worker. A provider that hangs must leave most of its pool's connections to new requests. */
+/**
+ * The maximum number of late responses for each worker. An AI provider that hangs must leave most of its
+ * pool's connections to new requests.
+ */
 const openMax = 1000
 
 /** The pause between two polls doubles from the first value to the second. */
-const pollMs = { first: 500, most: 30_000 }
+const pollMs = { first: 500, max: 30_000 }
 
-/** A job can run for hours. This limit only ends the polls of one that is stuck. */
+/**
+ * A provider's background job, which is polled for its result, can run for hours. This limit only stops
+ * polling a job that is stuck.
+ */
 const pollingMsMax = 24 * 3600_000
 
 /** A job times out if no poll succeeds for this long, which allows for two failures in a row. */
-const reportMsMax = 4 * pollMs.most
+const pollSuccessTimeoutMs = 4 * pollMs.max
 
 /** The part of a response that has yet to arrive. */
-interface ResponseRest {
+interface RemainingResponse {
   readonly connection: UpstreamConnection
   /** The attempt's read timeout, and the part of it that has passed. */
   readonly readMs: number
@@ -47,7 +53,7 @@ export class LateResponses {
   }
 
   /** @param rest  undefined if the response is complete */
-  adopt(request: OutboundRequest, reader: LateReader, rest?: ResponseRest): void {
+  adopt(request: OutboundRequest, reader: LateReader, rest?: RemainingResponse): void {
     const late = new LateResponse(this.#deps, request, reader, this.#open)
     late.start(rest)
     if (this.#open.size > openMax || this.#deps.memory.pressure >= Pressure.moderate) late.close()
@@ -62,7 +68,7 @@ class LateResponse {
   readonly #deps: LateResponsesDeps
   readonly #reader: LateReader
   readonly #open: Set<LateResponse>
-  /** Only these parts are kept, so that the request and its body can be collected. */
+  /** Only these parts are kept, so that the request and its body can be garbage collected. */
   readonly #request: Pick<OutboundRequest, 'upstream' | 'target' | 'headers' | 'tlsHost'>
   readonly #stopWatchingMemory: () => void
   #deadline: Timer
@@ -87,7 +93,7 @@ class LateResponse {
     this.#stopWatchingMemory = deps.memory.onPressure(() => this.close())
   }
 
-  start(rest: ResponseRest | undefined): void {
+  start(rest: RemainingResponse | undefined): void {
     if (rest) {
       this.#connection = rest.connection
       this.#timeOutAfter(Math.max(0, rest.readMs - rest.waitedMs))
@@ -143,11 +149,11 @@ class LateResponse {
     if (!this.#pollTimer) {
       this.#deadline.cancel()
       this.#deadline = clock.after(pollingMsMax, () => this.close())
-      this.#timeOutAfter(reportMsMax)
+      this.#timeOutAfter(pollSuccessTimeoutMs)
     }
     this.#pollTimer?.cancel()
     this.#pollTimer = clock.after(this.#pauseMs, () => this.#sendPoll(id))
-    this.#pauseMs = Math.min(2 * this.#pauseMs, pollMs.most)
+    this.#pauseMs = Math.min(2 * this.#pauseMs, pollMs.max)
   }
 
   #sendPoll(id: string): void {
@@ -165,7 +171,7 @@ class LateResponse {
       onEnd: (trailers) => {
         if (status === 200) {
           reader.onEnd(trailers)
-          this.#timeOutAfter(reportMsMax)
+          this.#timeOutAfter(pollSuccessTimeoutMs)
         }
         if (status === 200 || status === 429 || status >= 500) this.#pollOrClose()
         else this.close()

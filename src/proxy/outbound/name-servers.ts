@@ -1,20 +1,20 @@
-// Asks the name servers in turn. Node's resolver goes on to the next server if one is silent, but not if one
-// responds with an error.
+// Queries the name servers one after another. Node's resolver moves on to the next server after a timeout,
+// but not after an error response.
 import { Resolver } from 'node:dns/promises'
 import { codeOf } from '../../base/errors.ts'
 
-/** With these codes, a server says that it cannot answer. As in glibc, the next one is asked then. */
+/** These codes mean that a server cannot answer. As in glibc, the next server is queried then. */
 const serverErrors = ['ESERVFAIL', 'EREFUSED', 'ENOTIMP']
 
 /** The name has other records only, does not exist, or is invalid. */
-const absences = ['ENODATA', 'ENOTFOUND', 'EBADNAME']
+const notFoundCodes = ['ENODATA', 'ENOTFOUND', 'EBADNAME']
 
 export class NameServers {
   readonly #all: Resolver
   /** One resolver for each server. The first server is last, since it is usually the one that has failed. */
   readonly #fallbacks: readonly Resolver[]
 
-  /** @param servers  default: those that /etc/resolv.conf has now */
+  /** @param servers  default: the servers currently in /etc/resolv.conf */
   constructor(servers: readonly string[] | undefined, timeoutMs: number) {
     this.#all = resolverOf(servers, timeoutMs, 2)
     const [first, ...others] = servers ?? this.#all.getServers()
@@ -22,31 +22,34 @@ export class NameServers {
     this.#fallbacks = order.map((server) => resolverOf([server], timeoutMs, 1))
   }
 
-  /** @throws {Error} an error for which `isAbsence` is true, or the first error if no server has an answer */
-  async ask<T>(query: (resolver: Resolver) => Promise<T>): Promise<T> {
+  /**
+   * @throws {Error} an error for which `isNotFoundAnswer` is true, or the first error if no server has an
+   *   answer
+   */
+  async query<T>(runQuery: (resolver: Resolver) => Promise<T>): Promise<T> {
     try {
-      return await query(this.#all)
+      return await runQuery(this.#all)
     } catch (error) {
       if (!serverErrors.includes(codeOf(error) ?? '')) throw error
-      return this.#askEach(query, error)
+      return this.#queryEach(runQuery, error)
     }
   }
 
-  async #askEach<T>(query: (resolver: Resolver) => Promise<T>, firstError: unknown): Promise<T> {
+  async #queryEach<T>(query: (resolver: Resolver) => Promise<T>, firstError: unknown): Promise<T> {
     for (const resolver of this.#fallbacks) {
       try {
         return await query(resolver)
       } catch (error) {
-        if (isAbsence(error)) throw error
+        if (isNotFoundAnswer(error)) throw error
       }
     }
     throw firstError
   }
 }
 
-/** Returns true for an error that is an answer: there are no such records. */
-export function isAbsence(error: unknown): boolean {
-  return absences.includes(codeOf(error) ?? '')
+/** Returns true if the error is a definitive answer that there are no such records. */
+export function isNotFoundAnswer(error: unknown): boolean {
+  return notFoundCodes.includes(codeOf(error) ?? '')
 }
 
 function resolverOf(servers: readonly string[] | undefined, timeout: number, tries: number): Resolver {

@@ -1,5 +1,5 @@
 // The interface of the upstream side: it sends a request and passes the response on chunk by chunk.
-// Connections and their reuse are its own business.
+// The implementation manages connections and their reuse.
 
 import type { Socket } from 'node:net'
 import type { LateReaderSource } from '../../plugins/api/late-reader.ts'
@@ -17,14 +17,17 @@ export interface OutboundRequest {
    * service's upstream with the chosen target's.
    */
   upstream: Upstream
-  /** True if the service was removed, or has left the host of `upstream`, while the body was held. */
+  /**
+   * True if the service was removed, or no longer uses the host of `upstream`, while the body was being
+   * buffered.
+   */
   hasLostService?: boolean
   /**
-   * True if the receiver has another place for the request. A status of `fallbackRules` is then a failure,
-   * and the service's `retries` do not apply.
+   * True if the receiver has a fallback destination for the request. A status listed in `fallbackRules` is
+   * then a failure, and the service's `retries` do not apply.
    */
   readonly hasFallback?: boolean
-  /** The attempts at the places before this one. */
+  /** The attempts at earlier destinations, if this request is a fallback. */
   readonly earlierAttempts?: readonly AttemptRecord[] | undefined
   readonly method: string
   /** Path and query, byte for byte. */
@@ -36,13 +39,16 @@ export interface OutboundRequest {
   readonly isBodyUntouched?: boolean
   /** True to read the body before a target is chosen (read-ahead.ts). */
   readonly isBuffered?: boolean
-  /** Counts a body that is read ahead or kept for a retry. Undefined if its memory is counted already. */
+  /**
+   * Accounts for the memory of a body that is buffered or kept for a retry. Undefined if that memory is
+   * already accounted for.
+   */
   readonly bodyHolder?: BodyHolder | undefined
-  /** Names and values in turn. Called once `body` has ended. */
+  /** Returns alternating names and values. Called once `body` has ended. */
   readonly trailers: () => readonly string[]
-  /** The protocol that the client asks for. */
+  /** The protocol that the client requests in `Upgrade`. */
   readonly upgrade: string | null
-  /** Host that TLS asks for (`preserve_host`). Default: that of `upstream`. */
+  /** The host for the TLS server name (SNI), with `preserve_host`. Default: the host of `upstream`. */
   readonly tlsHost?: string | undefined
   /**
    * The client's connection, and its address behind trusted proxies, which can share a connection among
@@ -52,7 +58,7 @@ export interface OutboundRequest {
   readonly clientAddress?: string
   /** Unless this is true, `Host` becomes the name of the target that a balancer chooses. */
   readonly preservesHost?: boolean
-  /** For balancers that look at the request, and for late-responses.ts. */
+  /** For balancers that hash on the request, and for late-responses.ts. */
   readonly origin?: HashedRequest & {
     readonly route?: { readonly id: string } | null
     readonly lateReader?: LateReaderSource
@@ -69,12 +75,15 @@ export interface FailureReceiver {
    */
   onBodyError?(error: unknown): void
   /**
-   * Ends `Exchange.awaitsBody`. The receiver may change the request's upstream, and has to call `send`, which
-   * throws as `Outbound.send` does.
-   * @param excess  says why a body goes in chunks, if it is too large to learn its length
+   * Called when buffering has finished, which ends `Exchange.awaitsBody`. The receiver may change the
+   * request's upstream, and has to call `send`, which throws as `Outbound.send` does.
+   * @param excess  set if the body is too large to determine its length, and is therefore sent with chunked
+   *   encoding
    */
   onBodyHeld?(send: () => void, excess: Error | undefined): void
-  /** The whole body was read, and no attempt needs it any more. This can be called again, and at any time. */
+  /**
+   * The entire body was read, and no attempt needs it any more. This can be called again, and at any time.
+   */
   onBodyReleased?(): void
 }
 
@@ -85,7 +94,7 @@ export interface ResponseReceiver extends FailureReceiver {
   onHead(status: number, reason: string | undefined, headers: Headers): void
   /**
    * Returns false to pause until `resume`.
-   * @param isOwned  see base/spare-bytes.ts
+   * @param isOwned  true if the receiver may free the chunk's memory after use; see base/spare-bytes.ts
    */
   onData(chunk: Uint8Array, isOwned?: boolean): boolean
   /**
@@ -93,8 +102,8 @@ export interface ResponseReceiver extends FailureReceiver {
    */
   copiesChunk?(bytes: number): boolean
   onEnd(trailers: readonly string[]): void
-  /** The request exceeds a limit of the upstream, and was held back. Nothing else is called afterwards. */
-  onRefusal?(refusal: Refusal): void
+  /** The request exceeds a limit of the upstream, and was not sent. Nothing else is called afterwards. */
+  onRejection?(rejection: Refusal): void
   /**
    * Called instead of `onHead` when the upstream switches protocols. Nothing else is called afterwards.
    * @returns  the client's connection, which is joined with the upstream's; undefined closes the latter
@@ -109,43 +118,45 @@ export interface Exchange {
   readonly bodyBytes: number
   /** True if `send` has only begun to read the body. */
   readonly awaitsBody?: boolean
-  /** `Set-Cookie` for the client, by which its next requests reach the same target. */
+  /** `Set-Cookie` for the client, so that its next requests reach the same target. */
   readonly cookie?: string | undefined
-  /** Tells the balancer how the last attempt has ended (pipeline/request-outcome.ts). */
+  /** Reports to the balancer how the last attempt has ended (pipeline/request-outcome.ts). */
   onOutcome?(outcome: number, error?: UpstreamFailed): void
   /** Sends the request to another destination after a failure. Returns false if the failure is final. */
   fallBack?(error: UpstreamFailed): boolean
   resume(): void
   /**
-   * The client has left before the response. The upstream still gets a buffered body if it is complete, or
-   * the received part of a resumable upload. The receiver gets no response and no failure.
-   * @param isUnfinished  true if the request lacks its end, even if it has all declared bytes
-   * @returns  a promise for the end of the exchange; undefined if nothing goes on, and `abort` is due
+   * Called when the client disconnects before the response. The upstream still gets a buffered body if it is
+   * complete, or the received part of a resumable upload. The receiver gets no response and no failure.
+   * @param isUnfinished  true if the request has not ended, even if it has all declared bytes
+   * @returns  a promise for the end of the exchange; undefined if nothing more is sent, in which case the
+   *   caller must call `abort`
    */
-  breakOff?(isUnfinished: boolean): Promise<void> | undefined
-  /** The receiver is not called any more. */
+  finishWithoutClient?(isUnfinished: boolean): Promise<void> | undefined
+  /** Aborts the exchange. The receiver is not called any more. */
   abort(): void
 }
 
-/** The targets of an upstream. */
-export interface TargetForecast {
+/** A dry run of target selection: the targets of an upstream, and the one that a request would go to. */
+export interface TargetPreview {
   /** Where a request would go; undefined if too few are healthy. */
   readonly next: Upstream | undefined
-  /** See `BalancerSettings`. */
+  /** Why the upstream cannot be used, if so. See `BalancerSettings`. */
   readonly unusable?: string | undefined
   readonly targets: readonly {
     readonly address: string
     readonly isHealthy: boolean
     readonly isStandby?: boolean
     readonly zone?: string
+    /** True if the target is in this node's preferred zone. */
     readonly isNear?: boolean
   }[]
 }
 
 export interface Outbound {
   /** Returns undefined if the host has no balancer, and so no targets. */
-  forecast?(upstream: Upstream, origin: HashedRequest): TargetForecast | undefined
-  /** Returns undefined unless an upstream has this name. Unlike `forecast`, it chooses no target. */
+  previewTargets?(upstream: Upstream, origin: HashedRequest): TargetPreview | undefined
+  /** Returns undefined unless an upstream has this name. Unlike `previewTargets`, it chooses no target. */
   upstreamNamed?(name: string): Pick<Balancer, 'addresses' | 'settings'> | undefined
   /** @throws {TypeError} for an invalid target, or a Content-Length that doesn't fit the body */
   send(request: OutboundRequest, receiver: ResponseReceiver): Exchange
@@ -155,7 +166,7 @@ export interface Outbound {
   stop(): void
 }
 
-/** Asks for a connection of a stream route. */
+/** A request for an upstream connection for a stream route. */
 export interface StreamRequest extends Pick<OutboundRequest, 'upstream' | 'tlsHost'> {
   /** For balancers that hash on it. */
   readonly clientAddress: string

@@ -1,12 +1,12 @@
 // Connection pool of one HTTP/1.1 upstream. A request takes an idle connection, else opens one, and waits
-// only while `socketsMax` are open, or while `ConnectionPacer` delays new ones. A released connection goes
-// to the request that has waited longest.
+// only while `socketsMax` are open, or while `ConnectionPacer` delays new ones. A released connection goes to
+// the request that has waited longest. A "sweep" is the periodic timeout check.
 //
 // A connection carries one request at a time, so it is never idle and in use at once.
 //
-// The addresses of a name take turns. If the address in turn has no idle connection and another has one, the
-// request takes that, and a spare connection is opened for later turns. So no request waits for a dead
-// address while a connection is idle.
+// The addresses of a host name are used round-robin. If the next address has no idle connection but another
+// address does, the request uses that connection, and a "spare" connection to the next address is opened in
+// the background. So no request waits for a dead address while a connection is idle.
 
 import type { Clock } from '../../base/clock.ts'
 import { ConnectionPacer } from '../../base/threads/connection-pacer.ts'
@@ -22,13 +22,13 @@ import { type ConnectionOwner, UpstreamConnection } from './upstream-connection.
 import type { UpstreamTraits } from './upstream-traits.ts'
 
 export interface ConnectionWaiter {
-  /** True for a request that asks for another protocol, such as WebSocket. */
+  /** True for an upgrade request, such as WebSocket. */
   readonly isUpgrade: boolean
   /** True if the request may be sent again when the upstream closes the connection without a response. */
   readonly isRepeatable: boolean
   /** The same object for all requests of a service. */
   readonly service: object | undefined
-  /** See `AttemptOwner`. */
+  /** The request's earlier failed attempts. Undefined for the first attempt. */
   readonly failed: readonly AttemptRecord[] | undefined
   /** True if the request comes from this client. */
   isOwner(owner: LoginOwner): boolean
@@ -43,13 +43,13 @@ export interface PoolOptions extends Endpoint {
   readonly traits: UpstreamTraits
   readonly counters: ProxyCounters
   readonly socketsMax: number
-  /** See `HttpOutboundOptions`. */
+  /** The number of requests after which a connection is replaced. */
   readonly requestsMax: number
   /** The upstream's `Keep-Alive: timeout` can shorten this. */
   readonly idleMs: number
   /** Returns false while all pools together hold too many connections to keep another idle one. */
   readonly mayKeep: () => boolean
-  /** Returns the time of the last sweep, which saves a look at the clock for each request. */
+  /** Returns the time of the last sweep, which avoids reading the clock for each request. */
   readonly now: () => number
   readonly exactNow: () => number
 }
@@ -61,7 +61,12 @@ const idleSocketsMaxUnderPressure = 32
 const spareConnectMs = 5000
 
 /** If the first request on a connection fails for one of these reasons, its address counts as faulty. */
-const faults: ReadonlySet<UpstreamFailureReason> = new Set(['tls', 'broken', 'protocol', 'read-timeout'])
+const addressFailureReasons: ReadonlySet<UpstreamFailureReason> = new Set([
+  'tls',
+  'broken',
+  'protocol',
+  'read-timeout',
+])
 
 export class Pool implements ConnectionOwner {
   tlsSession: Buffer | undefined
@@ -85,12 +90,13 @@ export class Pool implements ConnectionOwner {
   readonly #awaitingLookup = new Set<ConnectionWaiter>()
   /** Spare connections that are still connecting, by address. */
   readonly #spares = new Map<string, UpstreamConnection>()
-  /** True once a request has come that can't be repeated. */
+  /** True once a request has arrived that cannot be retried. */
   #hasSeenUnrepeatable = false
   #sweptAt = 0
   /** The `answerCount` of the rotation when the connections were last compared with its addresses. */
   #answerCount = 0
-  #heldBack: ReadonlySet<ConnectionWaiter['service']> | undefined
+  /** The services whose waiting requests get no new connections, because memory is low. */
+  #throttledServices: ReadonlySet<ConnectionWaiter['service']> | undefined
 
   constructor(options: PoolOptions) {
     const { memory, clock } = options
@@ -121,7 +127,7 @@ export class Pool implements ConnectionOwner {
 
   /**
    * Calls `waiter.onConnection`, at once unless `socketsMax` are open or the upstream's addresses have
-   * expired. A repeated request gets a new connection.
+   * expired. A retried request gets a new connection.
    */
   acquire(waiter: ConnectionWaiter): void {
     const { rotation, now } = this.#options
@@ -135,7 +141,7 @@ export class Pool implements ConnectionOwner {
   }
 
   #acquireNow(waiter: ConnectionWaiter): void {
-    this.#closeMoved()
+    this.#closeStaleAddresses()
     if (waiter.failed) {
       this.#acquireNew(waiter)
       return
@@ -146,20 +152,23 @@ export class Pool implements ConnectionOwner {
     else if (this.#mayOpen) this.#acquireNew(waiter)
     else {
       this.#waiters.add(waiter)
-      // A connection that is idle now is of no use to the waiter. Closing it makes room for one that is.
+      // A connection that is idle now is of no use to the waiter. Closing it frees a slot for a usable
+      // connection.
       const [unusable] = this.#unused
       unusable?.destroy()
     }
   }
 
-  /** False if requests wait only because memory paces new connections. */
+  /** False if requests wait only because new connections are throttled to save memory. */
   get isAtLimit(): boolean {
     return this.#connections.size >= this.#options.socketsMax
   }
 
-  /** True if the last sweep found that the waiter's backlog gets no connections, for lack of memory. */
-  holdsBack({ service }: ConnectionWaiter): boolean {
-    return this.#heldBack?.has(service) === true
+  /**
+   * True if the last sweep found that the waiter's service gets no new connections, because memory is low.
+   */
+  isThrottled({ service }: ConnectionWaiter): boolean {
+    return this.#throttledServices?.has(service) === true
   }
 
   /** True if new connections would take the memory that running transfers need. */
@@ -183,19 +192,19 @@ export class Pool implements ConnectionOwner {
   }
 
   /**
-   * While few connections open, one service's backlog must not hold up the others at the same address.
-   * Without memory, a long backlog gets no connections at all.
+   * While new connections are throttled, one service's backlog must not block other services at the same
+   * address. When memory is exhausted, a long backlog gets no connections at all.
    */
   get #waitersOfSmallServicesFirst(): ConnectionWaiter[] {
-    const heldBack = this.#findHeldBack()
-    const waiters = [...this.#waiters].filter(({ service }) => !heldBack?.has(service))
+    const throttled = this.#findThrottledServices()
+    const waiters = [...this.#waiters].filter(({ service }) => !throttled?.has(service))
     return [...Map.groupBy(waiters, ({ service }) => service).values()]
       .sort((a, b) => a.length - b.length)
       .flat()
   }
 
   /** Returns the services with a backlog that is too long for the memory that is left. */
-  #findHeldBack(): Set<ConnectionWaiter['service']> | undefined {
+  #findThrottledServices(): Set<ConnectionWaiter['service']> | undefined {
     if (this.#waiters.size === 0 || !this.#lacksMemory) return undefined
     const backlogs = [...Map.groupBy(this.#waiters, ({ service }) => service)]
     const long = backlogs.filter(([, { length }]) => !this.#options.memory.admits(this.openRequests, length))
@@ -208,25 +217,25 @@ export class Pool implements ConnectionOwner {
     this.#awaitingLookup.delete(waiter)
   }
 
-  /** Learns from a failed request which address to avoid. */
+  /** Reports a failed request to the address rotation, so that it avoids that address. */
   onFailure({ dialled, requestCount }: UpstreamConnection, reason: UpstreamFailureReason): void {
     const { rotation } = this.#options
     if (dialled === undefined) return
     if (reason === 'connect-timeout') rotation?.onUnreachable(dialled)
-    else if (requestCount === 1 && faults.has(reason)) rotation?.onFaulty(dialled)
+    else if (requestCount === 1 && addressFailureReasons.has(reason)) rotation?.onFirstRequestFailed(dialled)
   }
 
   /** Applies all timeouts. One timer for all pools calls it: a timer for each request would cost more. */
   sweep(now: number): void {
     for (const connection of this.#connections) connection.checkTimeouts(now)
-    this.#heldBack = this.#findHeldBack()
+    this.#throttledServices = this.#findThrottledServices()
     for (const waiter of this.#waiters) waiter.checkTimeouts(now)
-    // No event signals the end of the memory pressure that has held back a backlog.
+    // No event signals the end of the memory pressure that has throttled a backlog.
     this.#openForWaiters()
-    this.#learnIdleTime(now)
-    if (this.#options.upstream.target?.memory.isGone) this.closeIdle()
+    this.#measureIdleTime(now)
+    if (this.#options.upstream.target?.state.isRemoved) this.closeIdle()
     this.#options.rotation?.sweep(now)
-    this.#closeMoved()
+    this.#closeStaleAddresses()
     for (const spare of this.#spares.values()) if (now - spare.idleSince >= spareConnectMs) spare.destroy()
     for (const connection of this.#unused) {
       const idleMs = Math.min(connection.parser.idleMs, this.#options.idleMs)
@@ -246,9 +255,9 @@ export class Pool implements ConnectionOwner {
 
   onRelease(connection: UpstreamConnection): void {
     this.#pacer.remove(connection)
-    // A login would be lost with its connection.
-    const isSpent = connection.requestCount >= this.#options.requestsMax && !connection.loginOwner
-    if (connection.isMoved || isSpent) {
+    // A connection with an NTLM or Negotiate login is kept, since the login would be lost with it.
+    const isAtRequestLimit = connection.requestCount >= this.#options.requestsMax && !connection.loginOwner
+    if (connection.hasStaleAddress || isAtRequestLimit) {
       connection.destroy()
       return
     }
@@ -290,7 +299,7 @@ export class Pool implements ConnectionOwner {
     this.#openForWaiters()
   }
 
-  /** Opens a connection even beyond `socketsMax`, since a repeated request's failed connection is closing. */
+  /** Opens a connection even beyond `socketsMax`, since a retried request's failed connection is closing. */
   #acquireNew(waiter: ConnectionWaiter): void {
     const endpoint = avoidAddresses(this.#options, waiter.failed)
     const connection = new UpstreamConnection(this, endpoint, this.#needsStream(waiter))
@@ -301,8 +310,8 @@ export class Pool implements ConnectionOwner {
 
   #openSpare(address: string): void {
     const { socketsMax, mayKeep, now } = this.#options
-    const hasRoom = this.#connections.size < socketsMax && this.#idle.length < idleSocketsMax && mayKeep()
-    if (!hasRoom || this.#spares.has(address)) return
+    const hasCapacity = this.#connections.size < socketsMax && this.#idle.length < idleSocketsMax && mayKeep()
+    if (!hasCapacity || this.#spares.has(address)) return
     const spare = new UpstreamConnection(this, atAddress(this.#options, address), false)
     spare.idleSince = now()
     this.#spares.set(address, spare)
@@ -324,7 +333,7 @@ export class Pool implements ConnectionOwner {
   #keep(connection: UpstreamConnection): void {
     const { mayKeep, now, exactNow } = this.#options
     const idle = connection.loginOwner ? this.#reserved : this.#idle
-    // The client of the oldest login may have gone.
+    // The client of the oldest login may have disconnected.
     if (idle === this.#reserved && idle.length >= idleSocketsMax) idle[0]?.destroy()
     const idleMax =
       this.#options.memory.pressure >= Pressure.moderate ? idleSocketsMaxUnderPressure : idleSocketsMax
@@ -338,23 +347,23 @@ export class Pool implements ConnectionOwner {
   }
 
   /**
-   * Closes connections to addresses that the upstream's name no longer has: steady traffic would keep them
-   * for good.
+   * Closes connections to addresses that the upstream's name no longer resolves to: steady traffic would keep
+   * them open forever.
    */
-  #closeMoved(): void {
+  #closeStaleAddresses(): void {
     const { rotation } = this.#options
     if (!rotation || rotation.answerCount === this.#answerCount) return
     this.#answerCount = rotation.answerCount
     for (const connection of this.#connections)
-      connection.isMoved = connection.dialled !== undefined && !rotation.has(connection.dialled)
-    for (const connection of this.#unused) if (connection.isMoved) connection.destroy()
+      connection.hasStaleAddress = connection.dialled !== undefined && !rotation.has(connection.dialled)
+    for (const connection of this.#unused) if (connection.hasStaleAddress) connection.destroy()
   }
 
   /**
-   * Learns how long the upstream keeps an idle connection open. Only the time up to the previous sweep
+   * Measures how long the upstream keeps an idle connection open. Only the time up to the previous sweep
    * counts, since a later close may not have been noticed yet.
    */
-  #learnIdleTime(now: number): void {
+  #measureIdleTime(now: number): void {
     const [oldest] = this.#idle
     if (oldest) {
       oldest.seenIdleAt ??= now
@@ -368,31 +377,31 @@ export class Pool implements ConnectionOwner {
   }
 
   /**
-   * The upstream may close an idle connection just when a request is sent on it. A request that can't be
-   * repeated only gets a connection that the upstream is sure to keep.
+   * The upstream may close an idle connection just when a request is sent on it. A request that cannot be
+   * retried only gets a connection that the upstream is certain to keep open.
    */
   #takeIdle({ isRepeatable }: ConnectionWaiter): UpstreamConnection | undefined {
-    const takesAny = isRepeatable || this.#connections.size >= this.#options.socketsMax
-    this.#hasSeenUnrepeatable ||= !takesAny
-    const last = this.#findIdle(takesAny, undefined)
+    const acceptsAnyIdle = isRepeatable || this.#connections.size >= this.#options.socketsMax
+    this.#hasSeenUnrepeatable ||= !acceptsAnyIdle
+    const last = this.#findIdle(acceptsAnyIdle, undefined)
     if (last < 0) return undefined
     const address = this.#options.rotation?.next()
-    const inTurn = address === undefined ? last : this.#findIdle(takesAny, address)
-    const i = inTurn < 0 ? last : inTurn
+    const atNextAddress = address === undefined ? last : this.#findIdle(acceptsAnyIdle, address)
+    const i = atNextAddress < 0 ? last : atNextAddress
     const connection = i === this.#idle.length - 1 ? this.#idle.pop() : this.#idle.splice(i, 1)[0]
-    if (inTurn < 0) this.#openSpare(address as string)
+    if (atNextAddress < 0) this.#openSpare(address as string)
     return connection
   }
 
   /**
-   * Returns the index of the fitting connection that was used last, or -1.
+   * Returns the index of the suitable connection that was used last, or -1.
    * @param address  undefined for any
    */
-  #findIdle(takesAny: boolean, address: string | undefined): number {
+  #findIdle(acceptsAnyIdle: boolean, address: string | undefined): number {
     for (let i = this.#idle.length - 1; i >= 0; i--) {
       const connection = this.#idle[i] as UpstreamConnection
       const hasAddress = address === undefined || connection.dialled === address
-      if (hasAddress && (takesAny || this.#isSafe(connection))) return i
+      if (hasAddress && (acceptsAnyIdle || this.#isSafe(connection))) return i
     }
     return -1
   }

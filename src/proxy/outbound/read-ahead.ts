@@ -1,8 +1,9 @@
-// Reads a request's body before it goes upstream. So a service does not wait for a slow client, and it gets a
-// length: many servers expect one, and HTTP/1.0 has no chunks (RFC 9112, 6.1).
+// Buffers a request's body before it is sent upstream. That way a service does not wait for a slow client,
+// and it gets a Content-Length: many servers expect one, and HTTP/1.0 has no chunked encoding (RFC 9112,
+// 6.1).
 //
-// If other requests use up the room, a body with a length streams on. A body without one waits or is refused,
-// and is never sent in chunks for that reason.
+// If other requests have used up the buffer budget, the rest of a body with a Content-Length is streamed. A
+// body without one waits or is rejected, and is never sent chunked for that reason.
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
 import { DiskCrowded } from '../http/body-disk.ts'
@@ -11,11 +12,11 @@ import type { BodySink, RequestBody } from './request-body.ts'
 
 export interface ReadAheadLimits {
   readonly clock: Clock
-  /** The setting `proxy.held_body_max`. */
+  /** The maximum size of a body that is buffered in memory: the setting `proxy.held_body_max`. */
   readonly heldBytesMax: number
   /**
    * A body with a length is read until its client pauses for this time. A body without one is read for this
-   * time in all, and then only up to `heldBytesMax`. Infinity reads to the end.
+   * time in total, and then only up to `heldBytesMax`. Infinity reads to the end.
    */
   readonly ms: number
 }
@@ -23,11 +24,11 @@ export interface ReadAheadLimits {
 export interface ReadAheadObserver {
   /**
    * Called with the rest of the body paused.
-   * @param excess  says why a body without a length is too large to be held, if it is
+   * @param excess  set if a body without a length is too large to be buffered, with the reason
    */
   onDone(excess: Error | undefined): void
-  /** Called in place of `onDone`. */
-  onNoRoom(error: BodyBudgetSpent): void
+  /** Called instead of `onDone` if the buffer budget is exhausted. */
+  onNoCapacity(error: BodyBudgetSpent): void
 }
 
 export class ReadAhead implements BodySink, Intake {
@@ -38,7 +39,10 @@ export class ReadAhead implements BodySink, Intake {
   readonly #observer: ReadAheadObserver
   readonly #store: BodyStore
   #timer: Timer | undefined
-  /** The time runs only while the body is read, since a wait for room depends on other traffic. */
+  /**
+   * The remaining time. It only runs while the body is being read, since a wait for buffer space depends on
+   * other traffic.
+   */
   #leftMs: number
   #endsAt = 0
   #isStopped = false
@@ -83,18 +87,18 @@ export class ReadAhead implements BodySink, Intake {
     if (this.canStream) this.#endsAt = this.#limits.clock.monotonic() + this.#limits.ms
     const excess = this.#excess
     if (excess) this.#finish(excess)
-    else if (!this.#isStopped && this.#body.bytes !== this.declaredBytes) this.#store.findRoom(this)
+    else if (!this.#isStopped && this.#body.bytes !== this.declaredBytes) this.#store.findSpace(this)
   }
 
   onBodyEnd(): void {
     this.#finish(undefined)
   }
 
-  onNoRoom(error: BodyBudgetSpent): void {
-    const isTooLargeAlone = this.#body.bytes > this.memoryBytesMax && !(error.cause instanceof DiskCrowded)
+  onNoCapacity(error: BodyBudgetSpent): void {
+    const exceedsOwnLimit = this.#body.bytes > this.memoryBytesMax && !(error.cause instanceof DiskCrowded)
     if (this.canStream) this.#finish(undefined)
-    else if (isTooLargeAlone) this.#finish(error.cause as Error)
-    else if (this.stop()) this.#observer.onNoRoom(error)
+    else if (exceedsOwnLimit) this.#finish(error.cause as Error)
+    else if (this.stop()) this.#observer.onNoCapacity(error)
   }
 
   pause(): void {

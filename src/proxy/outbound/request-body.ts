@@ -12,18 +12,18 @@ import type { FailureReceiver, OutboundRequest } from './outbound.ts'
 /** Gets a body from its beginning. */
 export interface BodySink {
   /**
-   * @param chunk    a text, each character a byte, is the whole body
-   * @param isOwned  see base/spare-bytes.ts
+   * @param chunk    if this is a string (latin1), it is the entire body
+   * @param isOwned  true if the sink may free the chunk's memory after use; see base/spare-bytes.ts
    */
   onBodyData(chunk: Buffer | string, isOwned?: boolean): void
-  /** Also called after the last byte of a body that has broken off. */
+  /** Also called after the last byte of a body that was truncated by a client disconnect. */
   onBodyEnd(): void
 }
 
 /** The progress of a sink through the bytes that were read before. */
 interface Replay {
   position: number
-  /** These unsent chunks follow the file. */
+  /** The unsent chunks in memory, which follow the part of the body that is on disk. */
   readonly chunks: Buffer[]
   /** False if an earlier attempt, or an abandoned write to the disk, may still use these chunks. */
   readonly isOnlyUser: boolean
@@ -31,7 +31,7 @@ interface Replay {
 }
 
 export class RequestBody {
-  /** Content-Length. Undefined without one, and for a body that came as a text. */
+  /** Content-Length. Undefined without one, and for a body that arrived as a single string. */
   readonly declaredBytes: number | undefined
   /** True while no plugin has seen a chunk. */
   ownsChunks = true
@@ -39,23 +39,26 @@ export class RequestBody {
   readonly #request: OutboundRequest
   readonly #receiver: FailureReceiver
   readonly #clock: Clock
-  /** The whole body, if it is short and came at once. */
+  /** The entire body as a latin1 string, if it is short and arrived in one piece. */
   readonly #text: string | undefined
   #store: BodyStore | undefined
   #canBeSent = true
   #wasSent = false
   #keptBytesMax = Number.POSITIVE_INFINITY
   #bytes = 0
-  /** When the newest chunk came, or else the request. */
-  #heardAt = 0
+  /** When the last chunk arrived, or the request if no chunk has arrived yet. */
+  #lastDataAt = 0
   #isReceived = false
   #isPaused = true
   #isReadAhead = false
-  #hasRoom = true
+  #fitsBudget = true
   #sink: BodySink | undefined
   #replay: Replay | undefined
   #isDiscarded = false
-  /** Set when the body breaks off, and resolved when it is discarded. */
+  /**
+   * Set when the client disconnects and the received part is still being delivered, and resolved when it is
+   * discarded.
+   */
   #delivery: PromiseWithResolvers<void> | undefined
 
   constructor(source: RequestStream, request: OutboundRequest, receiver: FailureReceiver, clock: Clock) {
@@ -63,7 +66,7 @@ export class RequestBody {
     this.#source = source
     this.#request = request
     this.#receiver = receiver
-    // A source that flows has another reader, which would miss a text.
+    // A flowing source has another reader, which would miss the body if it were taken as a string.
     this.#text = source.readableFlowing ? undefined : source.takeText?.()
     if (this.#text !== undefined) {
       this.#bytes = this.#text.length
@@ -72,10 +75,10 @@ export class RequestBody {
     }
     const length = request.headers.get('content-length')
     this.declaredBytes = length === undefined ? undefined : Number(length)
-    this.#heardAt = clock.monotonic()
+    this.#lastDataAt = clock.monotonic()
     source.pause()
-    source.on('data', (chunk: Buffer) => this.isBrokenOff || this.#onData(chunk))
-    source.on('end', () => this.isBrokenOff || this.#onEnd())
+    source.on('data', (chunk: Buffer) => this.isClientDisconnected || this.#onData(chunk))
+    source.on('end', () => this.isClientDisconnected || this.#onEnd())
   }
 
   /** Bytes read so far. */
@@ -88,21 +91,21 @@ export class RequestBody {
     return this.#isReceived
   }
 
-  /** True if the whole body is in memory already, since it came with its head or a plugin holds it. */
-  get isAtHand(): boolean {
+  /** True if the entire body is in memory already, since it came with its head or a plugin holds it. */
+  get isInMemory(): boolean {
     if (this.declaredBytes === undefined) return this.#isReceived
     return !this.#request.bodyHolder || this.hasDeclaredBytes
   }
 
-  /** True once as many bytes have arrived as Content-Length says, whether they were read or not. */
+  /** True once as many bytes have arrived as Content-Length declares, whether they were read or not. */
   get hasDeclaredBytes(): boolean {
     return this.#bytes + this.#source.readableLength >= (this.declaredBytes ?? Infinity)
   }
 
-  /** The time for which the client has owed the next byte. */
+  /** How long the gateway has been waiting for the client's next byte. */
   get silentMs(): number {
     const isAwaited = !this.#isReceived && !this.hasDeclaredBytes && this.#source.readableLength === 0
-    return isAwaited ? this.#clock.monotonic() - this.#heardAt : 0
+    return isAwaited ? this.#clock.monotonic() - this.#lastDataAt : 0
   }
 
   /** True while a sink gets the bytes that were read before. */
@@ -110,16 +113,16 @@ export class RequestBody {
     return this.#replay !== undefined && this.#sink !== undefined
   }
 
-  get isBrokenOff(): boolean {
+  get isClientDisconnected(): boolean {
     return this.#delivery !== undefined
   }
 
-  /** True once the sink has got the whole body. */
+  /** True once the sink has received the entire body. */
   get isEnded(): boolean {
     return this.#isReceived && !this.#replay
   }
 
-  /** True while the client or the disk has to give more. */
+  /** True while more data is expected from the client or the disk. */
   get isFlowing(): boolean {
     return !this.isEnded && !this.#isPaused
   }
@@ -128,7 +131,10 @@ export class RequestBody {
     return this.#canBeSent
   }
 
-  /** Keeps all further chunks, and tells `sink` of them. The sink has to find room for them in the result. */
+  /**
+   * Buffers all further chunks, and passes them to `sink`. The sink must reserve space for them in the
+   * returned store.
+   */
   readAhead(sink: BodySink): BodyStore {
     this.#isReadAhead = true
     this.#replay = undefined
@@ -142,12 +148,15 @@ export class RequestBody {
     const mayStall = this.#bytes < (this.declaredBytes ?? 0) && this.#bytes <= smallBodyBytes
     this.#sink = undefined
     this.pause()
-    if (mayStall) this.#hasRoom = store.keep(true)
+    if (mayStall) this.#fitsBudget = store.keep(true)
     else store.count()
   }
 
-  /** Ends a body with a length where its client has left it. Returns the result of `Exchange.breakOff`. */
-  breakOff(): Promise<void> | undefined {
+  /**
+   * Ends a body with a Content-Length at the point where its client disconnected. Returns the result for
+   * `Exchange.finishWithoutClient`.
+   */
+  truncate(): Promise<void> | undefined {
     const source = this.#source
     const bytes = this.#bytes + source.readableLength
     if (this.#isDiscarded || bytes === 0 || this.declaredBytes === undefined) return undefined
@@ -161,9 +170,9 @@ export class RequestBody {
   }
 
   /**
-   * Gives `sink` a text at once, and all other bytes after `resume`, no faster than it takes them.
-   * @param keptBytesMax  with more bytes, the body can't be sent again. Infinity keeps it even without room
-   *   in the budget.
+   * Passes a string body to `sink` immediately, and any other body after `resume`, with backpressure.
+   * @param keptBytesMax  a larger body cannot be resent. Infinity keeps the body even if the memory budget is
+   *   exhausted.
    */
   sendTo(sink: BodySink, keptBytesMax: number): void {
     assert(this.#canBeSent, 'a body is sent from its beginning')
@@ -184,15 +193,15 @@ export class RequestBody {
     if (this.isEnded) sink.onBodyEnd()
   }
 
-  /** A body with more bytes can't be sent again. */
+  /** Sets how much of the body is kept for a retry. A larger body cannot be resent. */
   keepAtMost(bytes: number): void {
     this.#keptBytesMax = bytes
-    if (this.#bytes > bytes || (!this.#hasRoom && Number.isFinite(bytes))) this.release()
+    if (this.#bytes > bytes || (!this.#fitsBudget && Number.isFinite(bytes))) this.release()
   }
 
   pause(): void {
     this.#isPaused = true
-    if (!this.isBrokenOff) this.#source.pause()
+    if (!this.isClientDisconnected) this.#source.pause()
   }
 
   resume(): void {
@@ -207,7 +216,7 @@ export class RequestBody {
     this.#freeIfUnused()
   }
 
-  /** Reads and drops the rest, or the client's connection could not be reused. */
+  /** Reads and drops the rest of the body. Otherwise the client's connection could not be reused. */
   discard(): void {
     this.#isDiscarded = true
     this.#delivery?.resolve()
@@ -251,16 +260,16 @@ export class RequestBody {
 
   #onData(chunk: Buffer): void {
     this.#bytes += chunk.length
-    this.#heardAt = this.#clock.monotonic()
-    // A plugin that begins to read later may keep the chunks. It listens beside this object, or it stops the
-    // flow and pulls them.
+    this.#lastDataAt = this.#clock.monotonic()
+    // A plugin that begins to read later may keep the chunks. It either adds its own `data` listener, or
+    // pauses the stream and reads them.
     const isOnlyReader = this.#source.readableFlowing === true && this.#source.listenerCount('data') === 1
     this.ownsChunks &&= this.#request.isBodyUntouched === true && isOnlyReader
     const isOwned = this.ownsChunks && !this.#canBeSent
     if (this.#canBeSent) this.#keep(chunk)
     if (this.#sink && this.#replay) this.#replay.chunks.push(chunk)
     else if (this.#sink) this.#sink.onBodyData(chunk, isOwned)
-    // A plugin that does not await the body has begun its flow. The rest waits for the connection.
+    // A plugin that does not await the body has made the stream flow. The rest waits for the connection.
     else if (this.#canBeSent) this.pause()
   }
 
@@ -275,7 +284,7 @@ export class RequestBody {
     store.add(chunk)
     if (this.#isReadAhead) return
     const isArriving = this.#bytes !== this.declaredBytes
-    if (this.#bytes <= this.#keptBytesMax) this.#hasRoom &&= store.keep(isArriving)
+    if (this.#bytes <= this.#keptBytesMax) this.#fitsBudget &&= store.keep(isArriving)
     this.keepAtMost(this.#keptBytesMax)
   }
 

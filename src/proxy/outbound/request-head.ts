@@ -1,8 +1,8 @@
-// Encodes the head of a request for an upstream, with framing that fits its body.
+// Encodes the head (request line and headers) of a request for an upstream, with framing that fits its body.
 
 import { contentLengthOf } from '../http/content-length.ts'
 import { headerFlags } from '../http/field-names.ts'
-import { canBeField, makeHeaderField } from '../http/header-field.ts'
+import { canBeField, createHeaderField } from '../http/header-field.ts'
 import { isConnectionLogin } from './connection-login.ts'
 import type { OutboundRequest } from './outbound.ts'
 
@@ -11,7 +11,7 @@ export interface RequestHead {
   readonly text: string
   /** Content-Length of the body; undefined if it is chunked, or if there is none. */
   readonly length: number | undefined
-  /** True if the request logs in the connection (connection-login.ts). */
+  /** True if the request authenticates the connection with NTLM or Negotiate (connection-login.ts). */
   readonly isLogin: boolean
 }
 
@@ -30,16 +30,16 @@ export function requestHead(
   let isLogin = false
   if (target === '' || notInTarget.test(target))
     throw new TypeError('the target is empty, or contains white space or a character beyond U+00FF')
-  if (!bodiless.has(method) && !methodPattern.test(method)) throw new TypeError('invalid method')
+  if (!bodilessMethods.has(method) && !methodPattern.test(method)) throw new TypeError('invalid method')
   let text = `${method} ${target} HTTP/1.1\r\n`
   for (const field of headers.fields) {
-    const flags = field.flags & framing
+    const flags = field.flags & framingFlags
     let { line } = field
     if (flags !== 0) {
       // This function sets the fields for connection and framing.
       if ((flags & headerFlags.hop) !== 0) continue
       if ((flags & headerFlags.trailer) !== 0) {
-        // Trailers need chunks.
+        // Trailers need chunked encoding.
         if (!body || bodyBytes !== undefined || headers.has('Content-Length')) continue
       }
       if ((flags & headerFlags.authentication) !== 0) isLogin ||= isConnectionLogin(field.value)
@@ -49,7 +49,7 @@ export function requestHead(
         length = contentLengthOf(value)
         if (Number.isNaN(length)) throw new TypeError(`invalid Content-Length: ${value}`)
         // Some servers read a number with leading zeros as octal.
-        if (value !== String(length)) line = makeHeaderField(field.name, String(length)).line
+        if (value !== String(length)) line = createHeaderField(field.name, String(length)).line
       }
     }
     text += line
@@ -59,17 +59,17 @@ export function requestHead(
     text += `Content-Length: ${length}\r\n`
   }
   if (!body && length !== undefined && length > 0) throw new TypeError('a Content-Length without a body')
-  // HTTP/1.1 implies `keep-alive`, but Kong sends it, and some servers of HTTP/1.0 wait for it.
+  // HTTP/1.1 implies `keep-alive`, but Kong sends it, and some HTTP/1.0 servers wait for it.
   if (upstream?.service) text += upgrade === null ? 'Connection: keep-alive\r\n' : 'Connection: keep-alive, '
   else if (upgrade !== null) text += 'Connection: '
-  if (upgrade !== null) text += `Upgrade\r\n${makeHeaderField('Upgrade', upgrade).line}`
+  if (upgrade !== null) text += `Upgrade\r\n${createHeaderField('Upgrade', upgrade).line}`
   else if (body && length === undefined) text += 'Transfer-Encoding: chunked\r\n'
-  // Some servers answer 411 to a POST without a length (RFC 9110, 8.6).
-  else if (!body && length === undefined && !bodiless.has(method)) text += 'Content-Length: 0\r\n'
+  // Some servers respond with 411 to a POST without a length (RFC 9110, 8.6).
+  else if (!body && length === undefined && !bodilessMethods.has(method)) text += 'Content-Length: 0\r\n'
   return { text: `${text}\r\n`, length: body ? length : undefined, isLogin }
 }
 
-/** Returns the trailers after the last chunk; none of them if one is invalid. */
+/** Serializes the trailers that follow the last chunk. Returns an empty string if any of them is invalid. */
 export function trailerText(raw: readonly string[]): string {
   let text = ''
   for (let i = 0; i < raw.length; i += 2) {
@@ -81,9 +81,10 @@ export function trailerText(raw: readonly string[]): string {
   return text
 }
 
-const framing = headerFlags.hop | headerFlags.contentLength | headerFlags.trailer | headerFlags.authentication
+const framingFlags =
+  headerFlags.hop | headerFlags.contentLength | headerFlags.trailer | headerFlags.authentication
 
-const bodiless = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])
+const bodilessMethods = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])
 
 const methodPattern = /^[A-Z-]+$/
 const notInTarget = /[^\x21-\xff]/

@@ -6,7 +6,7 @@ import { isIP } from 'node:net'
 /** Addresses by lower-case name: IPv4 first, else in the order of the file (hosts(5)). */
 export type Hosts = ReadonlyMap<string, readonly LookupAddress[]>
 
-export interface Search {
+export interface SearchRules {
   readonly domains: readonly string[]
   /** A name with at least this many dots is tried unchanged first. */
   readonly ndots: number
@@ -30,7 +30,7 @@ export function parseHosts(text: string): Hosts {
 }
 
 /** The last `search` or `domain` line applies (resolv.conf(5)). */
-export function parseSearch(text: string): Search {
+export function parseSearch(text: string): SearchRules {
   let domains: string[] = []
   let ndots = 1
   for (const [keyword, ...rest] of words(text)) {
@@ -44,8 +44,8 @@ export function parseSearch(text: string): Search {
   }
 }
 
-/** Returns the names to look up, in order. A name that ends in a dot is complete. */
-export function searchCandidates(name: string, { domains, ndots }: Search): string[] {
+/** Returns the names to look up, in order. A name that ends in a dot is fully qualified. */
+export function searchCandidates(name: string, { domains, ndots }: SearchRules): string[] {
   if (name.endsWith('.')) return [name.slice(0, -1)]
   const completed = domains.map((domain) => `${name}.${domain}`)
   return name.split('.').length > ndots ? [name, ...completed] : [...completed, name]

@@ -1,8 +1,9 @@
 // Parses responses of an upstream (RFC 9112, 6 and 7) and rejects ambiguous ones. It does no I/O: bytes come
 // in chunks, split anywhere.
 //
-// It accepts the faults that nginx accepts, if they have one meaning. After a line without CR or without a
-// colon the connection is not reused, so a wrong guess at the end of a response cannot reach another client.
+// It accepts the syntax errors that nginx accepts, if they are unambiguous. After a line without CR or
+// without a colon the connection is not reused, so a wrong guess at the end of a response cannot reach
+// another client.
 
 import { contentLengthOf } from '../http/content-length.ts'
 import {
@@ -13,16 +14,16 @@ import {
   internHeaderName,
 } from '../http/field-names.ts'
 import {
+  createHeaderField,
   type HeaderField,
-  isBlank,
-  makeHeaderField,
+  isWhitespace,
   notInValue,
   rawOf,
   sliceHeaderField,
-  trimBlanks,
+  trimWhitespace,
 } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
-import { encodeControls, isDroppable } from '../http/odd-lines.ts'
+import { encodeControls, isDroppable } from '../http/malformed-header-lines.ts'
 import { isConnectionLogin } from './connection-login.ts'
 
 /** Called in the order of the response: `onHead` once, then `onData`, then `onEnd`. */
@@ -51,10 +52,13 @@ export class MalformedResponse extends Error {}
  * Upstream heads grow with cookies and policies. A head of 64 KiB takes that much memory while it arrives.
  */
 const headBytesMax = 64 * 1024
-/** For the size and extensions of one chunk. Signatures take some hundred bytes. */
+/** The limit for the size line of one chunk, with its extensions. Signatures take a few hundred bytes. */
 const chunkLineBytesMax = 4096
-/** Bytes decoded at once: most of a head, and little of the body behind it. */
-const textBytes = 2048
+/**
+ * How many bytes are decoded to a string at once: enough for most of a head (status line and headers), but
+ * little of the body after it.
+ */
+const decodeBytes = 2048
 
 const tab = 0x09
 const lineFeed = 0x0a
@@ -71,6 +75,7 @@ type State =
   /** No response is expected. */
   | 'idle'
   | 'head'
+  // A body with a Content-Length.
   | 'counted'
   | 'until-close'
   | 'chunk-size'
@@ -97,19 +102,21 @@ export class ResponseParser {
   #status = 0
   #reason = ''
   #fields: HeaderField[] = []
-  /** The sum of the `singleBit`s of `#fields`. */
-  #singles = 0
+  /**
+   * A bit set of the single-value headers seen so far (the `singleBit`s of `#fields`). Repeats are dropped.
+   */
+  #seenSingletons = 0
   #isHttp10 = false
   /** -1 without Content-Length. */
   #length = -1
   #coding: string | undefined
   #protocol = ''
-  #closes = false
-  #keeps = false
+  #mustClose = false
+  #hasKeepAlive = false
   #idleMs = Number.POSITIVE_INFINITY
   #hasLogin = false
   /** Remaining bytes of the body or chunk. */
-  #left = 0
+  #bytesLeft = 0
   /** Digits of a chunk size so far, or 1 after the CR that ends a chunk. */
   #count = 0
   /** The range of the current read in which the data of its chunks has been joined. */
@@ -121,7 +128,10 @@ export class ResponseParser {
     return this.#isUntouched
   }
 
-  /** True once a status line has arrived, without a later informational head. */
+  /**
+   * True once a status line has arrived for the head that is being parsed. Reset after each informational
+   * (1xx) response.
+   */
   get hasStatus(): boolean {
     return this.#status !== 0
   }
@@ -141,7 +151,7 @@ export class ResponseParser {
     return this.#isHttp10
   }
 
-  /** True if any response has asked for a login of the connection, or confirmed one. */
+  /** True if any response has requested or confirmed connection-based authentication (NTLM or Negotiate). */
   get hasLogin(): boolean {
     return this.#hasLogin
   }
@@ -169,7 +179,7 @@ export class ResponseParser {
       this.#state = 'done'
       throw error
     } finally {
-      this.#passJoined(bytes)
+      this.#emitJoinedChunks(bytes)
     }
   }
 
@@ -219,7 +229,7 @@ export class ResponseParser {
   }
 
   #readLines(bytes: Buffer, at: number, length: number): number {
-    const end = Math.min(length, at + textBytes)
+    const end = Math.min(length, at + decodeBytes)
     const before = this.#partial
     if (before === undefined) {
       const next = this.#scanLines(bytes, at, end)
@@ -231,9 +241,9 @@ export class ResponseParser {
     return next < 0 ? end : this.#readEmptyLine(bytes, at + next - before.length, length)
   }
 
-  /** @returns  index behind the empty line; -1 if the head is incomplete, with a partial line kept */
+  /** @returns  index after the empty line; -1 if the head is incomplete, with a partial line kept */
   #scanLines(bytes: Buffer, at: number, end: number): number {
-    // Lines that are slices of one text take less memory than a text each.
+    // Lines that are slices of one string take less memory than a separate string each.
     const text = bytes.toString('latin1', at, end)
     for (let from = at, next = at; ; from = next) {
       let nameEnd = from
@@ -249,19 +259,19 @@ export class ResponseParser {
         return -1
       }
       this.#countLineBytes(next - from)
-      if (!isPlain) to = this.#endOfOddLine(bytes, from, next - 1)
+      if (!isPlain) to = this.#endOfIrregularLine(bytes, from, next - 1)
       if (to === from) return next
       if (this.#status === 0) this.#readStatusLine(text.slice(from - at, to - at))
       else if (isPlain && nameEnd > from && bytes[nameEnd] === colon)
         this.#readField(bytes, text, at, from, internHeaderName(bytes, from, nameEnd, hash), nameEnd + 1, to)
-      else this.#readOddField(text.slice(from - at, to - at))
+      else this.#readIrregularField(text.slice(from - at, to - at))
     }
   }
 
-  /** Returns the index of the line's CR, or of its LF if that stands alone (RFC 9112, 2.2). */
-  #endOfOddLine(bytes: Buffer, from: number, lineFeedAt: number): number {
+  /** Returns the index of the line's CR, or of its LF if there is no CR (RFC 9112, 2.2). */
+  #endOfIrregularLine(bytes: Buffer, from: number, lineFeedAt: number): number {
     if (lineFeedAt > from && bytes[lineFeedAt - 1] === carriageReturn) return lineFeedAt - 1
-    this.#closes = true
+    this.#mustClose = true
     return lineFeedAt
   }
 
@@ -286,7 +296,7 @@ export class ResponseParser {
     let at = 'HTTP/1.1 '.length
     while (line.charCodeAt(at) === space) at++
     let status = 0
-    for (const end = at + 3; at < end; at++) status = status * 10 + decimalOf(line.charCodeAt(at))
+    for (const end = at + 3; at < end; at++) status = status * 10 + decimalDigitOf(line.charCodeAt(at))
     if (!(status >= 100)) throw new MalformedResponse('invalid status')
     if (line.length > at && line.charCodeAt(at) !== space) throw new MalformedResponse('invalid status')
     if (line.includes('\r') || line.includes('\0'))
@@ -307,28 +317,28 @@ export class ResponseParser {
   ): void {
     let valueFrom = afterColon
     let valueTo = to
-    while (valueFrom < valueTo && isBlank(bytes[valueFrom] as number)) valueFrom++
-    while (valueTo > valueFrom && isBlank(bytes[valueTo - 1] as number)) valueTo--
+    while (valueFrom < valueTo && isWhitespace(bytes[valueFrom] as number)) valueFrom++
+    while (valueTo > valueFrom && isWhitespace(bytes[valueTo - 1] as number)) valueTo--
     this.#addField(sliceHeaderField(text, name, from - at, valueFrom - at, valueTo - at, to - at))
   }
 
   /** Reads any line that is not a token, a colon and a valid value. */
-  #readOddField(line: string): void {
+  #readIrregularField(line: string): void {
     const colonAt = line.indexOf(':')
     const written = colonAt < 0 ? line : line.slice(0, colonAt)
     // Proxies remove white space before the colon (RFC 9112, 5.1). A line that begins with it is folded.
-    const name = isBlank(line.charCodeAt(0)) ? written : trimBlanks(written)
-    const value = encodeControls(trimBlanks(line.slice(written.length + 1)))
+    const name = isWhitespace(line.charCodeAt(0)) ? written : trimWhitespace(written)
+    const value = encodeControls(trimWhitespace(line.slice(written.length + 1)))
     if (notInValue.test(value)) throw new MalformedResponse('NUL or CR in a header')
-    if (colonAt >= 0 && headerNameOf(name).isToken) this.#addField(makeHeaderField(name, value))
+    if (colonAt >= 0 && headerNameOf(name).isToken) this.#addField(createHeaderField(name, value))
     else if (!isDroppable(name)) throw new MalformedResponse('invalid header name')
-    this.#closes ||= colonAt < 0
+    this.#mustClose ||= colonAt < 0
   }
 
   #addField(field: HeaderField): void {
     const { flags, singleBit } = field.header
-    if ((this.#singles & singleBit) !== 0) return
-    this.#singles |= singleBit
+    if ((this.#seenSingletons & singleBit) !== 0) return
+    this.#seenSingletons |= singleBit
     this.#fields.push(field)
     if ((flags & framingFlags) !== 0) this.#readFramingField(flags, field.value)
   }
@@ -346,13 +356,13 @@ export class ResponseParser {
   #readConnection(value: string): void {
     // Most responses have this value.
     if (value === 'keep-alive') {
-      this.#keeps = true
+      this.#hasKeepAlive = true
       return
     }
     for (const token of value.split(',')) {
       const lower = token.trim().toLowerCase()
-      if (lower === 'close') this.#closes = true
-      else if (lower === 'keep-alive') this.#keeps = true
+      if (lower === 'close') this.#mustClose = true
+      else if (lower === 'keep-alive') this.#hasKeepAlive = true
     }
   }
 
@@ -369,7 +379,10 @@ export class ResponseParser {
     this.#length = length
   }
 
-  /** The client would misread a body with another coding, since the field is not passed on. */
+  /**
+   * The client would misread a body with a coding other than `chunked`, since Transfer-Encoding is not
+   * forwarded.
+   */
   #readCoding(value: string): void {
     if (this.#state === 'trailers') throw new MalformedResponse('Transfer-Encoding in the trailers')
     if (this.#coding !== undefined) throw new MalformedResponse('more than one Transfer-Encoding')
@@ -378,7 +391,7 @@ export class ResponseParser {
     this.#coding = value
   }
 
-  /** @param next  index behind the empty line */
+  /** @param next  index after the empty line */
   #readEmptyLine(bytes: Buffer, next: number, length: number): number {
     const status = this.#status
     if (status === 0) throw new MalformedResponse('no status line')
@@ -392,22 +405,22 @@ export class ResponseParser {
     if (this.#coding !== undefined && this.#isHttp10)
       throw new MalformedResponse('Transfer-Encoding in HTTP/1.0')
     if (status === 101) {
-      this.#switch(bytes.subarray(next, length))
+      this.#switchProtocols(bytes.subarray(next, length))
       return length
     }
-    if (status < 200) this.#inform()
+    if (status < 200) this.#emitInformational()
     else this.#beginBody(next === length)
     return next
   }
 
-  #inform(): void {
+  #emitInformational(): void {
     const status = this.#status
     const headers = new Headers(this.#fields)
     this.#expectHead()
     this.#callbacks?.onInformational(status, headers)
   }
 
-  #switch(rest: Buffer): void {
+  #switchProtocols(rest: Buffer): void {
     const callbacks = this.#callbacks
     this.#state = 'done'
     this.#callbacks = undefined
@@ -415,34 +428,34 @@ export class ResponseParser {
   }
 
   /** See RFC 9112, 6.3. */
-  #beginBody(isAll: boolean): void {
+  #beginBody(isEndOfInput: boolean): void {
     const status = this.#status
     const headers = new Headers(this.#fields)
     const isBodiless = this.#method === 'HEAD' || status === 204 || status === 304
     // Some upstreams send a body with 204.
-    if (status === 204 && (this.#coding !== undefined || this.#length > 0)) this.#closes = true
+    if (status === 204 && (this.#coding !== undefined || this.#length > 0)) this.#mustClose = true
     if (isBodiless || this.#length === 0) this.#state = 'done'
     else if (this.#coding !== undefined) this.#expectChunk()
     else if (this.#length > 0) {
       this.#state = 'counted'
-      this.#left = this.#length
+      this.#bytesLeft = this.#length
     } else this.#state = 'until-close'
     const isDone = this.#state === 'done'
     this.#callbacks?.onHead(status, this.#reason, headers)
-    if (isDone) this.#end([], isAll)
+    if (isDone) this.#end([], isEndOfInput)
   }
 
   #readCounted(bytes: Buffer, at: number, length: number): number {
-    const to = Math.min(length, at + this.#left)
-    this.#left -= to - at
+    const to = Math.min(length, at + this.#bytesLeft)
+    this.#bytesLeft -= to - at
     this.#callbacks?.onData(bytes, at, to)
-    if (this.#left === 0) this.#end([], to === length)
+    if (this.#bytesLeft === 0) this.#end([], to === length)
     return to
   }
 
   #expectChunk(): void {
     this.#state = 'chunk-size'
-    this.#left = 0
+    this.#bytesLeft = 0
     this.#count = 0
     this.#lineBytes = 0
   }
@@ -451,7 +464,8 @@ export class ResponseParser {
     for (let i = at; i < length; i++) {
       const byte = bytes[i] as number
       if (++this.#lineBytes > chunkLineBytesMax) throw new MalformedResponse('chunk line too long')
-      // Some readers take an LF within an extension for a part of it.
+      // A bare LF does not end a line with an extension, since some parsers treat that LF as part of the
+      // extension.
       if (byte === lineFeed && this.#count > 0 && this.#state !== 'chunk-extension') {
         this.#beginChunk(bytes)
         return i + 1
@@ -465,27 +479,27 @@ export class ResponseParser {
   }
 
   #readSize(byte: number): void {
-    const digit = this.#state === 'chunk-size' ? digitOf(byte) : -1
+    const digit = this.#state === 'chunk-size' ? hexDigitOf(byte) : -1
     if (digit >= 0) {
       this.#count++
-      this.#left = this.#left * 16 + digit
-      if (this.#left > Number.MAX_SAFE_INTEGER) throw new MalformedResponse('chunk size too large')
+      this.#bytesLeft = this.#bytesLeft * 16 + digit
+      if (this.#bytesLeft > Number.MAX_SAFE_INTEGER) throw new MalformedResponse('chunk size too large')
     } else if (this.#count === 0) throw new MalformedResponse('chunk without a size')
     else if (byte === carriageReturn) this.#state = 'chunk-size-end'
     else if (byte === semicolon) this.#state = 'chunk-extension'
     // Some upstreams pad the size to a fixed width.
-    else if (isBlank(byte)) this.#state = 'chunk-size-blanks'
+    else if (isWhitespace(byte)) this.#state = 'chunk-size-blanks'
     else throw new MalformedResponse('invalid chunk size')
   }
 
   #beginChunk(bytes: Buffer): void {
-    this.#closes ||= this.#state !== 'chunk-size-end'
-    this.#state = this.#left === 0 ? 'trailers' : 'chunk'
+    this.#mustClose ||= this.#state !== 'chunk-size-end'
+    this.#state = this.#bytesLeft === 0 ? 'trailers' : 'chunk'
     this.#count = 0
     this.#lineBytes = 0
-    if (this.#left > 0) return
+    if (this.#bytesLeft > 0) return
     this.#clearFields()
-    this.#passJoined(bytes)
+    this.#emitJoinedChunks(bytes)
   }
 
   /**
@@ -493,9 +507,9 @@ export class ResponseParser {
    * each event, and passing one on costs more than moving it. nginx joins chunks too.
    */
   #readChunk(bytes: Buffer, at: number, length: number): number {
-    const to = Math.min(length, at + this.#left)
-    this.#left -= to - at
-    if (this.#left === 0) this.#state = 'chunk-end'
+    const to = Math.min(length, at + this.#bytesLeft)
+    this.#bytesLeft -= to - at
+    if (this.#bytesLeft === 0) this.#state = 'chunk-end'
     if (this.#joinedFrom === this.#joinedTo) {
       this.#joinedFrom = at
       this.#joinedTo = to
@@ -506,7 +520,7 @@ export class ResponseParser {
     return to
   }
 
-  #passJoined(bytes: Buffer): void {
+  #emitJoinedChunks(bytes: Buffer): void {
     const from = this.#joinedFrom
     this.#joinedFrom = this.#joinedTo
     if (from < this.#joinedTo) this.#callbacks?.onData(bytes, from, this.#joinedTo)
@@ -514,7 +528,7 @@ export class ResponseParser {
 
   #readChunkEnd(bytes: Buffer, at: number): number {
     if (bytes[at] === lineFeed) {
-      this.#closes ||= this.#count === 0
+      this.#mustClose ||= this.#count === 0
       this.#expectChunk()
     } else if (bytes[at] === carriageReturn && this.#count === 0) this.#count = 1
     else throw new MalformedResponse('chunk longer than its size')
@@ -529,21 +543,24 @@ export class ResponseParser {
     this.#length = -1
     this.#coding = undefined
     this.#protocol = ''
-    this.#closes = false
-    this.#keeps = false
+    this.#mustClose = false
+    this.#hasKeepAlive = false
     this.#idleMs = Number.POSITIVE_INFINITY
   }
 
   #clearFields(): void {
     this.#fields = []
-    this.#singles = 0
+    this.#seenSingletons = 0
   }
 
-  /** @param isAll  true if no data follows */
-  #end(trailers: readonly string[], isAll: boolean): void {
+  /** @param isEndOfInput  true if no data follows */
+  #end(trailers: readonly string[], isEndOfInput: boolean): void {
     const callbacks = this.#callbacks
     const reusable =
-      isAll && this.#state !== 'until-close' && !this.#closes && (!this.#isHttp10 || this.#keeps)
+      isEndOfInput &&
+      this.#state !== 'until-close' &&
+      !this.#mustClose &&
+      (!this.#isHttp10 || this.#hasKeepAlive)
     this.#state = reusable ? 'idle' : 'done'
     this.#callbacks = undefined
     callbacks?.onEnd(trailers, reusable)
@@ -569,12 +586,12 @@ const framingFlags =
   headerFlags.authentication
 
 /** Returns NaN for other characters. */
-function decimalOf(code: number): number {
+function decimalDigitOf(code: number): number {
   return code >= 0x30 && code <= 0x39 ? code - 0x30 : Number.NaN
 }
 
 /** Returns -1 for other characters. */
-function digitOf(byte: number): number {
+function hexDigitOf(byte: number): number {
   if (byte >= 0x30 && byte <= 0x39) return byte - 0x30
   const lower = byte | 0x20
   return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : -1

@@ -4,13 +4,13 @@
 import type { Clock } from '../../base/clock.ts'
 
 /** Retries may be this share of the requests. */
-const share = 0.2
+const retryRatio = 0.2
 /** Retries that are always allowed, for services with few requests. */
 const retriesMin = 10
 
 /**
- * Successes count only up to this lead over failures, so that overdrafts end soon after the last healthy
- * server has failed.
+ * The cap on the "lead": how far successful retries outnumber failed ones. While the lead is positive,
+ * retries may exceed the budget. The cap ends that soon after the last healthy server has failed.
  */
 const leadMax = 6
 
@@ -19,17 +19,17 @@ const periodMs = 2000
 const periods = 5
 
 /**
- * Services that can have requests within these 10 s, in 1 MB. The system allocates memory when it is first
- * used.
+ * The number of services that can be tracked within these 10 s, which takes 1 MB. The operating system
+ * allocates memory when it is first used.
  */
 const entries = 2 ** 14
 /**
- * Entries in which a key can be. A service that finds all of them in use has no budget, and so keeps all its
- * retries.
+ * The number of entries that linear probing searches for a key. A service that finds all of them in use has
+ * no budget, and so keeps all its retries.
  */
-const searchedMax = 16
+const probesMax = 16
 
-/** An entry is its key, and then these words for each period. It fills one CPU cache line. */
+/** An entry is its key, and then these 32-bit words for each period. It fills one CPU cache line. */
 const word = { period: 0, requests: 1, retries: 2 } as const
 const periodWords = 3
 const entryWords = 1 + periods * periodWords
@@ -37,8 +37,8 @@ const entryWords = 1 + periods * periodWords
 const noEntry = -1
 
 /**
- * After the entries, each has two more words about the requests that were retried after a status: the lead
- * of successes over failures, and the period of the last outcome.
+ * After all entries, each entry has two more words about the requests that were retried after a status: the
+ * lead of successes over failures, and the period of the last outcome.
  */
 const leadsStart = entries * entryWords
 
@@ -62,12 +62,12 @@ export class RetryBudget {
     if (entry !== noEntry) this.#add(entry, period, word.requests)
   }
 
-  /** Counts retries, or returns false if the budget has no room for them. An unused budget fits any count. */
+  /** Counts retries, or returns false if the budget cannot cover them. An unused budget covers any count. */
   take(key: number, count = 1): boolean {
     const period = this.#period()
     const entry = this.#findEntry(key, period)
     if (entry === noEntry) return true
-    const allowed = Math.max(retriesMin, count, this.#sum(entry, period, word.requests) * share)
+    const allowed = Math.max(retriesMin, count, this.#sum(entry, period, word.requests) * retryRatio)
     if (this.#sum(entry, period, word.retries) + count > allowed) return false
     this.#add(entry, period, word.retries, count)
     return true
@@ -94,24 +94,24 @@ export class RetryBudget {
     const entry = this.#findEntry(key, period)
     if (entry === noEntry) return
     const lead = (this.#lead(entry, period) ?? 0) + (isSuccess ? 1 : -1)
-    Atomics.store(this.#words, leadOf(entry), Math.max(0, Math.min(leadMax, lead)))
-    Atomics.store(this.#words, leadOf(entry) + 1, period)
+    Atomics.store(this.#words, leadIndexOf(entry), Math.max(0, Math.min(leadMax, lead)))
+    Atomics.store(this.#words, leadIndexOf(entry) + 1, period)
   }
 
   #lead(entry: number, period: number): number | undefined {
-    const at = leadOf(entry)
+    const at = leadIndexOf(entry)
     return Atomics.load(this.#words, at + 1) > period - periods ? Atomics.load(this.#words, at) : undefined
   }
 
   /** Refunds one retry. */
-  giveBack(key: number): void {
+  refund(key: number): void {
     const period = this.#period()
     const entry = this.#findEntry(key, period)
     if (entry === noEntry) return
-    // The retry leaves the period that has it. A negative count in a later period would outlast it, and raise
-    // the budget.
+    // Subtract the retry from a period in which one was counted. A negative count in a later period would
+    // outlast the retry, and raise the budget.
     for (let past = period; past > period - periods; past--) {
-      const at = placeOf(entry, past)
+      const at = periodIndexOf(entry, past)
       if (this.#at(at + word.period) !== past || this.#at(at + word.retries) <= 0) continue
       Atomics.sub(this.#words, at + word.retries, 1)
       return
@@ -124,21 +124,21 @@ export class RetryBudget {
   }
 
   #findEntry(key: number, period: number): number {
-    for (let i = 0; i < searchedMax; i++) if (this.#at(entryOf(key + i)) === key) return entryOf(key + i)
-    for (let i = 0; i < searchedMax; i++) {
+    for (let i = 0; i < probesMax; i++) if (this.#at(entryOf(key + i)) === key) return entryOf(key + i)
+    for (let i = 0; i < probesMax; i++) {
       const entry = entryOf(key + i)
       const owner = this.#at(entry)
       if (owner === key) return entry
       if (this.#sum(entry, period, word.period) > 0) continue
       const found = Atomics.compareExchange(this.#words, entry, owner, key)
-      if (found === owner) this.#words[leadOf(entry) + 1] = 0
+      if (found === owner) this.#words[leadIndexOf(entry) + 1] = 0
       if (found === owner || found === key) return entry
     }
     return noEntry
   }
 
   #add(entry: number, period: number, counter: number, count = 1): void {
-    const at = placeOf(entry, period)
+    const at = periodIndexOf(entry, period)
     const before = this.#at(at + word.period)
     if (before < period && Atomics.compareExchange(this.#words, at + word.period, before, period) === before)
       this.#words.fill(0, at + word.requests, at + periodWords)
@@ -158,14 +158,14 @@ export class RetryBudget {
   }
 }
 
-function entryOf(place: number): number {
-  return (place & (entries - 1)) * entryWords
+function entryOf(slot: number): number {
+  return (slot & (entries - 1)) * entryWords
 }
 
-function leadOf(entry: number): number {
+function leadIndexOf(entry: number): number {
   return leadsStart + 2 * (entry / entryWords)
 }
 
-function placeOf(entry: number, period: number): number {
+function periodIndexOf(entry: number, period: number): number {
   return entry + 1 + (period % periods) * periodWords
 }

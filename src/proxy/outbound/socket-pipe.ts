@@ -1,5 +1,5 @@
 // One direction of a WebSocket or a stream route. Unlike Node's `pipe`, it leaves no buffers to the garbage
-// collector, and small messages are written with the worker's batch.
+// collector, and small messages are written with the worker's write batch.
 import type { Socket } from 'node:net'
 import { readInPlace } from '../../base/node-internals/in-place-reads.ts'
 import { copyBytes, freeAfterWrite } from '../../base/spare-bytes.ts'
@@ -12,7 +12,7 @@ export interface PipeDeps {
   readonly writes: WriteBatch
 }
 
-/** A smaller read is kept as text, which is cheaper to allocate and to collect than a buffer. */
+/** A smaller read is kept as a string, which is cheaper to allocate and to collect than a buffer. */
 const bufferBytesMin = 8 * 1024
 
 /** Copies all bytes of `from` to `to`, and then ends `to`. The caller handles errors and closes. */
@@ -67,7 +67,7 @@ class SocketPipe implements Flushable {
     this.#to.end()
   }
 
-  /** While the batch holds its writes, a bulk transfer fills the socket's buffer and then pauses. */
+  /** While the write batch delays its flush, a bulk transfer fills the socket's buffer and then pauses. */
   #corkUntilFlush(): void {
     this.#isCorked = true
     this.#to.cork()
@@ -80,7 +80,8 @@ class SocketPipe implements Flushable {
   }
 
   #write(chunk: Buffer | string): void {
-    // The source is read on: closing it with unread input would reset it, and discard its unsent output.
+    // Keep reading the source, and drop the data: closing it with unread input would reset it, and discard
+    // its unsent output.
     if (!this.#to.writable) return
     const onWritten = typeof chunk === 'string' ? undefined : freeAfterWrite(chunk)
     if (!this.#to.write(chunk, 'latin1', onWritten)) this.#from.pause()

@@ -1,10 +1,10 @@
-// Connections to a name that wait for their TCP handshake. The address of a removed container or pod rarely
-// refuses a connection: it drops the packets, so a request would wait for its whole `connect_timeout`
-// although the name has moved, or has another address that works.
+// Watches connections to a host name that are waiting for their TCP handshake. The address of a removed
+// container or pod rarely refuses a connection: it drops the packets, so a request would wait for its entire
+// `connect_timeout` although the name has moved, or has another address that works.
 import { connect, type Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 
-/** The code of the error that ends a connection after the name has lost its address. */
+/** The code of the error that ends a connection after the name has stopped resolving to its address. */
 export const addressGoneCode = 'EADDRGONE'
 /** The code of the error that ends a connection after another address has accepted one sooner. */
 export const overtakenCode = 'EOVERTAKEN'
@@ -15,7 +15,7 @@ const checkMs = 500
 /** The delay between the probes of further addresses (RFC 8305, 5). */
 const probeDelayMs = 250
 
-interface Dialling {
+interface PendingConnect {
   readonly since: number
   /** The address that is being tried. Undefined until the name is resolved. */
   address: string | undefined
@@ -29,7 +29,7 @@ export class StalledConnections {
   readonly #clock: Clock
   readonly #lookUpAgain: () => Promise<readonly string[]>
   readonly #onOvertaken: (stalled: string, winner: string) => void
-  readonly #dialling = new Map<Socket, Dialling>()
+  readonly #pending = new Map<Socket, PendingConnect>()
   #timer: Timer | undefined
 
   /** @param lookUpAgain  resolves with the current addresses of the name, and never rejects */
@@ -48,18 +48,18 @@ export class StalledConnections {
    * address accepts a connection.
    */
   watch(socket: Socket): void {
-    const dialling: Dialling = {
+    const pending: PendingConnect = {
       since: this.#clock.monotonic(),
       address: undefined,
       untried: new Set(),
       probes: [],
     }
-    this.#dialling.set(socket, dialling)
-    socket.on('lookup', (_error, address) => dialling.untried.add(address))
+    this.#pending.set(socket, pending)
+    socket.on('lookup', (_error, address) => pending.untried.add(address))
     socket.on('connectionAttempt', (address, port) => {
-      dialling.address = address
-      dialling.untried.delete(address)
-      this.#probeAfter(stalledMs, socket, dialling, port)
+      pending.address = address
+      pending.untried.delete(address)
+      this.#probeAfter(stalledMs, socket, pending, port)
     })
     const forget = () => this.#forget(socket)
     socket.once('connect', forget).once('close', forget)
@@ -67,16 +67,16 @@ export class StalledConnections {
   }
 
   /**
-   * Tries the other addresses beside the socket's own handshake, which may only be late (RFC 8305, 5). A
-   * socket cannot adopt the connection of another one, so the retry opens its own.
+   * Tries the other addresses in parallel with the socket's own handshake, which may just be slow (RFC 8305,
+   * 5). A socket cannot adopt the connection of a probe, so the retry opens its own.
    */
-  #probeAfter(delayMs: number, socket: Socket, dialling: Dialling, port: number): void {
-    const [host] = dialling.untried
-    dialling.probeTimer?.cancel()
+  #probeAfter(delayMs: number, socket: Socket, pending: PendingConnect, port: number): void {
+    const [host] = pending.untried
+    pending.probeTimer?.cancel()
     if (host === undefined) return
-    dialling.probeTimer = this.#clock.after(delayMs, () => {
+    pending.probeTimer = this.#clock.after(delayMs, () => {
       const probe = connect({ host, port }, () => {
-        const stalled = dialling.address as string
+        const stalled = pending.address as string
         if (!socket.connecting || stalled === host) return
         this.#onOvertaken(stalled, host)
         socket.destroy(
@@ -84,17 +84,17 @@ export class StalledConnections {
         )
       })
       // The error of the socket's own attempt is the one to report.
-      dialling.probes.push(probe.on('error', () => {}))
-      dialling.untried.delete(host)
-      this.#probeAfter(probeDelayMs, socket, dialling, port)
+      pending.probes.push(probe.on('error', () => {}))
+      pending.untried.delete(host)
+      this.#probeAfter(probeDelayMs, socket, pending, port)
     })
   }
 
   #forget(socket: Socket): void {
-    const dialling = this.#dialling.get(socket)
-    dialling?.probeTimer?.cancel()
-    for (const probe of dialling?.probes ?? []) probe.destroy()
-    if (!this.#dialling.delete(socket) || this.#dialling.size > 0) return
+    const pending = this.#pending.get(socket)
+    pending?.probeTimer?.cancel()
+    for (const probe of pending?.probes ?? []) probe.destroy()
+    if (!this.#pending.delete(socket) || this.#pending.size > 0) return
     this.#timer?.cancel()
     this.#timer = undefined
   }
@@ -102,22 +102,23 @@ export class StalledConnections {
   #startTimer(): Timer {
     return this.#clock.after(checkMs, () => {
       this.#timer = this.#startTimer()
-      void this.#endMoved()
+      void this.#abortStaleAddresses()
     })
   }
 
-  async #endMoved(): Promise<void> {
+  async #abortStaleAddresses(): Promise<void> {
     if (this.#stalled.length === 0) return
     const current = await this.#lookUpAgain()
-    // A name has no address between an old container and the new one, and the request can wait for that one.
+    // A name has no address between an old container and the new one, and the request can wait for the new
+    // container.
     if (current.length === 0) return
     for (const [socket, { address }] of this.#stalled)
       if (!current.includes(address as string)) socket.destroy(addressGone(address as string))
   }
 
-  get #stalled(): [Socket, Dialling][] {
+  get #stalled(): [Socket, PendingConnect][] {
     const latest = this.#clock.monotonic() - stalledMs
-    return [...this.#dialling].filter(([, { since, address }]) => address !== undefined && since <= latest)
+    return [...this.#pending].filter(([, { since, address }]) => address !== undefined && since <= latest)
   }
 }
 

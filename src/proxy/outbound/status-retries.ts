@@ -1,10 +1,11 @@
-// Charges one request's retries after a status to the retry budget, and refunds them if the request succeeds.
+// Charges one request's retries after an HTTP status to the retry budget, and refunds them if the request
+// succeeds.
 //
 // In a burst, all requests need their retries before the first refund arrives, so they may overdraw the
 // budget while such retries succeed. Until an outcome shows whether they do, requests beyond the budget wait.
 import type { RetryBudget } from './retry-budget.ts'
 
-/** Interval at which a waiting request asks again. The outcome can come from any worker. */
+/** Interval at which a waiting request checks the budget again. The outcome can come from any worker. */
 export const budgetPollMs = 20
 
 /**
@@ -27,13 +28,13 @@ export class StatusRetries {
   }
 
   /**
-   * Returns false if the budget denies the retry. After `pending`, ask again in `budgetPollMs`.
+   * Returns false if the budget denies the retry. After `pending`, call again in `budgetPollMs`.
    * @param untried  the number of untried servers that the request's remaining retries can reach
    */
   take(untried: number): boolean | 'pending' {
-    const verdict = this.#used < this.#charged || this.#charge(untried)
-    if (verdict === true) this.#used++
-    return verdict
+    const decision = this.#used < this.#charged || this.#charge(untried)
+    if (decision === true) this.#used++
+    return decision
   }
 
   #charge(untried: number): boolean | 'pending' {
@@ -43,7 +44,7 @@ export class StatusRetries {
       this.#charged++
       return true
     }
-    // A request pays for all untried servers at once. Otherwise a tight budget would be spent on first
+    // A request pays for all untried servers at once. Otherwise a small budget would be spent on first
     // retries, and no request would reach a healthy standby behind two failing primaries.
     const count = Math.max(1, untried)
     if (this.#budget.take(this.#key, count)) {
@@ -58,7 +59,7 @@ export class StatusRetries {
   /** Refunds the retry budget. Call it at most once per request. */
   end(isSuccess: boolean): void {
     const refund = isSuccess ? this.#charged : this.#charged - this.#used
-    for (let i = 0; i < refund; i++) this.#budget.giveBack(this.#key)
+    for (let i = 0; i < refund; i++) this.#budget.refund(this.#key)
     // A request that never got a retry proves nothing, and must not end the wait of others.
     if (this.#used > 0) this.#budget.countOutcome(this.#key, isSuccess)
   }

@@ -1,11 +1,12 @@
-// An attempt to open a connection for a stream route. Once it is open, its bytes belong to the receiver.
+// An attempt to open a connection for a stream route. Once it is open, the socket is handed over to the
+// receiver.
 import net, { type Socket } from 'node:net'
 import tls from 'node:tls'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { describeError } from '../../base/errors.ts'
 import { UpstreamFailed, type UpstreamFailureReason } from '../http/errors.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import { type Endpoint, followAttempts, tcpOptions, tlsOptions } from './endpoint.ts'
+import { type Endpoint, tcpOptions, tlsOptions, watchConnectAttempts } from './endpoint.ts'
 import { describeReason, failureReason } from './failure-reason.ts'
 import type { StreamReceiver } from './outbound.ts'
 import {
@@ -46,22 +47,22 @@ export class StreamAttempt implements UpstreamAttempt {
 
   start(): void {
     const { connectMs } = this.#owner.timeouts
-    // A service that has ended its side may still read.
+    // A service that has half-closed the connection may still read.
     const socket = this.#use(net.connect({ ...tcpOptions(this.#endpoint), allowHalfOpen: true }))
     this.#timer = this.#context.clock.after(connectMs, () => {
       if (this.address !== undefined) this.#endpoint.rotation?.onUnreachable(this.address)
       this.#fail('connect-timeout', `the upstream did not accept a connection within ${connectMs} ms`, 'all')
     })
-    followAttempts(socket, this.#endpoint, (address) => {
+    watchConnectAttempts(socket, this.#endpoint, (address) => {
       this.address = address
     })
     socket.once('connect', () => {
-      if (this.#proxyHeader === undefined) this.#encrypt(socket)
-      else socket.write(this.#proxyHeader, (error) => error || this.#encrypt(socket))
+      if (this.#proxyHeader === undefined) this.#startTlsIfNeeded(socket)
+      else socket.write(this.#proxyHeader, (error) => error || this.#startTlsIfNeeded(socket))
     })
   }
 
-  /** The socket itself is paused and resumed. */
+  /** Does nothing: the receiver pauses and resumes the socket directly. */
   resume(): void {}
 
   abort(): void {
@@ -76,8 +77,8 @@ export class StreamAttempt implements UpstreamAttempt {
     })
   }
 
-  /** Starts TLS on the open connection, if the service has that protocol. */
-  #encrypt(socket: Socket): void {
+  /** Starts TLS on the open connection, if the service uses TLS. */
+  #startTlsIfNeeded(socket: Socket): void {
     if (!this.#isConnecting) return
     if (this.#endpoint.upstream.encrypted) {
       const secure = this.#use(tls.connect({ ...tlsOptions(this.#endpoint), socket }))
@@ -85,11 +86,12 @@ export class StreamAttempt implements UpstreamAttempt {
     } else this.#onConnect(socket)
   }
 
-  /** A target that has left meanwhile gets no byte of the client. */
+  /** A target that has been removed or marked unhealthy meanwhile must not get any client data. */
   #onConnect(socket: Socket): void {
     this.address = socket.remoteAddress
-    if (this.#owner.isTargetOut) this.#fail('refused', 'the target was removed or found unhealthy', 'all')
-    else if (!this.#owner.knowsTargets) this.#fail('no-target', targetsUnknown, undefined)
+    if (this.#owner.isTargetUnavailable)
+      this.#fail('refused', 'the target was removed or found unhealthy', 'all')
+    else if (!this.#owner.hasFreshTargets) this.#fail('no-target', targetsUnknown, undefined)
     else this.#handOver(socket)
   }
 
@@ -123,7 +125,7 @@ export class StreamAttempt implements UpstreamAttempt {
     })
   }
 
-  /** Returns false if the attempt is over, or its connection is handed over. */
+  /** Returns false if the attempt has already ended, or its connection has been handed over. */
   #giveUp(): boolean {
     if (!this.#isConnecting) return false
     this.#isConnecting = false

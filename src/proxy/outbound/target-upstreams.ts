@@ -1,9 +1,9 @@
-// How the target that a balancer has chosen looks to connections.
+// Builds and caches the `Upstream` (host, port, TLS options) for a target that a balancer has chosen.
 
 import { formatAddress, parseAddress } from '../../base/net/address.ts'
 import type { TargetAddress } from '../balancing/target-address.ts'
 import type { BalancerSettings } from '../balancing/upstream-state.ts'
-import { type HeaderField, makeHeaderField } from '../http/header-field.ts'
+import { createHeaderField, type HeaderField } from '../http/header-field.ts'
 import type { ServiceConnection, Upstream } from '../http/upstream.ts'
 
 export interface TargetUpstream {
@@ -14,7 +14,8 @@ export interface TargetUpstream {
 }
 
 /**
- * Connections are found by the identity of an upstream, so the same target and service give the same object.
+ * Connection pools are keyed by the identity of an `Upstream`, so the same target and service always return
+ * the same object.
  */
 export class TargetUpstreams {
   readonly #cache = new WeakMap<TargetAddress, WeakMap<Upstream, TargetUpstream>>()
@@ -25,7 +26,7 @@ export class TargetUpstreams {
     const cached = byService.get(service)
     if (cached?.settings === settings) return cached
     const upstream = targetUpstream(target, service, settings)
-    const result = { upstream, hostField: makeHeaderField('Host', upstream.authority), settings }
+    const result = { upstream, hostField: createHeaderField('Host', upstream.authority), settings }
     this.#cache.set(target, byService.set(service, result))
     return result
   }
@@ -37,17 +38,17 @@ function targetUpstream(
   { hostHeader, clientCertificate }: BalancerSettings,
 ): Upstream {
   const port = upstream.targetPort ?? target.port
-  const given = hostHeader === undefined ? undefined : parseAddress(hostHeader)
-  const host = given?.host ?? hostHeader ?? target.host
-  const isUsualPort = port === (upstream.encrypted ? 443 : 80)
-  const authority = formatAddress({ host, port: given?.port ?? port })
+  const configured = hostHeader === undefined ? undefined : parseAddress(hostHeader)
+  const host = configured?.host ?? hostHeader ?? target.host
+  const isDefaultPort = port === (upstream.encrypted ? 443 : 80)
+  const authority = formatAddress({ host, port: configured?.port ?? port })
   const service = upstream.service as ServiceConnection
   return {
     ...upstream,
     target,
     host,
     port,
-    authority: isUsualPort && !given ? authority.replace(/:\d+$/, '') : authority,
+    authority: isDefaultPort && !configured ? authority.replace(/:\d+$/, '') : authority,
     service: clientCertificate && !service.clientCertificate ? { ...service, clientCertificate } : service,
   }
 }

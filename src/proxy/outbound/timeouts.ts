@@ -1,5 +1,7 @@
+// The timeouts for upstream connections, and the interval of the "sweep" that checks them.
+
 export interface Timeouts {
-  /** For a free connection, or the handshakes of a new one. */
+  /** The maximum wait for a free pooled connection, or for the handshakes of a new connection. */
   readonly connectMs: number
   /** Between two successful writes of the request. */
   readonly sendMs: number
@@ -10,12 +12,12 @@ export interface Timeouts {
   readonly readMs: number
 }
 
-/** Values of the contract. */
+/** The documented defaults, which are the same as Kong's. */
 export const defaultTimeouts: Timeouts = { connectMs: 60_000, sendMs: 60_000, readMs: 60_000 }
 
 export const sweepMsMax = 1000
 
-/** Returns a quarter of the shortest timeout: timeouts are late by that much at most. */
+/** Returns the sweep interval, a quarter of the shortest timeout: timeouts are late by that much at most. */
 export function sweepMs({ connectMs, sendMs, readMs }: Timeouts): number {
   return Math.min(sweepMsMax, Math.max(5, Math.min(connectMs, sendMs, readMs) / 4))
 }

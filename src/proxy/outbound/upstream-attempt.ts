@@ -1,4 +1,5 @@
-// What an attempt to send a request gets, and what it reports when it fails (attempts.ts).
+// The interface between one attempt to send a request upstream and its owner, which decides about retries
+// (attempts.ts).
 import type { StatusRejected, UpstreamFailed } from '../http/errors.ts'
 import type { AttemptRecord } from '../http/upstream.ts'
 import type { Exchange, OutboundRequest, ResponseReceiver } from './outbound.ts'
@@ -7,17 +8,17 @@ import type { RetryRules } from './retry-rules.ts'
 import type { Timeouts } from './timeouts.ts'
 
 export interface UpstreamAttempt extends Omit<Exchange, 'attempts' | 'cookie'> {
-  /** The upstream's, as far as it is known. */
+  /** The upstream's IP address, once it is known. */
   readonly address: string | undefined
   /**
    * True if the address has served nothing since the attempt began, while other addresses of its name have.
    */
-  readonly isSilentAlone?: boolean
+  readonly isUnresponsiveOutlier?: boolean
   /** The number of working addresses of the name that neither this attempt nor an earlier one has tried. */
   readonly untriedAddresses?: number
   start(): void
-  /** Follows a `pending` from `AttemptOwner.onHead`, with the result that it would have had. */
-  onVerdict?(rejected: StatusRejected | undefined): void
+  /** Called with the final result after `AttemptOwner.onHead` has returned `pending`. */
+  onRetryDecision?(rejected: StatusRejected | undefined): void
 }
 
 export interface AttemptOwner<Receiver = ResponseReceiver> {
@@ -29,22 +30,22 @@ export interface AttemptOwner<Receiver = ResponseReceiver> {
   /** Maximum size of a body that is kept for another attempt. */
   readonly keptBytesMax: number
   /**
-   * False if the upstream has targets, and this node may not know that they were removed
-   * (`on_stale: refuse`).
+   * False if the upstream has targets, and this node's configuration is too stale to rule out that they were
+   * removed (`on_stale: refuse`).
    */
-  readonly knowsTargets: boolean
+  readonly hasFreshTargets: boolean
   /** True if the chosen target was removed or found unhealthy meanwhile. It must not get the request. */
-  readonly isTargetOut: boolean
+  readonly isTargetUnavailable: boolean
   /** Undefined for the first attempt. */
   readonly failed: readonly AttemptRecord[] | undefined
   /**
-   * As `onStatus`, for a response that the attempt can give up. If it returns an error, the attempt has to
-   * fail with it, and another attempt follows. After `pending`, the attempt holds the response until
-   * `onVerdict`.
+   * Like `onStatus`, for a response that the attempt can discard for a retry. If it returns an error, the
+   * attempt has to fail with it, and another attempt follows. After `pending`, the attempt pauses the
+   * response until `onRetryDecision`.
    */
   onHead(status: number): StatusRejected | 'pending' | undefined
   onStatus(status: number): void
-  /** The attempt has ended, however it did. */
+  /** Called when the attempt has ended, whatever the outcome. */
   onRelease(): void
   /** Called after `onRelease`. */
   onFailure(failure: AttemptFailure): void
@@ -53,13 +54,13 @@ export interface AttemptOwner<Receiver = ResponseReceiver> {
 export interface AttemptFailure {
   readonly error: UpstreamFailed
   /**
-   * Which requests may be sent again: `all` if the upstream can't have acted on this one, `idempotent` if it
-   * has not begun to respond. Undefined: none.
+   * Which requests may be sent again: `all` if the upstream can't have acted on the request, `idempotent` if
+   * it has not begun to respond. Undefined: none.
    */
   readonly repeatable: Repeatable
   /**
-   * True if the upstream need not be at fault: it closed an idle connection, took no more requests on this
-   * one, or cancelled a gRPC call.
+   * True if the upstream need not be at fault: it closed an idle connection, accepted no more requests on
+   * this connection, or cancelled a gRPC call.
    */
   readonly isHarmless: boolean
 }

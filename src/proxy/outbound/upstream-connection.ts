@@ -1,4 +1,5 @@
-// An HTTP/1.1 connection to an upstream, plain or TLS. It carries one exchange after the other.
+// An HTTP/1.1 connection to an upstream, plain or TLS. It carries one exchange (a request and its response)
+// at a time.
 
 import assert from 'node:assert/strict'
 import net, { type Socket } from 'node:net'
@@ -6,14 +7,14 @@ import { readAfterFailedWrite } from '../../base/node-internals/failed-writes.ts
 import { freeAfterWrite } from '../../base/spare-bytes.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
 import type { LoginOwner } from './connection-login.ts'
-import { connectTls, type Endpoint, followAttempts, tcpOptions } from './endpoint.ts'
+import { connectTls, type Endpoint, tcpOptions, watchConnectAttempts } from './endpoint.ts'
 import { MalformedResponse, type ParserCallbacks, ResponseParser } from './response-parser.ts'
 
 /** The exchange that a connection carries. */
 export interface ConnectionUser extends ParserCallbacks {
   /** The connection is open. */
   onConnect(): void
-  /** The upstream can take more after `write` returned false. */
+  /** The upstream can accept more data after `write` returned false. */
   onDrain(): void
   /** Nothing can be sent any more. The response may still arrive, else `onClose` follows. */
   onWriteError(): void
@@ -21,7 +22,7 @@ export interface ConnectionUser extends ParserCallbacks {
   onMalformed(error: MalformedResponse): void
   /** @param error  undefined if the upstream closed the connection normally */
   onClose(error: Error | undefined): void
-  /** Called by every sweep. */
+  /** Called periodically, to check the timeouts. */
   checkTimeouts(now: number): void
 }
 
@@ -45,7 +46,7 @@ export interface ConnectionOwner {
  */
 export const readBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 
-/** A smaller read leaves too little in memory to be worth a look at the budget. */
+/** A smaller read uses too little memory to be worth checking the memory budget. */
 const checkedBytesMin = 2048
 
 function readBufferOf(bytes: number): Buffer {
@@ -67,23 +68,23 @@ export class UpstreamConnection {
   #isDetached = false
   #readsAfterFailedWrite = false
   #error: Error | undefined
-  /** True once a request has sent a login for the connection. */
+  /** True once a request has sent NTLM or Negotiate credentials, which authenticate the connection. */
   #isLoggedIn = false
   #loginOwner: LoginOwner | undefined
   /** When the last request ended. */
   idleSince = 0
-  /** The upstream's; undefined until its name is resolved. */
+  /** The upstream's IP address. Undefined until its name is resolved. */
   address: string | undefined
   /**
-   * The address of the upstream's name that was tried last, as the resolver writes it. Undefined without a
-   * name.
+   * The address of the upstream's name that was tried last, in the resolver's format. Undefined if the
+   * upstream has a fixed address.
    */
   dialled: string | undefined
   /** Requests so far, the current one included. */
   requestCount = 0
-  /** True if the upstream's name has other addresses by now. */
-  isMoved = false
-  /** When a sweep first saw the connection idle. */
+  /** True if the upstream's name no longer resolves to this connection's address. */
+  hasStaleAddress = false
+  /** When the pool's periodic sweep first saw the connection idle. */
   seenIdleAt: number | undefined
 
   /**
@@ -105,7 +106,7 @@ export class UpstreamConnection {
     socket.once('lookup', (_error, address) => {
       this.address = address
     })
-    followAttempts(socket, endpoint, (address) => {
+    watchConnectAttempts(socket, endpoint, (address) => {
       this.dialled = address
     })
     socket.once(encrypted ? 'secureConnect' : 'connect', () => this.#onConnect())
@@ -134,7 +135,7 @@ export class UpstreamConnection {
     return this.#loginOwner
   }
 
-  /** @param isLogin  true if the request logs in the connection */
+  /** @param isLogin  true if the request authenticates the connection */
   begin(user: ConnectionUser, method: string, isLogin: boolean): void {
     assert(this.#user === undefined, 'a connection carries one request at a time')
     this.#isLoggedIn ||= isLogin
@@ -158,8 +159,8 @@ export class UpstreamConnection {
   }
 
   /**
-   * @param bytes    of a body; as text, each character is a byte
-   * @param isOwned  see base/spare-bytes.ts
+   * @param bytes    part of a body; a string is latin1, with one character per byte
+   * @param isOwned  true if the memory may be freed after the write; see base/spare-bytes.ts
    */
   writeBytes(bytes: Uint8Array | string, isOwned: boolean): boolean {
     if (!this.#readsAfterFailedWrite) readAfterFailedWrite(this.#socket, this.#onWriteError)
@@ -177,7 +178,10 @@ export class UpstreamConnection {
     this.#socket.uncork()
   }
 
-  /** False as soon as the system has taken enough, which the socket reports only a tick later. */
+  /**
+   * False as soon as the operating system has accepted enough data, which the socket reports only a tick
+   * later.
+   */
   get needsDrain(): boolean {
     const socket = this.#socket
     return socket.writableNeedDrain && socket.writableLength >= socket.writableHighWaterMark
@@ -209,7 +213,7 @@ export class UpstreamConnection {
     this.#owner.onRelease(this)
   }
 
-  /** The user gets `onClose` once the system has taken all that was written. */
+  /** The user gets `onClose` once the operating system has accepted all that was written. */
   closeAfterWrites(): void {
     this.#socket.destroySoon()
   }
@@ -222,7 +226,8 @@ export class UpstreamConnection {
   }
 
   /**
-   * Returns the socket of a connection that is a stream. Its user still gets `onClose` and `checkTimeouts`.
+   * Returns the socket for a tunnel. The connection must use TLS or have been opened with `asStream`. Its
+   * user still gets `onClose` and `checkTimeouts`.
    */
   detach(): Socket {
     this.#isDetached = true
@@ -246,7 +251,7 @@ export class UpstreamConnection {
 
   #onConnect(): void {
     this.#isOpen = true
-    // Node may have tried several.
+    // Node may have tried several addresses.
     this.address = this.#socket.remoteAddress
     this.#owner.onOpen(this)
     this.#user?.onConnect()

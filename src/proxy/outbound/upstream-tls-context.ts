@@ -1,4 +1,4 @@
-// TLS options for HTTPS upstreams, with their trusted authorities.
+// TLS options for HTTPS upstreams, with their trusted certificate authorities (CAs).
 import { createHash } from 'node:crypto'
 import {
   type ConnectionOptions,
@@ -19,20 +19,23 @@ export interface UpstreamTlsContextOptions {
   readonly verify: boolean
 }
 
-/** What a service can have of its own. */
+/** The TLS options that a service can override. */
 type ServiceTls = Pick<ServiceConnection, 'authorities' | 'verifiesTls' | 'verifyDepth' | 'clientCertificate'>
 
 /**
- * Contexts kept for services that connect again. With a client certificate and the system's authorities, one
- * takes up to 1 MB and 40 ms; with few authorities 30 KB. QuickLRU keeps up to twice as many.
+ * The number of cached per-service contexts. A context with a client certificate and the system's CAs takes
+ * up to 1 MB and 40 ms to create; with few CAs it takes 30 KB. QuickLRU keeps up to twice this number.
  */
 const servicesMax = 50
 
 export class UpstreamTlsContext {
-  /** Connections with different keys are kept apart. Empty without options of a service. */
+  /**
+   * Connections with different keys are pooled separately. Empty for the default context, which has no
+   * service options.
+   */
   readonly key: string
   /** Set if the client certificate cannot be presented. No request may be sent then. */
-  readonly fault: UpstreamFailed | undefined
+  readonly certificateError: UpstreamFailed | undefined
   readonly #authorities: string | undefined
   readonly #verify: boolean
   readonly #service: ServiceTls | undefined
@@ -46,7 +49,7 @@ export class UpstreamTlsContext {
     this.#verify = verify
     this.#service = service
     this.key = key
-    this.fault = service?.clientCertificate && validateClientCertificate(service.clientCertificate)
+    this.certificateError = service?.clientCertificate && validateClientCertificate(service.clientCertificate)
   }
 
   /** Returns this context, unless the service has options of its own. */
@@ -61,8 +64,8 @@ export class UpstreamTlsContext {
     const { verifiesTls, verifyDepth, authorities, clientCertificate } = service
     const verify = verifiesTls ?? this.#verify
     if (verify === this.#verify && verifyDepth === null && !authorities && !clientCertificate) return this
-    const text = JSON.stringify([verify, verifyDepth, authorities, clientCertificate])
-    const key = createHash('sha256').update(text).digest('base64')
+    const json = JSON.stringify([verify, verifyDepth, authorities, clientCertificate])
+    const key = createHash('sha256').update(json).digest('base64')
     const context =
       this.#byKey.get(key) ?? new UpstreamTlsContext({ authorities: this.#authorities, verify }, service, key)
     this.#byKey.set(key, context)
@@ -94,21 +97,21 @@ export class UpstreamTlsContext {
 
   #createContext(): SecureContext {
     const trusted = this.#verify ? { ca: this.#trustedAuthorities() } : {}
-    // A probe still tells whether a target is up, if it lacks the certificate.
-    const client = this.fault ? undefined : this.#service?.clientCertificate
+    // Without the client certificate, a health check probe can still detect whether a target is up.
+    const client = this.certificateError ? undefined : this.#service?.clientCertificate
     return createSecureContext({ ...trusted, ...(client && { cert: client.certificate, key: client.key }) })
   }
 
   #trustedAuthorities(): string[] {
-    const own = this.#service?.authorities
-    return own ? [...own] : trustedAuthorities(this.#authorities)
+    const serviceAuthorities = this.#service?.authorities
+    return serviceAuthorities ? [...serviceAuthorities] : trustedAuthorities(this.#authorities)
   }
 }
 
 function validateClientCertificate(client: ClientCertificate): UpstreamFailed | undefined {
   const { certificate, key } = client
   const name = `the client certificate ${certificateName(client)}`
-  // node:tls would ignore an empty text.
+  // node:tls would ignore an empty string.
   if (certificate === '' || key === '')
     return new UpstreamFailed('client-certificate', `${name} or its key is missing`)
   try {

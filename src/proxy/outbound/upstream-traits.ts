@@ -1,8 +1,11 @@
-// Properties of an upstream, learned from its responses and connections.
+// Properties of an upstream, inferred from its responses and connections.
 
 /** Shorter than the idle timeouts of common servers, which are 1 s or longer. */
 const safeIdleMsDefault = 500
-/** Maximum delay of a request and of the upstream's timer together. */
+/**
+ * The largest safety margin. It covers the request's transit time plus the inaccuracy of the upstream's idle
+ * timer.
+ */
 const marginMsMax = 1000
 
 export class UpstreamTraits {
@@ -13,7 +16,7 @@ export class UpstreamTraits {
   isHttp10: boolean | undefined
   #safeIdleMs = safeIdleMsDefault
 
-  /** Idle time after which the upstream still accepts a request on a connection. */
+  /** The longest idle time after which the upstream still accepts a request on a connection. */
   get safeIdleMs(): number {
     return this.#safeIdleMs
   }

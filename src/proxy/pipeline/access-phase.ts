@@ -12,31 +12,39 @@ import type { ProxyRequest } from './proxy-request.ts'
 /**
  * Runs the access phase of one request, synchronously as long as the catalog has all rows in memory. `steps`
  * lists every plugin that applies, whether it has run or not, because the later phases run all of them even
- * after a refusal.
+ * after a rejection.
  */
 export class AccessPhase {
   readonly #attempt: MatchAttempt
   readonly #match: Match
-  /** Moves the request to the share of its variant, or returns the refusal. */
+  /**
+   * Moves the request to the fair share of its canary variant (fair-share.ts), or returns the rejection if
+   * the request is shed.
+   */
   readonly #admitVariant: () => GatewayResponse | undefined
   readonly #request: ProxyRequest
-  readonly #answer: GatewayResponse | undefined
-  /** This chain applies while no consumer is known, so it has no configurations of a consumer. */
+  readonly #presetResponse: GatewayResponse | undefined
+  /**
+   * The plugin chain that applies while no consumer is identified. It has no consumer-scoped plugin
+   * configurations.
+   */
   #generalChain = emptyChain
   #steps: readonly PluginStep[] = []
   #next = 0
   #currentPlugin: string | undefined
 
-  /** @param answer  a response that the gateway has already decided on. If it is set, only `rewrite` runs. */
+  /**
+   * @param response  a response that the gateway has already decided on. If it is set, only `rewrite` runs.
+   */
   constructor(
     attempt: MatchAttempt,
     match: Match,
     request: ProxyRequest,
-    answer: GatewayResponse | undefined,
+    response: GatewayResponse | undefined,
     admitVariant: () => GatewayResponse | undefined,
   ) {
     this.#admitVariant = admitVariant
-    this.#answer = answer
+    this.#presetResponse = response
     this.#attempt = attempt
     this.#match = match
     this.#request = request
@@ -53,13 +61,13 @@ export class AccessPhase {
 
   /**
    * @returns  the response of a plugin, or undefined if the request may go upstream
-   * @throws {Refusal} of a plugin, {LookupUnavailable}, {RowUnusable}, and any error of a plugin
+   * @throws {Refusal} from a plugin, {LookupUnavailable}, {RowUnusable}, and any error of a plugin
    */
   start(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     return andThen(this.#match.plugins(this.#attempt.view), (chain) => {
       this.#generalChain = chain
       this.#steps = chain.steps
-      if (chain.unusable && !this.#answer) throw chain.unusable
+      if (chain.unusable && !this.#presetResponse) throw chain.unusable
       return this.#rewrite(0)
     })
   }
@@ -67,35 +75,35 @@ export class AccessPhase {
   #rewrite(index: number): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     const step = this.#match.rewrites?.[index]
     this.#currentPlugin = step?.plugin.name
-    if (!step) return this.#answer ?? this.#run()
-    const answer = step.phases.rewrite?.(this.#request, step.config, this.#toolsFor(step))
-    return andThen(answer, (answer) => answer ?? this.#rewrite(index + 1))
+    if (!step) return this.#presetResponse ?? this.#run()
+    const response = step.phases.rewrite?.(this.#request, step.config, this.#toolsFor(step))
+    return andThen(response, (response) => response ?? this.#rewrite(index + 1))
   }
 
   #run(): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     for (;;) {
-      if (this.#request.afterAccess) return this.#runBefore(this.#request.afterAccess)
+      if (this.#request.afterAccess) return this.#runThenAfterAccess(this.#request.afterAccess)
       const step = this.#steps[this.#next]
       if (!step) return this.#finish()
       this.#next++
       this.#currentPlugin = step.plugin.name
       const { needsVariant, followsVariant } = step.plugin
-      const answer =
+      const response =
         needsVariant || followsVariant?.(step.config) ? this.#runWithVariant(step) : this.#runStep(step)
-      if (answer instanceof Promise) return answer.then((answer) => answer ?? this.#run())
-      if (answer) return answer
+      if (response instanceof Promise) return response.then((response) => response ?? this.#run())
+      if (response) return response
     }
   }
 
   #finish(): undefined | Promise<undefined> {
     const { lastAccess } = this.#request
-    if (!lastAccess) return this.#prepareStandIn()
+    if (!lastAccess) return this.#prepareSubstitute()
     this.#request.lastAccess = undefined
     this.#currentPlugin = this.#steps.find(({ precedesCode }) => precedesCode)?.plugin.name
-    return andThen(lastAccess(), () => this.#prepareStandIn())
+    return andThen(lastAccess(), () => this.#prepareSubstitute())
   }
 
-  #prepareStandIn(): undefined | Promise<undefined> {
+  #prepareSubstitute(): undefined | Promise<undefined> {
     const { substitute } = this.#request
     if (!substitute?.prepare) return undefined
     this.#currentPlugin = substitute.plugin
@@ -103,8 +111,8 @@ export class AccessPhase {
     return substitute.prepare(this.#steps, [...earlyRewrites, ...rewrites]).then(() => undefined)
   }
 
-  /** Runs the remaining steps, and then the `afterAccess` of the present one. */
-  async #runBefore(afterAccess: () => void | Promise<void>): Promise<GatewayResponse | undefined> {
+  /** Runs the remaining steps, and then the `afterAccess` of the current step. */
+  async #runThenAfterAccess(afterAccess: () => void | Promise<void>): Promise<GatewayResponse | undefined> {
     const owner = this.#currentPlugin
     this.#request.afterAccess = undefined
     const finish = async () => {
@@ -113,29 +121,30 @@ export class AccessPhase {
       await afterAccess()
       this.#currentPlugin = last
     }
-    let answer: GatewayResponse | undefined
+    let response: GatewayResponse | undefined
     try {
-      answer = await this.#run()
+      response = await this.#run()
     } catch (error) {
       if (error instanceof Refusal) await finish()
       throw error
     }
     await finish()
-    return answer
+    return response
   }
 
   /**
    * Lets canary choose its variant before `step` runs. proxy-cache runs before canary, but needs the variant
-   * for its cache key. The step can wait for a variant that hangs, so the request first moves to its share.
+   * for its cache key. The step can end up waiting for a variant that hangs, so the request is first counted
+   * against that variant's fair share.
    */
   #runWithVariant(step: PluginStep): GatewayResponse | undefined | Promise<GatewayResponse | undefined> {
     for (const later of this.#steps) {
       const { noteVariant }: ShippedPhases = later.phases
       if (noteVariant)
         return andThen(noteVariant(this.#request, later.config, this.#toolsFor(later)), () => {
-          const refusal = this.#admitVariant()
-          if (refusal) this.#currentPlugin = undefined
-          return refusal ?? this.#runStep(step)
+          const rejection = this.#admitVariant()
+          if (rejection) this.#currentPlugin = undefined
+          return rejection ?? this.#runStep(step)
         })
     }
     return this.#runStep(step)
@@ -145,17 +154,18 @@ export class AccessPhase {
     const { phases, config } = step
     if (!phases.access) return undefined
     const { consumer: before, credential } = this.#request
-    if (step.recordsTurn) this.#recordTurn(step)
-    const answer = phases.access(this.#request, config, this.#toolsFor(step))
-    return andThen(answer, (answer) => {
+    if (step.recordsSnapshot) this.#recordSnapshot(step)
+    const response = phases.access(this.#request, config, this.#toolsFor(step))
+    return andThen(response, (response) => {
       const { consumer } = this.#request
-      if (answer || consumer === before) return answer
-      // Unlike `anonymous`, a consumer that has shown a credential keeps its plugins, which may be guards.
-      return consumer || !credential ? this.#followCaller() : undefined
+      if (response || consumer === before) return response
+      // Unlike `anonymous`, a consumer that has presented a credential keeps its plugins, which may be
+      // security plugins.
+      return consumer || !credential ? this.#reselectPlugins() : undefined
     })
   }
 
-  #recordTurn(step: PluginStep): void {
+  #recordSnapshot(step: PluginStep): void {
     const { headers, query, consumer, credential, accessSnapshots = [] } = this.#request
     this.#request.accessSnapshots = [
       ...accessSnapshots,
@@ -176,8 +186,8 @@ export class AccessPhase {
     }
   }
 
-  /** Chooses the plugins that have not run yet for the present caller, who may have no consumer. */
-  #followCaller(): undefined | Promise<undefined> {
+  /** Reselects the remaining plugins after the consumer has changed. The request may now have no consumer. */
+  #reselectPlugins(): undefined | Promise<undefined> {
     const { consumer } = this.#request
     const general = this.#generalChain
     const chosen = consumer ? this.#match.consumerPlugins(this.#attempt.view, consumer, general) : general
@@ -187,7 +197,8 @@ export class AccessPhase {
       if (chain.steps !== this.#steps) {
         const run = this.#steps.slice(0, this.#next)
         const last = run.at(-1)?.order ?? -1
-        // A guard that has moved before a model is still due if the consumer is identified after that.
+        // A security plugin that was reordered to run before an AI model is called must still run if the
+        // consumer is only identified after that point.
         const isDue = ({ order, movedFrom = order, row }: PluginStep) =>
           order > last || (movedFrom > last && !run.some((step) => step.row.id === row.id))
         this.#steps = [...run, ...chain.steps.filter(isDue)]

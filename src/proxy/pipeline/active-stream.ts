@@ -1,6 +1,7 @@
-// The life of one connection of a stream route: its match, the plugins' `preread` phase, the end of TLS, the
-// connection to the service, the relay, and the plugins' `log` phase. A refused client gets no text, since
-// its protocol is unknown: the connection is closed, and the status is in the log record only.
+// The lifecycle of one connection of a stream (TCP or TLS) route: route matching, the plugins' `preread`
+// phase, TLS termination, the connection to the service, the relay, and the plugins' `log` phase. A rejected
+// client gets no error message, since its protocol is unknown: the connection is closed, and the status is in
+// the log record only.
 
 import type { Socket } from 'node:net'
 import type { JsonObject } from '../../base/json.ts'
@@ -19,7 +20,7 @@ import { resetSocket } from '../inbound/socket-reset.ts'
 import type { IncomingStream } from '../inbound/stream-inbound.ts'
 import type { Exchange, StreamRequest } from '../outbound/outbound.ts'
 import type { ActiveRequestDeps } from './active-request.ts'
-import { Claim } from './fair-share.ts'
+import { SlotReservation } from './fair-share.ts'
 import { tlsOf } from './log-record.ts'
 import type { OpenRequest } from './open-requests.ts'
 import type { Chain, PluginStep } from './plugin-chains.ts'
@@ -28,7 +29,7 @@ import { streamLogRecord } from './stream-log-record.ts'
 import type { Termination } from './termination.ts'
 
 export interface StreamMatch {
-  /** Null if no route matches. The chain then has the plugins for all connections. */
+  /** Null if no route matches. The chain then has only the global plugins. */
   readonly route: RouteRow | null
   readonly service: ServiceRow | null
   /** If true, the gateway passes TLS through to the service without terminating it. */
@@ -45,7 +46,7 @@ export interface ActiveStreamDeps
   > {
   readonly memory: Memory
   readonly sendsProxyHeader: boolean
-  /** See `AttemptDeps`. */
+  /** True if a load-balanced upstream has this name. See `AttemptDeps`. */
   readonly hasUpstream?: ((name: string) => boolean) | undefined
   /** @throws {NotFresh}, and {LookupUnavailable} when the catalog can't look up the configuration */
   readonly match: (stream: IncomingStream) => StreamMatch
@@ -56,7 +57,7 @@ export class ActiveStream implements OpenRequest {
   older: OpenRequest | undefined
   readonly #deps: ActiveStreamDeps
   readonly #stream: IncomingStream
-  readonly #claim: Claim
+  readonly #reservation: SlotReservation
   /** The decrypted socket replaces the raw one once the gateway has terminated TLS. */
   #client: Socket
   /** The TLS version and cipher are saved for the log, because a closed socket no longer reports them. */
@@ -71,7 +72,7 @@ export class ActiveStream implements OpenRequest {
   constructor(deps: ActiveStreamDeps, stream: IncomingStream) {
     this.#deps = deps
     this.#stream = stream
-    this.#claim = new Claim(deps.fairShare)
+    this.#reservation = new SlotReservation(deps.fairShare)
     this.#client = stream.socket
     this.#startedAt = deps.clock.monotonic()
     this.#acceptedAtMs = deps.clock.now()
@@ -81,7 +82,7 @@ export class ActiveStream implements OpenRequest {
   async run(): Promise<void> {
     const status = await this.#serve().catch((error) => this.#statusOfError(error))
     this.#client.destroy()
-    this.#claim.release()
+    this.#reservation.release()
     try {
       this.#runLogPhase(status)
     } catch (error) {
@@ -112,14 +113,14 @@ export class ActiveStream implements OpenRequest {
     const match = this.#deps.match(this.#stream)
     this.#match = match
     const { route, service, upstream, chain } = match
-    if (!route) return this.#refuse(500, 'connections closed: no route matches them')
+    if (!route) return this.#reject(500, 'connections closed: no route matches them')
     if (chain.unusable) throw chain.unusable
-    if (!this.#claim.admit(service ? 'service' : 'route', service ?? route))
-      return this.#refuse(503, 'connections closed: their service is beyond its share of the worker')
+    if (!this.#reservation.admit(service ? 'service' : 'route', service ?? route))
+      return this.#reject(503, 'connections closed: their service is beyond its share of the worker')
     const wasBalanced = this.#isBalanced(upstream)
-    const refusal = await this.#runPrereadPhase(match)
-    if (refusal !== undefined) return refusal
-    if (!upstream) return this.#refuse(503, 'connections closed: their route has no service that takes them')
+    const rejectionStatus = await this.#runPrereadPhase(match)
+    if (rejectionStatus !== undefined) return rejectionStatus
+    if (!upstream) return this.#reject(503, 'connections closed: their route has no service that takes them')
     const { decrypt } = this.#stream
     if (decrypt && !match.passesTls) {
       const decrypted = await decrypt()
@@ -127,9 +128,10 @@ export class ActiveStream implements OpenRequest {
       this.#client = decrypted
       this.#tls = tlsOf(decrypted)
     }
-    // The client decides how long its handshake takes, and DNS must not see the name of a removed upstream.
+    // The client controls how long its handshake takes, so the upstream may have been removed meanwhile. Its
+    // name must not be looked up in DNS then.
     if (wasBalanced && !this.#isBalanced(upstream))
-      return this.#refuse(503, 'connections closed: their upstream was removed while they were accepted')
+      return this.#reject(503, 'connections closed: their upstream was removed while they were accepted')
     return this.#forward(route, upstream)
   }
 
@@ -137,14 +139,14 @@ export class ActiveStream implements OpenRequest {
     return upstream !== undefined && this.#deps.hasUpstream?.(upstream.host) === true
   }
 
-  #refuse(status: number, sentence: string): number {
+  #reject(status: number, message: string): number {
     const { source, destination, serverName } = this.#stream
-    this.#log('warn', sentence, { peer: source.host, listener: formatAddress(destination), serverName })
+    this.#log('warn', message, { peer: source.host, listener: formatAddress(destination), serverName })
     return status
   }
 
   /**
-   * Returns the status with which a plugin has refused the connection.
+   * Returns the status with which a plugin has rejected the connection.
    * @throws {PluginFailed}
    */
   async #runPrereadPhase({ route, service, chain }: StreamMatch): Promise<number | undefined> {
@@ -158,8 +160,8 @@ export class ActiveStream implements OpenRequest {
     }
     for (const { plugin, phases, config } of chain.steps) {
       try {
-        const answer = await phases.preread?.(connection, config)
-        if (answer) return answer.status ?? 403
+        const response = await phases.preread?.(connection, config)
+        if (response) return response.status ?? 403
       } catch (error) {
         if (error instanceof Refusal) return error.answer.status
         throw new PluginFailed(plugin.name, 'preread', error)
@@ -183,7 +185,7 @@ export class ActiveStream implements OpenRequest {
     })
     if (typeof connected === 'number') return connected
     this.#upstream = connected
-    this.#claim.endWait()
+    this.#reservation.endWait()
     const { readMs, sendMs } = upstream.service as ServiceConnection
     await relay(this.#client, connected, Math.max(readMs, sendMs), { clock, memory, writes })
     return 200
@@ -251,11 +253,11 @@ export class ActiveStream implements OpenRequest {
       )
   }
 
-  #log(level: 'warn' | 'error', sentence: string, fields: LogFields): void {
+  #log(level: 'warn' | 'error', message: string, fields: LogFields): void {
     const { logThrottle, logger } = this.#deps
     const route = this.#match?.route?.id
-    logThrottle.log(`${sentence} ${route} ${fields.plugin}`, (keptBack) =>
-      logger[level](sentence, { ...fields, route, keptBack }),
+    logThrottle.log(`${message} ${route} ${fields.plugin}`, (suppressed) =>
+      logger[level](message, { ...fields, route, keptBack: suppressed }),
     )
   }
 }

@@ -1,10 +1,10 @@
-// Copies a request's body on its way upstream, for plugins that log it. The copy is given up if it has no
-// room, so it neither delays nor fails an upload.
+// Copies a request's body on its way upstream, for plugins that log it. The copy is abandoned if it does not
+// fit the body budget, so it neither delays nor fails an upload.
 import { appendChunk, type BodyHold } from '../../plugins/api/body-hold.ts'
 
 export class BodyCopy {
-  /** Undefined until the body has ended, and if the copy was given up. */
-  whole: Buffer | undefined
+  /** The complete body. Undefined until the body has ended, and if the copy was abandoned. */
+  body: Buffer | undefined
   readonly #hold: BodyHold
   readonly #bytesMax: number
 
@@ -25,6 +25,6 @@ export class BodyCopy {
       if (chunks) appendChunk(chunks, Buffer.from(chunk), bytes)
       yield chunk
     }
-    this.whole = chunks && Buffer.concat(chunks)
+    this.body = chunks && Buffer.concat(chunks)
   }
 }

@@ -6,13 +6,13 @@ export interface BufferSink {
   end(body: Buffer): void
   /** @param error  {BodyBudgetSpent} */
   onError(error: unknown): void
-  /** Asks for more of the upstream's body. */
+  /** Resumes reading the upstream's body. */
   resume(): void
 }
 
 /**
- * The upstream's body for a plugin that changes it as a whole. PipedResponse serves plugins that change it by
- * chunk.
+ * Buffers the upstream's response body for a plugin that needs all of it at once. PipedResponse serves
+ * plugins that change it chunk by chunk.
  */
 export class BufferedResponse {
   readonly #bytesMax: number

@@ -1,10 +1,13 @@
-// Keeps the start of an upstream's response while a plugin delays its head. The upstream is paused at the
-// first chunk, so this holds one read at most.
+// Buffers the start of an upstream's response body while a plugin delays the response headers. The upstream
+// is paused at the first chunk, so this holds one read at most.
 import type { UpstreamFailed } from '../http/errors.ts'
 import type { ResponseWriter } from './response-writer.ts'
 
 export class DelayedResponse {
-  /** Set if the response has broken off. The client gets its start all the same, as without the delay. */
+  /**
+   * Set if the upstream failed in the middle of the response. The client still gets the received part, as it
+   * would without the delay.
+   */
   failure: UpstreamFailed | undefined
   readonly #chunks: Uint8Array[] = []
   #trailers: readonly string[] | undefined

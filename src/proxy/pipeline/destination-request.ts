@@ -1,5 +1,6 @@
-// Turns a destination that a plugin has built into the request for the outbound. Its headers, query and body
-// never become those of the client's request, so no plugin and no log sees the keys in them.
+// Converts a destination that a plugin has built, such as an AI provider call, into an `OutboundRequest`. Its
+// headers, query and body are never copied to the client's request, so no plugin and no log sees the API keys
+// in them.
 import assert from 'node:assert/strict'
 import type { Providers } from '../../plugins/api/substitute.ts'
 import { streamOf } from '../http/buffered-body.ts'
@@ -10,8 +11,8 @@ import type { Match } from './match.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
 /**
- * Takes the next destination off the list, and points `request` to it for logs and traces. The service lends
- * its timeouts and its settings for TLS.
+ * Takes the next destination off the list, and points `request` to it for logs and traces. The timeouts and
+ * TLS settings come from the route's service.
  * @throws {TypeError} for an invalid header
  */
 export function nextDestination(
@@ -21,13 +22,13 @@ export function nextDestination(
 ): OutboundRequest {
   const build = destinations.shift()
   assert(build, 'no destination is left')
-  const { url, headers: own, body } = build()
+  const { url, headers: destinationHeaders, body } = build()
   const protocol = url.protocol === 'https:' ? 'https' : 'http'
   const port = Number(url.port || (protocol === 'https' ? 443 : 80))
   request.serviceChanges = { ...request.serviceChanges, protocol, host: url.hostname, port }
   request.host = url.host
   request.path = url.pathname
-  const headers = Headers.from(['Host', url.host, ...Object.entries(own).flat()])
+  const headers = Headers.from(['Host', url.host, ...Object.entries(destinationHeaders).flat()])
   // Without `Via`, a destination that leads back to the gateway would loop for ever (forwarding-loop.ts).
   headers.set('Via', match.dialect.upstreamHeaders(request).get('via') ?? '')
   if (body.length > 0) headers.set('Content-Length', String(body.length))

@@ -1,27 +1,30 @@
-// Admits the requests of a worker by the rule of base/admission.ts. Each destination has a share: a service,
-// or one variant of it. See docs/reference/overload.md "Connections and a fair share".
+// Load shedding by fair share: admits a worker's requests by the rule in base/admission.ts, so that one
+// hanging destination cannot take all slots. Each destination (a service, or one canary variant of it) has a
+// `Share`, which counts its requests. See docs/reference/overload.md "Connections and a fair share".
 
 import { admits, type Capacity } from '../../base/admission.ts'
 import type { Memory } from '../../base/threads/memory-budget.ts'
 import { Pressure } from '../../base/threads/memory-pressure.ts'
 import type { NamedRow } from '../../model/entity-rows.ts'
 import { http2Version, type IncomingRequest } from '../http/request.ts'
-import type { Holder } from '../stats/holder.ts'
+import type { ShareHolder } from '../stats/holder.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
 import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
 
 /**
- * Shares without requests are kept, so that a request allocates none. They are deleted whenever the map has
- * grown by this many entries.
+ * Shares without requests are kept, so that a request does not have to allocate one. They are deleted
+ * whenever the map has grown by this many entries.
  */
 const unusedSharesMax = 1000
 
-interface Share extends Holder {
+interface Share extends ShareHolder {
   readonly key: string
   row: NamedRow
-  /** Requests and connections of stream routes, from their match to their end. */
+  /** The open requests and stream route connections, counted from route matching until they end. */
   open: number
-  /** Counts the open requests that still wait for a response head, or for a connection to the service. */
+  /**
+   * Counts the open requests that still wait for the response headers, or for a connection to the service.
+   */
   waiting: number
   /** These metrics report `open` and `waiting`. */
   counts: SubjectCounts
@@ -57,7 +60,7 @@ export class FairShare {
   }
 
   /** Returns the service, route or API with the most open requests. Only shed requests run this search. */
-  get largest(): Holder | undefined {
+  get largest(): ShareHolder | undefined {
     let largest: Share | undefined
     for (const share of this.#shares.values()) if (share.open > (largest?.open ?? 0)) largest = share
     return largest
@@ -77,7 +80,7 @@ export class FairShare {
   }
 
   /** True if a request for this destination would get a slot now. */
-  hasRoomFor(key: string, http2Connection: object | undefined): boolean {
+  hasCapacityFor(key: string, http2Connection: object | undefined): boolean {
     return this.#admits(this.#shares.get(key) ?? { open: 0, waiting: 0 }, http2Connection)
   }
 
@@ -135,7 +138,7 @@ export class FairShare {
     const counts = this.#options.subjects[kind].of(row.id)
     const share = this.#shares.get(key) ?? this.#add({ key, kind, row, open: 0, waiting: 0, counts })
     share.row = row
-    // The holder has got another series in the metrics, as after a change of its name.
+    // The destination has a new metrics series, for example after it was renamed. Move the counts over.
     if (share.counts !== counts) {
       share.counts.addRequests(-share.open, -share.waiting)
       counts.addRequests(share.open, share.waiting)
@@ -159,12 +162,12 @@ export function shareKey({ id }: NamedRow, variant: string | undefined): string 
   return variant === undefined ? id : `${id} ${variant}`
 }
 
-/** Returns undefined for a request that has its connection to itself. */
+/** Returns the HTTP/2 connection that a request shares with others, or undefined for HTTP/1. */
 export function http2ConnectionOf({ httpVersion, connection }: IncomingRequest): object | undefined {
   return httpVersion === http2Version ? connection : undefined
 }
 
-/** Decides whether a request that has its match may go on. */
+/** Decides whether a request may proceed after route matching. */
 export interface Admission {
   /**
    * Returns false if the request has to be shed. A further call moves the request to another destination.
@@ -173,10 +176,10 @@ export interface Admission {
   admit(kind: SubjectKind, row: NamedRow, variant?: string): boolean
 }
 
-/** The claim of one request, or one connection of a stream route, to a slot. */
-export class Claim implements Admission {
-  /** If the request was shed, this names the service, route or API that had the most open requests. */
-  crowdedBy: Holder | undefined = undefined
+/** The slot that one request, or one stream route connection, has reserved in the fair share. */
+export class SlotReservation implements Admission {
+  /** If the request was shed, this is the service, route or API that had the most open requests. */
+  crowdedBy: ShareHolder | undefined = undefined
   readonly #fairShare: FairShare
   readonly #http2Connection: object | undefined
   readonly #isLongLived: boolean

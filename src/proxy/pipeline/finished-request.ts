@@ -1,4 +1,5 @@
-// Counts a finished request in the metrics, and reports it to the logs, the recent refusals and the watches.
+// Counts a finished request in the metrics, and reports it to the logs, the list of recent rejections, and
+// the live request watches.
 import { formatAddress } from '../../base/net/address.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { NamedRow } from '../../model/entity-rows.ts'
@@ -13,7 +14,7 @@ import type { EndedRequest } from '../stats/ended-request.ts'
 import type { FailureLog } from '../stats/failure-log.ts'
 import { holderName } from '../stats/holder.ts'
 import type { ProxyCounters } from '../stats/proxy-counters.ts'
-import type { RecentRefusals } from '../stats/recent-refusals.ts'
+import type { RecentRejections } from '../stats/recent-rejections.ts'
 import type { RequestWatches } from '../stats/request-watches.ts'
 import type { SubjectCounters, SubjectCounts, SubjectKind } from '../stats/subject-counters.ts'
 import type { BusiestCounts } from '../stats/traffic-counts.ts'
@@ -29,22 +30,25 @@ export interface FinishedRequest extends RequestTimes {
   readonly match: Match | null
   readonly request: ProxyRequest | null
   readonly steps: readonly PluginStep[]
-  /** The response has no status if the client disconnected before its head. */
+  /** The response has no status if the client disconnected before the headers were sent. */
   readonly response: Pick<ResponseWriter, 'status' | 'headers' | 'bodyBytesSent'>
   readonly exchange: Pick<Exchange, 'attempts'> | undefined
   readonly upstreamStatus: number | undefined
-  /** See request-outcome.ts. */
+  /**
+   * The HTTP status that represents how the request really ended, which can differ from the status sent. See
+   * request-outcome.ts.
+   */
   readonly outcome: number
-  /** Set if the gateway or a plugin has refused the request, or if it has failed. */
+  /** Set if the gateway or a plugin has rejected the request, or if it has failed. */
   readonly cause: Cause | undefined
-  /** The position at which the request was matched. */
+  /** The configuration log position at which the request was matched. */
   readonly position: Position | undefined
 }
 
 export interface RequestReaders {
   readonly accessLog: AccessLog | undefined
   readonly failureLog: FailureLog | undefined
-  readonly refusals: RecentRefusals
+  readonly refusals: RecentRejections
   readonly watches: RequestWatches
   readonly clientAddress: ClientAddress
 }
@@ -82,16 +86,16 @@ function countForSubject(counts: SubjectCounts, status: number, times: RequestTi
   if (headAt !== undefined) counts.observeLatency('upstream', headAt - sentAt)
 }
 
-/** A request that is served costs only comparisons here, unless there is an access log or a watch. */
+/** A successful request costs only a few comparisons here, unless there is an access log or a watch. */
 export function reportRequest(readers: RequestReaders, finished: FinishedRequest): void {
   const { accessLog, failureLog, refusals, watches } = readers
   const { outcome, cause, request } = finished
-  // The 404 of a service is no refusal.
-  const isKept = outcome >= (cause ? 400 : 500) || request?.validation?.violation !== undefined
-  if (!isKept && !accessLog && watches.isEmpty) return
+  // A 4xx from a service, such as 404, is not a rejection by the gateway, and is not recorded.
+  const isRecorded = outcome >= (cause ? 400 : 500) || request?.validation?.violation !== undefined
+  if (!isRecorded && !accessLog && watches.isEmpty) return
   const ended = endedRequest(finished, readers.clientAddress)
   accessLog?.write(ended)
-  if (isKept) refusals.record(ended)
+  if (isRecorded) refusals.record(ended)
   if (outcome >= 500) failureLog?.write(ended)
   if (!watches.isEmpty) watches.offer(ended)
 }
@@ -124,11 +128,12 @@ function endedRequest(finished: FinishedRequest, clientAddress: ClientAddress): 
   const subject = match?.answer ? undefined : match?.subject
   // `steps` is also empty if the lookup of the plugins failed. It means "no plugins" only if the request went
   // upstream.
-  const knowsPlugins = subject && (steps.length > 0 || sentAt !== undefined)
+  const arePluginsKnown = subject && (steps.length > 0 || sentAt !== undefined)
   const attempts = finished.exchange?.attempts
   const attempt = attempts?.at(-1)
   const invalid = request?.validation?.violation && request.validation
-  // A validator that rejects a request is its cause, so an invalid request without a cause was forwarded.
+  // If a validator had rejected the request, it would be the cause. So an invalid request without a cause was
+  // only reported, and still forwarded.
   const cause: Cause | undefined =
     finished.cause ?? (invalid && { plugin: invalid.plugin, reason: notifyOnly })
   return {
@@ -162,7 +167,7 @@ function endedRequest(finished: FinishedRequest, clientAddress: ClientAddress): 
     route: nameOf(request?.route),
     service: nameOf(request?.service),
     api: request?.route ? undefined : nameOf(subject),
-    plugins: knowsPlugins ? steps : undefined,
+    plugins: arePluginsKnown ? steps : undefined,
     position: finished.position,
     routeRow: request?.route,
     serviceRow: request?.service,

@@ -1,5 +1,5 @@
-// Recognizes a request that has passed gateways so often that its service must lead back to them (RFC 9110,
-// 7.6.3).
+// Recognizes a request that has passed through gateways so often that it must be in a forwarding loop (RFC
+// 9110, 7.6.3).
 import { headerFlags } from '../http/field-names.ts'
 import type { IncomingRequest } from '../http/request.ts'
 

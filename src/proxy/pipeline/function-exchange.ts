@@ -5,7 +5,7 @@ import { isBodilessStatus } from '../http/response-encoding.ts'
 import type { Exchange, ResponseReceiver } from '../outbound/outbound.ts'
 
 export class FunctionExchange implements Exchange {
-  /** A function counts for no target. */
+  /** Empty, since a function call is not attributed to any upstream target. */
   readonly attempts = []
   readonly bodyBytes = 0
   #isAborted = false

@@ -5,7 +5,7 @@ import { type HeaderName, headerFlags } from '../http/field-names.ts'
 import type { Headers } from '../http/headers.ts'
 import { readableText } from '../http/readable-text.ts'
 
-/** Bounds the values that a writer remembers, and the search for repeated names. */
+/** Bounds the number of values that a `JsonWriter` caches, and the search for repeated names. */
 const writtenFieldsMax = 64
 
 export class LoggedHeaders extends LazyPart {
@@ -44,7 +44,10 @@ export class LoggedHeaders extends LazyPart {
   }
 }
 
-/** False for too many fields, and if a name is repeated or may be a number, which objects list first. */
+/**
+ * True if each header can be written directly as one JSON member. False if there are too many fields, or if a
+ * name is repeated or may be numeric (JavaScript objects list numeric keys first).
+ */
 function hasMemberPerField(headers: Headers): boolean {
   let seen = 0
   return headers.fields.every(({ header: { lower } }, i) => {

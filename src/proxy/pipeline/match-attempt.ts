@@ -1,9 +1,11 @@
-// One attempt to resolve a request, and the rule that decides whether its result counts.
+// One attempt to resolve a request (match it and run its plugins), and the rule that decides whether its
+// result is valid. The request is resolved again if the configuration has changed in between.
 //
-// Invariant: the request's match and all rows that it has looked up fit one state of the log, the state at
-// its last lookup. So each lookup checks everything that came before it, and a change after the last lookup
-// repeats nothing. The request began before the write of that change returned, so the write's promise holds.
-// The wait in a queue can last an hour, so its end counts as a lookup (`resume`).
+// Invariant: the request's match and all rows that it has looked up are consistent with one state of the
+// configuration log, namely the state at its last lookup. So each lookup revalidates everything that came
+// before it, and a change after the last lookup causes no new attempt. In that case the request began before
+// the write of that change returned, so the guarantee that later requests see a write still holds. A wait in
+// a queue can last an hour, so its end counts as a lookup (`resume`).
 import type { Position } from '../../base/stamp.ts'
 import type { Catalog, View } from '../../catalog/catalog.ts'
 import { Refusal } from '../../plugins/api/plugin.ts'
@@ -26,7 +28,7 @@ interface Matched {
   /** The routing had this revision when it returned the match. */
   readonly revision: number
   readonly isBalanced: boolean
-  /** The provisional match, whose phase `rewrite` came before this match. */
+  /** The provisional match, whose `rewrite` phase came before this match. */
   readonly earlier: Matched | undefined
 }
 
@@ -36,7 +38,7 @@ export class MatchAttempt implements Attempt {
   readonly #minPosition: Position
   #matched: Matched | undefined
   /** True once a lookup has found that the match or an earlier row has changed. */
-  #isOutdated = false
+  #isStale = false
   #listeners: ((accepted: Attempt) => void)[] | undefined
 
   /** @throws {NotFresh}, {PositionNotReached} or {LookupUnavailable} */
@@ -45,22 +47,22 @@ export class MatchAttempt implements Attempt {
     this.#deps = deps
     this.#minPosition = minPosition
     deps.readConsistency.requireFresh()
-    // Opening the view brings the routing up to the newest change, so it comes before the match.
+    // Opening the view updates the routing to the latest change, so it comes before the match.
     this.view = deps.catalog.view(() => this.#check())
     // A restore of the datastore can have moved the position backwards since the last attempt.
     deps.readConsistency.check(minPosition, this.view)
   }
 
   /**
-   * Matches the request. A second match, after the phase `rewrite`, counts as a lookup, and gives null if the
-   * attempt is outdated.
+   * Matches the request. A second match, after the phase `rewrite`, counts as a lookup, and returns null if
+   * the attempt is stale.
    * @throws {PathAmbiguous}
    */
   match(request: RoutedRequest): Match | null {
     const { routing, hasUpstream } = this.#deps
     const earlier = this.#matched
     if (earlier) this.#check()
-    const match = this.#isOutdated ? null : routing.match(request)
+    const match = this.#isStale ? null : routing.match(request)
     if (!match) return null
     const isBalanced = match.upstreamHost !== undefined && hasUpstream?.(match.upstreamHost) === true
     this.#matched = { request, match, revision: routing.revision, isBalanced, earlier }
@@ -69,12 +71,12 @@ export class MatchAttempt implements Attempt {
 
   resume(): void {
     this.#check()
-    if (this.#isOutdated) this.restart()
+    if (this.#isStale) this.restart()
   }
 
   restart(): never {
-    this.#isOutdated = true
-    // No client sees this refusal. It keeps the later plugins from running twice.
+    this.#isStale = true
+    // No client sees this rejection. It keeps the later plugins from running twice.
     throw new Refusal(503, 'The configuration has changed')
   }
 
@@ -88,32 +90,34 @@ export class MatchAttempt implements Attempt {
    * @throws {PathAmbiguous}
    */
   accept(goesUpstream: boolean, request: ProxyRequest | null): boolean {
-    // While one plugin waited, a write may have removed another one and the upstream that it has chosen.
+    // While one plugin waited, a write may have removed another plugin and the upstream which that plugin had
+    // chosen.
     const isDiverted = request?.variantKey !== undefined || request?.serviceChanges?.host !== undefined
     if (goesUpstream && isDiverted) this.#check()
-    if (this.#isOutdated || !this.#deps.readConsistency.isFresh()) return false
+    if (this.#isStale || !this.#deps.readConsistency.isFresh()) return false
     if (goesUpstream && this.#hasLostUpstream(request?.chosenUpstream)) return false
     if (this.#listeners) for (const listener of this.#listeners) listener(this)
     return true
   }
 
   /**
-   * Marks the attempt as outdated if its match or a row that it has read has changed. Never throws, since it
+   * Marks the attempt as stale if its match or a row that it has read has changed. Never throws, since it
    * runs inside a plugin's lookup.
    */
   #check(): void {
     try {
-      this.#isOutdated ||= !this.#isCurrent()
+      this.#isStale ||= !this.#isCurrent()
     } catch {
-      // The path has become ambiguous, or the agent is lost. The next attempt reports that.
-      this.#isOutdated = true
+      // The path has become ambiguous, or the agent (the main thread) is unreachable. The next attempt
+      // reports that.
+      this.#isStale = true
     }
   }
 
   #isCurrent(): boolean {
     const { view } = this
     const { routing, catalog } = this.#deps
-    // Asking the view brings the routing up to the newest change, so it comes first.
+    // Calling `view.holds()` updates the routing to the latest change, so it comes first.
     if (!view.holds()) return false
     // A full reload from a restored datastore can have moved the position backwards.
     if (this.#minPosition > 0 && catalog.position() < this.#minPosition) return false
@@ -135,7 +139,7 @@ export class MatchAttempt implements Attempt {
     if (!this.#matched?.isBalanced) return false
     const { routing, catalog } = this.#deps
     const { request, match, revision } = this.#matched
-    // Asking for the position brings the routing up to the newest change.
+    // Calling `position()` updates the routing to the latest change.
     catalog.position()
     return routing.revision !== revision && routing.match(request)?.upstreamHost !== match.upstreamHost
   }

@@ -3,16 +3,16 @@ import type { BodyHold } from '../../plugins/api/body-hold.ts'
 import type { BodyPipe } from '../../plugins/api/request.ts'
 import type { BodyChange, PluginResponse } from '../../plugins/api/response.ts'
 import type { CompressionRule, NodeResponse } from '../../plugins/api/shipped.ts'
-import { decodeWhole, hasMagicOf, isEncoded, requireKnownCoding } from '../http/content-coding.ts'
+import { decodeBuffered, hasMagicOf, isEncoded, requireKnownCoding } from '../http/content-coding.ts'
 import { describeChanged, readContentFields, removeContentFields } from '../http/content-fields.ts'
 import type { HeaderField } from '../http/header-field.ts'
 import { Headers } from '../http/headers.ts'
 import { concatChunks, PipedResponse, type PipeSink, pipeThrough, singleChunk } from './piped-body.ts'
 
-/** A change of the body as a whole, or chunk by chunk. */
+/** Transforms either the entire buffered body (`change`), or the stream chunk by chunk (`pipe`). */
 type BodyTransform = { readonly change: BodyChange } | { readonly pipe: BodyPipe }
 
-const idName = 'x-kong-request-id'
+const requestIdHeader = 'x-kong-request-id'
 
 const noBytes = new Uint8Array()
 
@@ -68,16 +68,16 @@ export class MutableResponse implements NodeResponse {
     this.#keepsCoding = true
   }
 
-  /** Saves the request's id if the head has it. Call it before each plugin runs. */
+  /** Saves the request's id if the response headers contain it. Call it before each plugin runs. */
   recordId(id: string | undefined): void {
-    if (this.#requestId === undefined && this.headers.get(idName) === id) this.#requestId = id
+    if (this.#requestId === undefined && this.headers.get(requestIdHeader) === id) this.#requestId = id
   }
 
-  /** Plugins may remove the id, but another value would lead to no line of the logs. */
+  /** Plugins may remove the id, but may not change it: a different value would not match any log line. */
   restoreId(): void {
     if (this.#requestId === undefined) return
-    if (this.headers.all(idName).some((id) => id !== this.#requestId))
-      this.headers.set(idName, this.#requestId)
+    if (this.headers.all(requestIdHeader).some((id) => id !== this.#requestId))
+      this.headers.set(requestIdHeader, this.#requestId)
   }
 
   /** Saves `Content-Encoding` until a plugin adds a transform. Call it before each plugin runs. */
@@ -93,7 +93,7 @@ export class MutableResponse implements NodeResponse {
     const current = this.headers.get('content-encoding')
     // A plugin that has removed the header decodes the body itself.
     if (this.#keepsCoding || !isEncoded(current)) return undefined
-    // A plugin may add the header for a service that compresses without saying so.
+    // A plugin may add the header for a service that compresses without declaring it.
     return body && hasMagicOf(current, body) ? current : this.#originalCoding?.value
   }
 
@@ -104,11 +104,11 @@ export class MutableResponse implements NodeResponse {
     if (isWrong && !this.#keepsCoding) this.headers.remove('content-encoding')
   }
 
-  holdHead(act: () => Promise<unknown>): void {
-    this.#headTasks = [...(this.#headTasks ?? []), act]
+  holdHead(task: () => Promise<unknown>): void {
+    this.#headTasks = [...(this.#headTasks ?? []), task]
   }
 
-  /** The work that the head of a response without a body waits for, in the order of the plugins. */
+  /** The tasks that must finish before the headers of a bodiless response are sent, in plugin order. */
   get headTasks(): readonly (() => Promise<unknown>)[] | undefined {
     return this.#headTasks
   }
@@ -124,7 +124,7 @@ export class MutableResponse implements NodeResponse {
     return this.#replacement
   }
 
-  /** True if the head waits for the first chunk of a piped body. */
+  /** True if the headers are not sent before the first chunk of a piped body. */
   get isHeadHeld(): boolean {
     return this.#isHeadHeld
   }
@@ -133,18 +133,18 @@ export class MutableResponse implements NodeResponse {
     return this.#transforms !== undefined && !this.#replacement
   }
 
-  /** True if a plugin changes the body as a whole. */
+  /** True if a plugin needs the entire body at once. */
   get isBodyBuffered(): boolean {
     return this.#transforms?.some((transform) => 'change' in transform) === true
   }
 
   /**
    * Applies all changes, and updates the headers that describe the body.
-   * @param hold  counts the decoded copy
+   * @param hold  accounts for the memory of the decoded copy
    * @throws {UpstreamFailed} if the body can't be decoded, {BodyBudgetSpent}, and the errors of plugins
    */
   async change(body: Buffer, bytesMax: number, hold: BodyHold): Promise<Uint8Array> {
-    const plain = await decodeWhole(body, this.#codingToDecode(body), bytesMax, hold)
+    const plain = await decodeBuffered(body, this.#codingToDecode(body), bytesMax, hold)
     let changed: Uint8Array = plain
     for (const transform of this.#transforms ?? []) {
       const before = asBuffer(changed)
@@ -158,11 +158,11 @@ export class MutableResponse implements NodeResponse {
   }
 
   /**
-   * Returns the upstream's trailers that still hold after the change.
-   * @param trailers  names and values in turn
+   * Returns the upstream's trailers that are still valid after the change.
+   * @param trailers  alternating names and values
    */
   changeTrailers(trailers: readonly string[]): readonly string[] {
-    // A status of gRPC in the head is that of a plugin, and the service's must not override it.
+    // A `grpc-status` in the headers was set by a plugin, and the service's status must not override it.
     if (trailers.length === 0 || this.#dropsTrailers || this.headers.has('grpc-status')) return []
     const fields = Headers.read(trailers)
     removeContentFields(fields)

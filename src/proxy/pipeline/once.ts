@@ -4,14 +4,14 @@ import type { AccessTools } from '../../plugins/api/plugin.ts'
 import type { IncomingRequest } from '../http/request.ts'
 
 /**
- * The results lie on the request itself: a WeakMap would cost more in garbage collection than most plugins
- * do.
+ * The results are stored on the request object: a WeakMap would cost more in garbage collection than most
+ * plugins do.
  */
 const results = Symbol('results of once')
 
 /**
  * @param incoming  the client's request, which is the same object in all runs
- * @param plugin    its name, so that the keys of two plugins never meet
+ * @param plugin    the plugin's name, so that the keys of two plugins never collide
  */
 export function onceFor(
   incoming: IncomingRequest & { [results]?: Map<string, unknown> },
@@ -19,9 +19,9 @@ export function onceFor(
 ): AccessTools['once'] {
   return <T>(key: string, start: () => T): T => {
     incoming[results] ??= new Map()
-    const kept = incoming[results]
+    const memoized = incoming[results]
     const ownKey = `${plugin} ${key}`
-    if (!kept.has(ownKey)) kept.set(ownKey, start())
-    return kept.get(ownKey) as T
+    if (!memoized.has(ownKey)) memoized.set(ownKey, start())
+    return memoized.get(ownKey) as T
   }
 }

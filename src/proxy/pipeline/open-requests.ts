@@ -11,7 +11,10 @@ export interface OpenRequest extends Transfer {
   older: OpenRequest | undefined
   /** Ends the request if `termination` selects it. Never throws. */
   endIfSelected(termination: Termination): void
-  /** Returns undefined unless the request came after `sinceMs`, and has gone to the service of a route. */
+  /**
+   * Returns undefined unless the request arrived after `sinceMs`, and has been sent to the service of a
+   * route.
+   */
   countOpen?(sinceMs: number): OpenCounts | undefined
 }
 

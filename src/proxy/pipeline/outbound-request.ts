@@ -20,7 +20,7 @@ export function conversationIdleMs(
   return buffersRequest === false ? service?.readMs : undefined
 }
 
-/** @throws {TypeError} if a plugin has set a host that cannot stand in a header */
+/** @throws {TypeError} if a plugin has set a host that is not a valid header value */
 export function outboundRequest(match: Match, request: ProxyRequest, upstream: Upstream): OutboundRequest {
   const { incoming, clientAddress, method, path, query, host } = request
   const body = request.takeBody()
@@ -43,14 +43,17 @@ export function outboundRequest(match: Match, request: ProxyRequest, upstream: U
   }
 }
 
-/** A deployment can move a service during an upload, and stop the old servers, which know of no request. */
+/**
+ * Points a buffered request to its service's current upstream. A deployment can move a service during an
+ * upload and stop the old servers, which have not seen the request yet.
+ */
 export function followService(outgoing: OutboundRequest, match: Match, request: ProxyRequest): void {
   const { headers, preservesHost, upstream } = outgoing
-  const present = match.presentUpstreamOf?.(request, upstream)
-  outgoing.hasLostService = !present
-  if (!present || present === upstream) return
-  if (!preservesHost && headers.get('Host') === upstream.authority) headers.set('Host', present.authority)
-  outgoing.upstream = present
+  const current = match.currentUpstreamOf?.(request, upstream)
+  outgoing.hasLostService = !current
+  if (!current || current === upstream) return
+  if (!preservesHost && headers.get('Host') === upstream.authority) headers.set('Host', current.authority)
+  outgoing.upstream = current
 }
 
 /**

@@ -1,6 +1,6 @@
-// A reading of a path is one way in which an upstream server may interpret it. All servers agree on plain
-// paths. In other paths, a server may or may not decode bytes, skip empty segments and resolve `..` (RFC
-// 3986, 5.2.4), in any order.
+// Checks that no upstream can interpret a path differently than the router does. A "reading" of a path is one
+// way in which an upstream server may interpret it. All servers agree on plain paths. In other paths, a
+// server may or may not decode bytes, skip empty segments and resolve `..` (RFC 3986, 5.2.4), in any order.
 
 /** Matches every path that is not plain. */
 const special = /[%\\]|\/[/.]/
@@ -35,13 +35,14 @@ const charsMax = 16_384
 /**
  * Returns true if `isExpected` holds for every reading of `path`. A plain path passes without a check. For a
  * path without `..`, only the fully normalized reading is checked.
- * @param path  as sent, each byte one character; starts with `/`
+ * @param path  as sent, with one character per byte; starts with `/`
  */
 export function isReadAs(path: string, isExpected: (reading: string) => boolean): boolean {
   if (isPlainPath(path)) return true
   const text = decoded(path)
   const withSingleSlashes = text.replace(/[/\\\u2215\u2216]+/g, '/')
-  // Without `..`, a server that knows fewer separators sees the same prefix, or one that no API has.
+  // Without `..`, a server that recognizes fewer separators sees the same prefix, or a prefix that matches no
+  // API.
   if (!withSingleSlashes.includes('/..')) return isExpected(removeDotSegments(withSingleSlashes))
   let chars = 0
   const readings = new Set([text])
@@ -55,7 +56,7 @@ export function isReadAs(path: string, isExpected: (reading: string) => boolean)
 }
 
 /**
- * Returns true if no server can read `path` as one that leaves `base`.
+ * Returns true if no server can read `path` as a path outside of `base`.
  * @param base  the beginning of `path`, without a slash at the end
  */
 export function staysBelow(base: string, path: string): boolean {
@@ -64,7 +65,10 @@ export function staysBelow(base: string, path: string): boolean {
   return isReadAs(`${basePlaceholder}${rest}`, (reading) => `${reading}/`.startsWith(`${basePlaceholder}/`))
 }
 
-/** Stands for the base. No client can send this character, so no path leads out of it and back. */
+/**
+ * Stands for the base. No client can send this character, so no path can leave the base with `..` and then
+ * re-enter it by name.
+ */
 const basePlaceholder = '/\u2302'
 
 /** Decodes once, so `%252F` becomes `%2F`. Servlet containers drop text after `;`: `..;a` is `..` to them. */

@@ -1,5 +1,5 @@
 // A body that plugins change chunk by chunk. It is read no faster than the receiver takes it, and never
-// buffered as a whole.
+// buffered entirely.
 import { pipeline, Readable } from 'node:stream'
 import type { BodyLimit, BodyPipe } from '../../plugins/api/request.ts'
 import { createDecoder, isEncoded } from '../http/content-coding.ts'
@@ -33,8 +33,8 @@ async function* bytesOnly(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buf
 
 /**
  * Returns a request's body as its plugins change it.
- * @param limit  bounds the client's bytes: beyond it, the stream fails with {BodyRefused}
- * @param count  called with the length of each chunk of the client
+ * @param limit  the maximum size of the client's body; above it, the stream fails with {BodyRefused}
+ * @param count  called with the length of each chunk from the client
  */
 export function pipedRequest(
   source: Readable,
@@ -68,11 +68,11 @@ async function* limited(
 export interface PipeSink {
   /** Returns false to pause until `PipedResponse.onDrain`. */
   write(chunk: Uint8Array): boolean
-  /** @param isWhole  false if a plugin stopped before the end of the upstream's body */
-  end(isWhole: boolean): void
+  /** @param isComplete  false if a plugin stopped before the end of the upstream's body */
+  end(isComplete: boolean): void
   /** @param error  {UpstreamFailed} for an invalid encoding, else the error of a plugin */
   onError(error: unknown): void
-  /** Asks for more of the upstream's body. */
+  /** Resumes reading the upstream's body. */
   resume(): void
 }
 

@@ -1,5 +1,6 @@
 // Records which plugin a worker runs, and for which request, in memory that another thread reads when the
-// worker hangs. A record costs three numbers and, once per request, some text: a fraction of a microsecond.
+// worker hangs. A record costs three numbers and, once per request, a few short strings: a fraction of a
+// microsecond.
 
 import type { Row } from '../../base/json.ts'
 import type { NamedRow, Unchecked } from '../../model/entity-rows.ts'
@@ -13,7 +14,7 @@ export type Phase = (typeof phases)[number]
 export interface PluginActivity {
   readonly plugin: string
   readonly phase: Phase
-  /** Id of the API; undefined for a phase without one. */
+  /** The id of the matched API or route. Undefined for a phase that has none. */
   readonly api: string | undefined
   /**
    * Method and path without the query, which can contain secrets. For a certificate, `TLS` and the server
@@ -36,26 +37,30 @@ interface Subject {
   readonly target?: string
 }
 
-/** Gives the index of each number in the shared memory. For a text, the number is its length. */
+/** Gives the index of each number in the shared memory. For a string, the number is its length. */
 const numbers = { isRunning: 0, phase: 1, plugin: 2, api: 3, request: 4 } as const
-const textsOffset = Object.keys(numbers).length * Int32Array.BYTES_PER_ELEMENT
-/** Longer texts are cut. */
-const textMax = 256
-const texts = { plugin: textsOffset, api: textsOffset + textMax, request: textsOffset + 2 * textMax } as const
+const stringsOffset = Object.keys(numbers).length * Int32Array.BYTES_PER_ELEMENT
+/** Longer strings are truncated. */
+const stringBytesMax = 256
+const stringOffsets = {
+  plugin: stringsOffset,
+  api: stringsOffset + stringBytesMax,
+  request: stringsOffset + 2 * stringBytesMax,
+} as const
 
-export const pluginActivityBytes = textsOffset + 3 * textMax
+export const pluginActivityBytes = stringsOffset + 3 * stringBytesMax
 
 export class PluginActivityTracker {
   readonly #numbers: Int32Array
   readonly #bytes: Buffer
-  /** These fields cache what was written last, so that an unchanged text is not written again. */
+  /** These fields cache what was written last, so that an unchanged string is not written again. */
   #plugin = ''
   #api = ''
   #identity: object | undefined
 
   /**
-   * @param buffer  written by one thread. A reader can see a record that is written at that moment, partly
-   *   old and partly new.
+   * @param buffer  written by one thread. A reader can see a torn record, partly old and partly new, while it
+   *   is being written.
    */
   constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(pluginActivityBytes)) {
     this.#numbers = new Int32Array(buffer, 0, Object.keys(numbers).length)
@@ -159,10 +164,10 @@ export class PluginActivityTracker {
   }
 
   #enter(plugin: string, phase: Phase, { identity, api, method, target }: Subject): void {
-    if (plugin !== this.#plugin) this.#numbers[numbers.plugin] = this.#write(texts.plugin, 0, plugin)
+    if (plugin !== this.#plugin) this.#numbers[numbers.plugin] = this.#write(stringOffsets.plugin, 0, plugin)
     if (identity !== this.#identity) {
       const id = String(api?.id ?? '')
-      if (id !== this.#api) this.#numbers[numbers.api] = this.#write(texts.api, 0, id)
+      if (id !== this.#api) this.#numbers[numbers.api] = this.#write(stringOffsets.api, 0, id)
       this.#api = id
       this.#numbers[numbers.request] = method === undefined ? 0 : this.#writeRequest(method, target)
     }
@@ -177,24 +182,24 @@ export class PluginActivityTracker {
   }
 
   #writeRequest(method: string, target: string | undefined): number {
-    const length = this.#write(texts.request, 0, method)
-    return this.#write(texts.request, this.#write(texts.request, length, ' '), pathOf(target))
+    const length = this.#write(stringOffsets.request, 0, method)
+    return this.#write(stringOffsets.request, this.#write(stringOffsets.request, length, ' '), pathOf(target))
   }
 
   /**
-   * Appends to the text at `at`, and returns its new length. For short values, a loop is quicker than
+   * Appends to the string at `at`, and returns its new length. For short values, a loop is quicker than
    * `Buffer.write`.
    */
   #write(at: number, length: number, value: string): number {
     const bytes = this.#bytes
-    const added = Math.min(value.length, textMax - length)
+    const added = Math.min(value.length, stringBytesMax - length)
     for (let i = 0; i < added; i++) bytes[at + length + i] = value.charCodeAt(i)
     return length + added
   }
 
-  #read(text: keyof typeof texts): string | undefined {
-    const at = texts[text]
-    const value = this.#bytes.toString('latin1', at, at + (this.#numbers[numbers[text]] as number))
+  #read(field: keyof typeof stringOffsets): string | undefined {
+    const at = stringOffsets[field]
+    const value = this.#bytes.toString('latin1', at, at + (this.#numbers[numbers[field]] as number))
     return value === '' ? undefined : value
   }
 }

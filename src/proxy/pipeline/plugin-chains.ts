@@ -1,6 +1,6 @@
-// The open plugins of one worker, and the order in which they run (docs/reference/plugins.md). Each phase
-// gets the `config` of the row that applies: routing/plans/plugin-scopes.ts selects it for a route,
-// kong08/routing/api-plugins.ts for an API.
+// The plugins that one worker has instantiated ("opened"), and the order in which they run
+// (docs/reference/plugins.md). Each phase gets the `config` of the row that applies:
+// routing/plans/plugin-scopes.ts selects it for a route, kong08/routing/api-plugins.ts for an API.
 
 import type { JsonObject, Row } from '../../base/json.ts'
 import { isSealed } from '../../base/sealed-row.ts'
@@ -19,7 +19,7 @@ import {
 import { findDamaged } from '../http/damaged-rows.ts'
 import { PluginFailed, RowUnusable } from '../http/errors.ts'
 import { PluginActivityTracker } from './plugin-activity-tracker.ts'
-import { completeConfig, fillConfig, findConfigFault, mayGuard, notInstalled } from './stored-config.ts'
+import { completeConfig, fillConfig, findConfigProblem, mayEnforce, notInstalled } from './stored-config.ts'
 
 /** An open plugin. Plugins with a lower `order` run earlier. */
 interface OpenedPlugin {
@@ -35,31 +35,36 @@ interface OpenedPlugin {
 
 /** A plugin with the configuration that applies to the request. */
 export interface PluginStep extends OpenedPlugin {
-  /** The row of the configuration. For an API it is a row of Kong 0.8's plugins. */
+  /** The row of the configuration. For an API it is a Kong 0.8 plugin row. */
   readonly row: Unchecked<PluginRow>
   readonly config: JsonObject
   /** Resolves vault references. It is undefined for APIs, which have no vaults. */
   readonly vaults: VaultValues | undefined
-  /** The plugin's own `order`, if this step has moved before the call of a model. */
+  /** The plugin's original `order`, if this step was moved to run before a plugin that calls an AI model. */
   readonly movedFrom?: number
-  /** True if the step adds to `NotedRequest.turns`. */
-  readonly recordsTurn?: boolean
-  /** See `NodeTools.precedesCode`. */
+  /**
+   * True if a snapshot of the request is recorded before this step runs, for AI provider plugins that run
+   * together with custom code.
+   */
+  readonly recordsSnapshot?: boolean
+  /**
+   * True if the plugin needs the final request, but custom code runs after it. See `NodeTools.precedesCode`.
+   */
   readonly precedesCode?: boolean
 }
 
-/** The fields that the rows of plugins have for routes and for APIs alike. */
+/** The fields that the plugin rows of routes and of APIs have in common. */
 type StepRow = Pick<PluginRow, 'id' | 'name' | 'config'>
 
 interface ChainVaults extends VaultValues {
-  /** Returns a vault to which `record` refers, and whose configuration cannot be opened. */
+  /** Returns a vault to which `record` refers, and whose configuration cannot be decrypted. */
   findSealed(record: JsonObject): Row | undefined
 }
 
 /** The steps of a list of rows, in order. */
 export interface Chain {
   readonly steps: readonly PluginStep[]
-  /** If this node can't run one of the rows, the chain's requests are refused with this error. */
+  /** If this node can't run one of the rows, the chain's requests are rejected with this error. */
   readonly unusable: RowUnusable | undefined
   /** The first unusable row that has the phase `rewrite`. */
   readonly unusableRewrite?: RowUnusable | undefined
@@ -68,12 +73,14 @@ export interface Chain {
 export class PluginChains {
   readonly #installed: ReadonlyMap<string, OpenedPlugin>
   readonly #shared: PluginChains | undefined
+  /** True if a configuration is meant for a custom plugin of the same name. */
   readonly #isForNamesake: NodeHost['isForNamesake']
   readonly #chains = new WeakMap<readonly Row[], Chain>()
 
   /**
    * Opens every plugin. Equal priorities keep the order of `plugins`.
-   * @param shared  plugins that these chains have are not opened again, nor closed here
+   * @param shared  other chains whose plugins are reused; those plugins are neither opened again nor closed
+   *   here
    * @throws {PluginFailed} if a plugin fails to open; those opened before it are closed
    */
   constructor(
@@ -108,7 +115,7 @@ export class PluginChains {
   chainOf(rows: readonly Row[], select?: (rows: readonly Row[]) => Iterable<Row>): Chain {
     let chain = this.#chains.get(rows)
     if (!chain) {
-      chain = this.makeChain(select ? select(rows) : rows)
+      chain = this.buildChain(select ? select(rows) : rows)
       this.#chains.set(rows, chain)
     }
     return chain
@@ -140,30 +147,30 @@ export class PluginChains {
   }
 
   /**
-   * @param rows    two rows of one plugin run in this order
-   * @param vaults  to which their configurations can refer
+   * @param rows    if a plugin has several rows, they run in this order
+   * @param vaults  the vaults to which the rows' configurations can refer
    */
-  makeChain(rows: Iterable<Row>, vaults?: ChainVaults): Chain {
+  buildChain(rows: Iterable<Row>, vaults?: ChainVaults): Chain {
     const steps: PluginStep[] = []
     let unusable: RowUnusable | undefined
     let unusableRewrite: RowUnusable | undefined
     for (const row of rows as Iterable<StepRow>) {
-      const step = this.#makeStep(row, vaults)
+      const step = this.#buildStep(row, vaults)
       if (step instanceof RowUnusable) {
         unusable ??= step
         if (this.#hasRewrite(row)) unusableRewrite ??= step
       } else if (step) steps.push(step)
     }
     if (steps.length === 0 && unusable === undefined) return emptyChain
-    const recordsTurns =
+    const recordsSnapshots =
       steps.some(({ plugin }) => plugin[traitsKey]?.standIn === 'providers') && steps.some(isCustomCode)
-    const marked = recordsTurns ? steps.map((step) => ({ ...step, recordsTurn: true })) : steps
-    return { steps: inOrder(marked).map(withLaterCode), unusable, unusableRewrite }
+    const marked = recordsSnapshots ? steps.map((step) => ({ ...step, recordsSnapshot: true })) : steps
+    return { steps: inOrder(marked).map(markIfPrecedesCode), unusable, unusableRewrite }
   }
 
   /**
-   * Returns true if the row has a `rewrite` phase. A Lua plugin declares all phases, so it is asked whether
-   * this configuration has code for `rewrite`.
+   * Returns true if the row has a `rewrite` phase. A Lua plugin declares all phases, so `rewritesFirst`
+   * checks whether this configuration has code for `rewrite`.
    */
   #hasRewrite({ name, config }: StepRow): boolean {
     const installed = this.#installed.get(name)
@@ -171,44 +178,48 @@ export class PluginChains {
     return hasCode ?? installed?.phases.rewrite !== undefined
   }
 
-  /** Returns undefined for a row without which the requests pass. */
-  #makeStep(row: StepRow, vaults: ChainVaults | undefined): PluginStep | RowUnusable | undefined {
+  /**
+   * Returns undefined for a damaged row that can be skipped, because its plugin only logs or is
+   * `fault_tolerant`.
+   */
+  #buildStep(row: StepRow, vaults: ChainVaults | undefined): PluginStep | RowUnusable | undefined {
     const installed = this.#installed.get(row.name)
     if (!installed) return new RowUnusable('plugin', row, notInstalled)
     const { plugin, phases } = installed
     const vault = vaults?.findSealed(row.config)
     const damaged = findDamaged('plugin', row, 'config') ?? (vault && findDamaged('vault', vault, 'config'))
-    if (damaged) return mayGuard(plugin, row.config) ? damaged : undefined
+    if (damaged) return mayEnforce(plugin, row.config) ? damaged : undefined
     if (this.#isForNamesake?.(plugin, row.config)) return new RowUnusable('plugin', row, notInstalled)
     const complete = cachedConfig(installed, row.config)
     const config = fillConfig(plugin, complete, row, vaults)
-    const fault = findConfigFault(plugin, complete, config, phases)
-    return fault?.closes
-      ? new RowUnusable('plugin', row, fault.reason)
+    const problem = findConfigProblem(plugin, complete, config, phases)
+    return problem?.failsClosed
+      ? new RowUnusable('plugin', row, problem.reason)
       : { ...installed, row, config: plugin.configOfRow?.(config, row) ?? config, vaults }
   }
 }
 
 /**
- * A step that needs the final variant moves right behind the step that chooses it. A guard that can decide
- * earlier moves right before the call of a model, so that a rejected request costs no tokens.
+ * Sorts the steps. A step that needs the final canary variant moves directly after the step that chooses it.
+ * A security plugin that can decide earlier moves directly before the step that calls an AI model, so that a
+ * rejected request costs no tokens.
  */
 function inOrder(steps: readonly PluginStep[]): PluginStep[] {
   const canary = steps.find(({ phases }) => (phases as ShippedPhases).noteVariant)
-  const caller = steps.find(({ plugin }) => plugin.callsModel)
+  const modelCaller = steps.find(({ plugin }) => plugin.callsModel)
   const moved = (step: PluginStep) => {
     if (canary && step.plugin.followsVariant?.(step.config)) return { ...step, order: canary.order + 0.5 }
-    if (!caller || !step.plugin.precedesModel) return step
-    const between = steps.filter(({ order }) => order > caller.order && order < step.order)
+    if (!modelCaller || !step.plugin.precedesModel) return step
+    const between = steps.filter(({ order }) => order > modelCaller.order && order < step.order)
     const followsCustom = between.some(({ plugin }) => !plugin[traitsKey])
     if (!step.plugin.precedesModel(step.config, followsCustom)) return step
-    // The fraction keeps the order among these guards.
-    return { ...step, order: caller.order - 1 / step.order, movedFrom: step.order }
+    // The fraction keeps the order among these security plugins.
+    return { ...step, order: modelCaller.order - 1 / step.order, movedFrom: step.order }
   }
   return steps.map(moved).sort((a, b) => a.order - b.order)
 }
 
-function withLaterCode(step: PluginStep, index: number, steps: readonly PluginStep[]): PluginStep {
+function markIfPrecedesCode(step: PluginStep, index: number, steps: readonly PluginStep[]): PluginStep {
   const precedesCode = step.plugin.needsFinalRequest && steps.slice(index + 1).some(isCustomCode)
   return precedesCode ? { ...step, precedesCode } : step
 }

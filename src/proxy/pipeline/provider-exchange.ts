@@ -1,8 +1,8 @@
 // Sends a request to one AI provider after the other, until one serves it. To the request, all of them
 // together look like a single exchange with a service.
 //
-// A stream can report an error in its first event, after a head with status 200. So while another provider
-// is left, the head is held back until the stream has content.
+// A stream can report an error in its first event, after headers with status 200. So while another provider
+// remains, the headers are held back until the stream has content.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import type { Refusal } from '../../plugins/api/plugin.ts'
@@ -25,7 +25,7 @@ export interface ProviderExchangeDeps extends Pick<RequestCounters, 'counters'> 
 }
 
 export interface ProviderReceiver extends Required<ResponseReceiver> {
-  /** False once the receiver has accepted a head, or the client has disconnected. */
+  /** False once the receiver has accepted the response headers, or the client has disconnected. */
   readonly awaitsResponse: boolean
   /** Called before the request is sent to each provider. */
   onDestination(outgoing: OutboundRequest): void
@@ -69,17 +69,17 @@ export class ProviderExchange implements Exchange, Required<ResponseReceiver> {
     return true
   }
 
-  /** Drops the head, since no plugin could remove a provider's key from it. */
+  /** Drops 1xx responses, since no plugin could remove a provider's API key from them. */
   onInformational(): void {}
 
   onHead(status: number, _reason: string | undefined, headers: Headers): void {
     const read = this.#outgoing.hasFallback && status === 200 && this.#deps.providers.readStart(headers)
     if (read) this.#heldHead = { headers, read }
-    else this.#passHead(status, headers)
+    else this.#forwardHead(status, headers)
   }
 
   /** Omits the reason phrase, since no plugin could remove a provider's key from it. */
-  #passHead(status: number, headers: Headers): void {
+  #forwardHead(status: number, headers: Headers): void {
     this.#receiver.onHead(status, undefined, headers)
     // The remaining destinations keep the request's body in memory.
     if (!this.#receiver.awaitsResponse) this.#deps.providers.destinations.splice(0)
@@ -99,7 +99,7 @@ export class ProviderExchange implements Exchange, Required<ResponseReceiver> {
   #onStreamStart(headers: Headers, start: ReturnType<StreamStart>): boolean {
     if (start === 'waiting') return true
     if (start === 'failed') throw new UpstreamFailed('broken', 'the stream has an error before its content')
-    this.#passHead(200, headers)
+    this.#forwardHead(200, headers)
     // A plugin's `headers` phase can have aborted the exchange.
     if (!this.#heldHead) return true
     this.#heldHead = undefined
@@ -138,8 +138,8 @@ export class ProviderExchange implements Exchange, Required<ResponseReceiver> {
     this.#current.resume()
   }
 
-  breakOff(isUnfinished: boolean): Promise<void> | undefined {
-    return this.#current.breakOff?.(isUnfinished)
+  finishWithoutClient(isUnfinished: boolean): Promise<void> | undefined {
+    return this.#current.finishWithoutClient?.(isUnfinished)
   }
 
   // The rest of `ResponseReceiver` goes to the request.
@@ -152,8 +152,8 @@ export class ProviderExchange implements Exchange, Required<ResponseReceiver> {
     return this.#receiver.onUpgrade(protocol, headers)
   }
 
-  onRefusal(refusal: Refusal): void {
-    this.#receiver.onRefusal(refusal)
+  onRejection(rejection: Refusal): void {
+    this.#receiver.onRejection(rejection)
   }
 
   onRetry(error: UpstreamFailed, upstream: Upstream): void {

@@ -1,5 +1,6 @@
-// Decides whether this node's state is recent enough for a request. Otherwise the request waits for a moment
-// and is then refused; it never gets an older state.
+// Decides whether this node's configuration is recent enough for a request. A client can require a minimum
+// position in the configuration log, with `X-Troop-Min-Position`. If the node is behind, the request waits
+// briefly and is then rejected; it is never served with an older configuration.
 import type { Clock } from '../../base/clock.ts'
 import type { Position } from '../../base/stamp.ts'
 import type { Deadline } from '../../base/threads/deadline.ts'
@@ -11,8 +12,8 @@ import type { Headers } from '../http/headers.ts'
 import type { Client, IncomingRequest } from '../http/request.ts'
 
 /**
- * At most this many requests wait in one worker; more are refused at once. The limit is needed because
- * clients can ask for positions that never come, and every change checks all waiting requests.
+ * At most this many requests wait in one worker; more are rejected immediately. The limit is needed because
+ * clients can request positions that are never reached, and every change checks all waiting requests.
  */
 const waitingMax = 1000
 
@@ -21,11 +22,12 @@ export interface ReadConsistencyDeps {
   readonly clientAddress: ClientAddress
   /** Clients that may use `X-Troop-Min-Position`; all of them if it is empty. */
   readonly trustedIps: readonly string[]
-  /** Maximum wait. Longer keeps more requests open while the node is behind. */
+  /** Maximum wait. A longer wait keeps more requests open while the node is behind. */
   readonly minPositionWaitMs: number
   /**
    * This deadline expires when the node could not confirm its state for `cluster.max_staleness`, and is
-   * barred while the node cannot register. Without it, the state may have any age.
+   * blocked (`isBarred`) while the node cannot register with the cluster. Without it, the state may have any
+   * age.
    */
   readonly freshness: Deadline | undefined
   readonly clock: Clock
@@ -59,9 +61,10 @@ export class ReadConsistency {
   }
 
   /**
-   * Waits until the position is applied, the time is up or the client is gone; `check` tells which. Returns
-   * undefined if there is nothing to wait for, or too many requests wait.
-   * @throws {LookupUnavailable} as `Catalog.position`
+   * Waits until the position is applied, the time is up or the client disconnects; call `check` afterwards to
+   * see if the position was reached. Returns undefined if there is nothing to wait for, or too many requests
+   * wait.
+   * @throws {LookupUnavailable} for the same reasons as `Catalog.position`
    */
   wait(minPosition: Position, client: Client): Promise<void> | undefined {
     if (minPosition === 0 || minPosition <= this.#deps.catalog.position()) return undefined

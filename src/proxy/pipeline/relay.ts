@@ -1,4 +1,4 @@
-// Passes the bytes of two connections on unchanged, in both directions.
+// Copies bytes unchanged between two connections, in both directions.
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { resetSocket } from '../inbound/socket-reset.ts'
@@ -34,7 +34,7 @@ async function forward(from: Socket, to: Socket, deps: PipeDeps): Promise<void> 
   else to.destroy()
 }
 
-/** Unlike `once` of node:events, it does not reject at an error. */
+/** Unlike `once` of node:events, it does not reject on an error. */
 export function waitForClose(socket: Socket): Promise<void> {
   return new Promise((resolve) => (socket.closed ? resolve() : socket.once('close', () => resolve())))
 }

@@ -1,5 +1,6 @@
-// Resolves a request: its match and the results of its plugins, all as of one position of the log. If a
-// lookup finds that the configuration has changed, the request starts over; match-attempt.ts has the rule.
+// Resolves a request: matches its route and runs its plugins, all against one version (log position) of the
+// configuration. If a lookup finds that the configuration has changed, the request starts over;
+// match-attempt.ts has the rule.
 
 import { codeOf } from '../../base/errors.ts'
 import type { LogThrottle } from '../../base/logs/log-throttle.ts'
@@ -15,7 +16,7 @@ import {
   changedTooOften,
   failureTexts,
   NotFresh,
-  overShare,
+  overFairShare,
   PathAmbiguous,
   PositionNotReached,
   resolutionFailed,
@@ -33,27 +34,27 @@ import type { PluginStep } from './plugin-chains.ts'
 import type { ProxyRequest } from './proxy-request.ts'
 
 /**
- * Times that a request is resolved before it gets 503. Each repetition needs a change of what the request
- * looked up. A last attempt at a pinned position is impossible: the catalog has the newest version of each
- * row only.
+ * The number of attempts to resolve a request before it gets 503. Each retry is caused by a change to a row
+ * that the request looked up. A last attempt at a pinned position is impossible: the catalog has the newest
+ * version of each row only.
  */
 const attemptsMax = 5
 
-/** This refusal closes the connection, because the rest of the body is still unread. */
+/** This rejection closes the connection, because the rest of the body is still unread. */
 const tooLarge = new Refusal(413, 'Payload too large', { Connection: 'close' })
 
 /**
- * Requests count for this variant until canary has chosen theirs. As part of the original, they could not
- * reach a healthy canary while the original hangs.
+ * The fair share that requests count against until the canary plugin has chosen their variant. If they
+ * counted against the original service, they could not reach a healthy canary while the original hangs.
  */
 const undecidedVariant = 'undecided'
 
-export const noRoomForBodies = 'requests answered 503: the budget for bodies is spent'
+export const bodyBudgetExhaustedMessage = 'requests answered 503: the budget for bodies is spent'
 
 export interface Resolution {
   /** Null without a match. */
   readonly match: Match | null
-  /** As plugins have left it. Null without a match. */
+  /** The request as modified by plugins. Null without a match. */
   readonly request: ProxyRequest | null
   /** The plugins whose later phases run. */
   readonly steps: readonly PluginStep[]
@@ -61,7 +62,7 @@ export interface Resolution {
   readonly response: GatewayResponse | undefined
   /** The position at which the request was matched; undefined if it did not get that far. */
   readonly position: Position | undefined
-  /** The plugin that gave the response, or failed. */
+  /** The plugin that generated the response, or failed. */
   readonly plugin?: string | undefined
   /** If the response is the page for a thrown error, this is that error. */
   readonly error?: unknown
@@ -101,14 +102,14 @@ export class RequestResolver {
     }
   }
 
-  /** @throws {LookupUnavailable} when the catalog can't tell what is configured; or rejects so */
+  /** @throws {LookupUnavailable} (or rejects with it) when the catalog cannot look up the configuration */
   #resolve(
     incoming: IncomingRequest,
     client: Client,
     admission: Admission | undefined,
   ): Resolution | Promise<Resolution> {
     const target = parseTarget(incoming.target)
-    if (!target) return unrouted(this.#deps.routing.dialect.targetRefused(incoming))
+    if (!target) return unrouted(this.#deps.routing.dialect.invalidTarget(incoming))
     const headers = headersOf(incoming, target)
     const { readConsistency } = this.#deps
     const minPosition = readConsistency.minPosition(incoming, headers)
@@ -127,7 +128,7 @@ export class RequestResolver {
       : this.#runAccessPhase(input, match, this.#open(input, match), attempt)
     return andThen(resolution, (resolution) => {
       if (attempt.accept(resolution.response === undefined, resolution.request)) return resolution
-      // The result can't be used, not even a refusal: its plugin may be gone.
+      // The result can't be used, not even a rejection: the rejecting plugin may have been deleted.
       if (count === attemptsMax) return { ...resolution, response: changedTooOften, plugin: undefined }
       return this.#attempt({ ...input, id: resolution.request?.id }, count + 1, attempt)
     })
@@ -183,7 +184,7 @@ export class RequestResolver {
       match,
       request,
       steps: phase.steps,
-      response: response ?? refuseReadBody(match, request) ?? admitVariant(),
+      response: response ?? rejectOversizedReadBody(match, request) ?? admitVariant(),
       position: attempt.view.position,
       plugin: response && phase.currentPlugin,
       error,
@@ -198,31 +199,36 @@ export class RequestResolver {
     }
   }
 
-  /** Returns the refusal for a body that is declared too large. Other bodies are counted while they pass. */
+  /**
+   * Returns the rejection for a body that is declared too large. Other bodies are counted while they are
+   * streamed.
+   */
   #limitBody({ dialect }: Match, request: ProxyRequest): GatewayResponse | undefined {
     const { bodyBytesMax: bytesMax } = this.#deps
     if (bytesMax === undefined) return undefined
     request.bodyLimit ??= { bytesMax, answer: tooLarge.answer }
     const bytes = Number(request.incoming.headers.get('content-length') ?? 0)
-    return bytes > bytesMax ? dialect.refusal(tooLarge, request) : undefined
+    return bytes > bytesMax ? dialect.rejectionResponse(tooLarge, request) : undefined
   }
 
   #errorResponse(error: unknown, match?: Match, request?: ProxyRequest, plugin?: string): GatewayResponse {
     const { logger, logThrottle } = this.#deps
     if (error instanceof Refusal)
-      return match && request ? match.dialect.refusal(error, request) : error.answer
-    const { level, sentence, key, ...fields } = logLineFor(error, match, plugin)
-    logThrottle.log(key ?? sentence, (keptBack) => logger[level](sentence, { ...fields, keptBack }))
+      return match && request ? match.dialect.rejectionResponse(error, request) : error.answer
+    const { level, message, key, ...fields } = logLineFor(error, match, plugin)
+    logThrottle.log(key ?? message, (suppressed) =>
+      logger[level](message, { ...fields, keptBack: suppressed }),
+    )
     const failed = resolutionFailed(error)
     if (failed.status !== 500 || !match || !request) return failed
-    return match.dialect.refusal(new Refusal(500, failureTexts[500] as string), request)
+    return match.dialect.rejectionResponse(new Refusal(500, failureTexts[500] as string), request)
   }
 }
 
 interface LogLine extends LogFields {
   readonly level: 'warn' | 'error'
-  readonly sentence: string
-  /** Lines with equal keys are throttled together. Default: the sentence. */
+  readonly message: string
+  /** Lines with equal keys are throttled together. Default: the message. */
   readonly key?: string
 }
 
@@ -230,37 +236,38 @@ function logLineFor(error: unknown, match: Match | undefined, plugin: string | u
   const fields = { error, ...(match && { [match.dialect.subject]: match.subject.id }) }
   const unusable = unusableRowOf(error)
   if (unusable) {
-    const sentence = 'requests answered 503: this node cannot run a row that concerns them'
-    return { level: 'error', sentence, key: unusable.message, ...fields }
+    const message = 'requests answered 503: this node cannot run a row that concerns them'
+    return { level: 'error', message, key: unusable.message, ...fields }
   }
   if (error instanceof NotFresh)
-    return { level: 'warn', sentence: 'requests answered 503: this node may be missing changes' }
+    return { level: 'warn', message: 'requests answered 503: this node may be missing changes' }
   if (error instanceof PositionNotReached)
     return {
       level: 'warn',
-      sentence: 'requests answered 503: their minimum position is not applied',
+      message: 'requests answered 503: their minimum position is not applied',
       ...fields,
     }
-  if (error instanceof BodyBudgetSpent) return { level: 'warn', sentence: noRoomForBodies, ...fields }
+  if (error instanceof BodyBudgetSpent)
+    return { level: 'warn', message: bodyBudgetExhaustedMessage, ...fields }
   if (error instanceof ParseRejected)
     return {
       level: 'warn',
-      sentence: 'requests rejected: no memory to parse their bodies',
+      message: 'requests rejected: no memory to parse their bodies',
       ...fields,
       plugin,
     }
   if (error instanceof PathAmbiguous)
-    return { level: 'warn', sentence: 'requests answered 400: their path is ambiguous', ...fields }
+    return { level: 'warn', message: 'requests answered 400: their path is ambiguous', ...fields }
   if (codeOf(error) === 'unknown')
-    return { level: 'warn', sentence: 'requests answered 503: the datastore is unreachable', ...fields }
+    return { level: 'warn', message: 'requests answered 503: the datastore is unreachable', ...fields }
   if (codeOf(error) === 'write-failed') {
-    const sentence = 'requests answered 503: a plugin cannot write to the datastore'
-    return { level: 'warn', sentence, key: `write ${plugin}`, ...fields, plugin }
+    const message = 'requests answered 503: a plugin cannot write to the datastore'
+    return { level: 'warn', message, key: `write ${plugin}`, ...fields, plugin }
   }
   if (plugin === undefined)
-    return { level: 'error', sentence: 'requests answered 500: they cannot be resolved', ...fields }
-  const sentence = 'requests answered 500: a plugin failed'
-  return { level: 'error', sentence, key: `access ${plugin} ${match?.subject.id}`, ...fields, plugin }
+    return { level: 'error', message: 'requests answered 500: they cannot be resolved', ...fields }
+  const message = 'requests answered 500: a plugin failed'
+  return { level: 'error', message, key: `access ${plugin} ${match?.subject.id}`, ...fields, plugin }
 }
 
 /** This input stays the same for all match attempts of a request. */
@@ -271,13 +278,18 @@ interface ResolverInput extends RoutedRequest {
   readonly admission: Admission | undefined
 }
 
-/** Returns the refusal for a body that a plugin had read before another one set its limit. */
-function refuseReadBody({ dialect }: Match, request: ProxyRequest): GatewayResponse | undefined {
+/**
+ * Returns the rejection for an oversized body that one plugin had already read before another plugin set the
+ * limit.
+ */
+function rejectOversizedReadBody({ dialect }: Match, request: ProxyRequest): GatewayResponse | undefined {
   const { bodyLimit, isOverLimit } = request
-  return bodyLimit && isOverLimit ? dialect.refusal(new BodyRefused(bodyLimit.answer), request) : undefined
+  return bodyLimit && isOverLimit
+    ? dialect.rejectionResponse(new BodyRefused(bodyLimit.answer), request)
+    : undefined
 }
 
-/** Takes a slot in the share of the request's destination, or returns the refusal. */
+/** Takes a slot in the fair share of the request's destination, or returns the rejection. */
 function admitOrShed(
   admission: Admission | undefined,
   { dialect, subject }: Match,
@@ -287,7 +299,7 @@ function admitOrShed(
   const { service } = request
   const kind = service ? 'service' : dialect.subject
   if (!admission || admission.admit(kind, service ?? (subject as NamedRow), variant)) return undefined
-  return dialect.refusal(overShare, request)
+  return dialect.rejectionResponse(overFairShare, request)
 }
 
 /**

@@ -1,24 +1,25 @@
-// Stores the part of a response that its client has not taken yet, so that the service need not wait.
+// Stores the part of a response that its client has not read yet, so that the service need not wait.
 import { yieldToEventLoop } from '../../base/event-loop.ts'
 import { BodyBudgetSpent } from '../../plugins/api/body-hold.ts'
 import { BodyStore, type Intake, writeBytes } from '../http/body-store.ts'
 import type { BodyHolder } from '../http/request.ts'
 
 /**
- * After this many stored bytes, the source waits for the next turn of the event loop. TLS finishes only one
- * write in a turn, so the source would otherwise outrun the fastest client, and send its response to disk.
+ * After this many stored bytes, the source waits for the next event loop iteration. TLS finishes only one
+ * write per iteration, so the source would otherwise outrun even the fastest client, and its response would
+ * be spilled to disk.
  */
-const turnBytes = 48 * 1024
+const bytesPerTickMax = 48 * 1024
 
 export interface ClientSink {
   /** Returns false to pause until `ResponseBuffer.onDrain`. */
   write(chunk: Uint8Array, isOwned: boolean): boolean
-  /** Asks for more of the body. */
+  /** Resumes reading the body. */
   resume(): void
   onError(error: unknown): void
 }
 
-/** A buffer is created when its sink first asks for a pause. */
+/** A buffer is created when its sink first signals backpressure. */
 export class ResponseBuffer implements Intake {
   readonly canStream = true
   readonly declaredBytes = 0
@@ -27,8 +28,12 @@ export class ResponseBuffer implements Intake {
   readonly #store: BodyStore
   readonly #sink: ClientSink
   #client: 'ready' | 'blocked' | 'awaits-disk' | 'closed' = 'blocked'
-  #room: 'free' | 'writing' | 'full' | 'needless' = 'free'
-  #bytesOfTurn = 0
+  /**
+   * Whether the store can accept more: `writing` while it spills to disk, `full` without space in the budget,
+   * and `needless` once the body has ended.
+   */
+  #storeState: 'free' | 'writing' | 'full' | 'needless' = 'free'
+  #bytesThisTick = 0
   #onEmpty: (() => void) | undefined
 
   constructor(holder: BodyHolder, sink: ClientSink) {
@@ -50,15 +55,15 @@ export class ResponseBuffer implements Intake {
     }
     this.ownsChunks &&= isOwned
     this.#store.add(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))
-    if (this.#room === 'free') this.#store.findRoom(this)
-    if (this.#bytesOfTurn === 0) void yieldToEventLoop().then(() => this.#onTurn())
-    this.#bytesOfTurn += chunk.length
-    return this.#room === 'free' && this.#bytesOfTurn < turnBytes
+    if (this.#storeState === 'free') this.#store.findSpace(this)
+    if (this.#bytesThisTick === 0) void yieldToEventLoop().then(() => this.#onNextTick())
+    this.#bytesThisTick += chunk.length
+    return this.#storeState === 'free' && this.#bytesThisTick < bytesPerTickMax
   }
 
   /** Calls `onEmpty` once the sink has taken all bytes. */
   end(onEmpty: () => void): void {
-    this.#room = 'needless'
+    this.#storeState = 'needless'
     // A write to the disk may still use the chunks.
     this.ownsChunks &&= !this.#store.hasFile
     this.#store.stopIntake()
@@ -74,45 +79,45 @@ export class ResponseBuffer implements Intake {
 
   destroy(): void {
     this.#client = 'closed'
-    this.#room = 'needless'
+    this.#storeState = 'needless'
     this.#store.release()
   }
 
   pause(): void {
-    this.#room = 'writing'
+    this.#storeState = 'writing'
   }
 
   resume(): void {
-    this.#room = 'free'
+    this.#storeState = 'free'
     queueMicrotask(() => this.#advance())
   }
 
-  onNoRoom(): void {
-    this.#room = 'full'
+  onNoCapacity(): void {
+    this.#storeState = 'full'
     this.#store.count()
     queueMicrotask(() => this.#advance())
   }
 
-  #onTurn(): void {
-    this.#bytesOfTurn = 0
+  #onNextTick(): void {
+    this.#bytesThisTick = 0
     this.#advance()
   }
 
-  /** Gives the sink all that it takes, and then asks the source for more if there is room. Never throws. */
+  /** Sends as much as the sink accepts, and then resumes the source if the store has space. Never throws. */
   #advance(fromDisk?: Buffer): void {
     if (this.#client === 'closed') return
     try {
       const before = this.#store.bytes
       if (fromDisk) this.#send(fromDisk, true)
       this.#sendStored()
-      if (this.#room === 'full' && (fromDisk || this.#store.bytes < before)) {
-        this.#room = 'free'
-        this.#store.findRoom(this)
+      if (this.#storeState === 'full' && (fromDisk || this.#store.bytes < before)) {
+        this.#storeState = 'free'
+        this.#store.findSpace(this)
       }
       if (this.#onEmpty && this.isPassing) {
         this.destroy()
         this.#onEmpty()
-      } else if (this.#room === 'free' && (this.#bytesOfTurn < turnBytes || this.isPassing))
+      } else if (this.#storeState === 'free' && (this.#bytesThisTick < bytesPerTickMax || this.isPassing))
         this.#sink.resume()
     } catch (error) {
       this.#sink.onError(error)
@@ -138,7 +143,7 @@ export class ResponseBuffer implements Intake {
   }
 
   #send(chunk: Uint8Array, isOwned: boolean): void {
-    const hasRoom = this.#sink.write(chunk, isOwned)
-    if (this.#client !== 'closed') this.#client = hasRoom ? 'ready' : 'blocked'
+    const canWriteMore = this.#sink.write(chunk, isOwned)
+    if (this.#client !== 'closed') this.#client = canWriteMore ? 'ready' : 'blocked'
   }
 }

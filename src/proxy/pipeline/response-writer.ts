@@ -14,7 +14,7 @@ import { isBodilessStatus } from '../http/response-encoding.ts'
 import { addCodeIfPlain } from '../inbound/grpc-status.ts'
 import type { Reply } from '../inbound/inbound.ts'
 import { BufferedResponse } from './buffered-response.ts'
-import type { Claim } from './fair-share.ts'
+import type { SlotReservation } from './fair-share.ts'
 import type { MutableResponse } from './mutable-response.ts'
 import type { PipedResponse } from './piped-body.ts'
 import { ResponseBuffer } from './response-buffer.ts'
@@ -31,7 +31,7 @@ export interface ResponseWriterDeps {
 export interface ResponseOwner extends BodyHolder {
   /** True if the service should not wait for a slow client. */
   readonly buffersResponse: boolean
-  /** Asks the upstream for more of its body. */
+  /** Resumes reading the upstream's body. */
   resumeExchange(): void
   abortExchange(): void
   /** Ends the request with an error page, or closes the connection if the response has begun. */
@@ -46,7 +46,7 @@ export class ResponseWriter {
   readonly #deps: ResponseWriterDeps
   readonly #incoming: IncomingRequest
   readonly #reply: Reply
-  readonly #claim: Claim
+  readonly #reservation: SlotReservation
   readonly #owner: ResponseOwner
   /** The transform is set while plugins change the upstream's body. */
   #bodyTransform: BufferedResponse | PipedResponse | undefined
@@ -54,8 +54,10 @@ export class ResponseWriter {
   #trailers: readonly string[] = noTrailers
   #compressed: CompressedResponse | undefined
   #clientBuffer: ResponseBuffer | undefined
-  /** A body that is sent whole keeps no service waiting, and needs no buffer. */
-  #isWhole = false
+  /**
+   * True if the body is sent in one piece. No service is kept waiting then, so no client buffer is needed.
+   */
+  #isSentAtOnce = false
   #status: number | undefined
   #headers: Headers | undefined
   /** Counts the bytes of the body that were written to the reply, after compression. */
@@ -67,17 +69,17 @@ export class ResponseWriter {
     deps: ResponseWriterDeps,
     incoming: IncomingRequest,
     reply: Reply,
-    claim: Claim,
+    reservation: SlotReservation,
     owner: ResponseOwner,
   ) {
     this.#deps = deps
     this.#incoming = incoming
     this.#reply = reply
-    this.#claim = claim
+    this.#reservation = reservation
     this.#owner = owner
   }
 
-  /** Once the head is sent, no error page can replace the response. */
+  /** Once the head (status and headers) is sent, no error page can replace the response. */
   get isHeadSent(): boolean {
     return this.#status !== undefined
   }
@@ -98,7 +100,7 @@ export class ResponseWriter {
   }
 
   /**
-   * Starts to relay the upstream's response, as the plugins' `headers` phase has left it. The body follows
+   * Starts to relay the upstream's response, as modified by the plugins' `headers` phase. The body follows
    * through `write` and `end`.
    */
   start(
@@ -116,7 +118,7 @@ export class ResponseWriter {
       this.#collect(this.#owner.holdBody(), () => void this.#sendAfterHeadTasks(response, upstreamReason))
     } else if (response.replacement) {
       this.#owner.abortExchange()
-      this.sendWhole(response, response.replacement)
+      this.sendComplete(response, response.replacement)
     } else if (!response.isBodyChanged) {
       this.#sendHead(response, reason)
     } else if (this.#incoming.method === 'HEAD' || isBodilessStatus(status)) {
@@ -159,8 +161,8 @@ export class ResponseWriter {
     return client
   }
 
-  sendWhole(response: MutableResponse, body: Uint8Array, reason?: string, trailers = noTrailers): void {
-    this.#isWhole = true
+  sendComplete(response: MutableResponse, body: Uint8Array, reason?: string, trailers = noTrailers): void {
+    this.#isSentAtOnce = true
     // A response to HEAD may have the length that GET would get.
     const hasLength = this.#incoming.method === 'HEAD' && response.headers.has('content-length')
     if (!isBodilessStatus(response.status) && !hasLength)
@@ -172,7 +174,7 @@ export class ResponseWriter {
 
   /**
    * Applies the plugins' transforms to a complete body, and sends the result. Never rejects.
-   * @param hold  counts `body`, and then the changed body until the client has taken it
+   * @param hold  accounts for the memory of `body`, and then of the changed body until the client has read it
    */
   async sendChanged(response: MutableResponse, body: Buffer, hold: BodyHold, reason?: string): Promise<void> {
     try {
@@ -181,7 +183,7 @@ export class ResponseWriter {
       hold.count(changed.length)
       decoded.release()
       this.#bodyTransform = undefined
-      this.sendWhole(response, changed, reason, response.changeTrailers(this.#trailers))
+      this.sendComplete(response, changed, reason, response.changeTrailers(this.#trailers))
     } catch (error) {
       // Without a transform, the body was the gateway's own. Another error page would make the same plugin
       // fail again, so it bypasses the plugins.
@@ -202,8 +204,8 @@ export class ResponseWriter {
     this.abort()
   }
 
-  /** Aborts the reply after the buffer, the compressor and the socket have passed on what they hold. */
-  breakOff(status: number): void {
+  /** Aborts the reply after the buffer, the compressor and the socket have flushed their data. */
+  flushAndAbort(status: number): void {
     const abort = () => this.abort(status)
     const flush = () => (this.#reply.afterFlush ? this.#reply.afterFlush(abort) : abort())
     const finish = () => (this.#compressed ? this.#compressed.breakOff(flush) : flush())
@@ -250,28 +252,28 @@ export class ResponseWriter {
     if (!response.isHeadHeld) sendHeadOnce()
     this.#bodyTransform = startPipe({
       write: (chunk) =>
-        this.#guard(() => {
+        this.#catchErrors(() => {
           sendHeadOnce()
           return this.#sendChunk(chunk)
         }) ?? true,
-      end: (isWhole) =>
-        this.#guard(() => {
-          if (!isWhole) this.#owner.abortExchange()
+      end: (isComplete) =>
+        this.#catchErrors(() => {
+          if (!isComplete) this.#owner.abortExchange()
           sendHeadOnce()
           this.#sendEnd(response.changeTrailers(this.#trailers))
         }),
       onError: (error) => this.#owner.fail(error),
-      resume: () => this.#guard(() => this.#owner.resumeExchange()),
+      resume: () => this.#catchErrors(() => this.#owner.resumeExchange()),
     })
   }
 
   /** Sends a response without a body, after the tasks that plugins passed to `holdHead`. Never rejects. */
   async #sendAfterHeadTasks(response: MutableResponse, upstreamReason: string | undefined): Promise<void> {
     try {
-      for (const act of response.headTasks ?? []) await act()
+      for (const task of response.headTasks ?? []) await task()
       this.#bodyTransform = undefined
       const reason = response.status === response.originalStatus ? upstreamReason : undefined
-      if (response.replacement) return this.sendWhole(response, response.replacement)
+      if (response.replacement) return this.sendComplete(response, response.replacement)
       if (response.isBodyChanged) response.removeContentFields()
       this.#sendHead(response, reason)
       this.#sendEnd()
@@ -280,7 +282,7 @@ export class ResponseWriter {
     }
   }
 
-  /** @throws {RangeError} if a plugin has set a status that HTTP does not have */
+  /** @throws {RangeError} if a plugin has set an invalid HTTP status */
   #sendHead(response: MutableResponse, reason: string | undefined): void {
     const { status, headers } = response
     response.restoreId()
@@ -291,7 +293,7 @@ export class ResponseWriter {
   }
 
   #recordHead(status: number, headers: Headers): void {
-    this.#claim.endWait()
+    this.#reservation.endWait()
     this.#status = status
     this.#headers = headers
   }
@@ -315,11 +317,11 @@ export class ResponseWriter {
     })
   }
 
-  /** The buffer stands before compression, so that a client that does not read causes no work there. */
+  /** The buffer comes before compression, so that a client that does not read causes no work there. */
   #sendChunk(chunk: Uint8Array, isOwned = false): boolean {
     if (this.#clientBuffer) return this.#clientBuffer.write(chunk, isOwned)
     if (this.#writeChunk(chunk, isOwned)) return true
-    if (this.#isWhole || !this.#owner.buffersResponse) return false
+    if (this.#isSentAtOnce || !this.#owner.buffersResponse) return false
     if (this.#headers?.get('x-accel-buffering')?.toLowerCase() === 'no') return false
     this.#clientBuffer = new ResponseBuffer(this.#owner, {
       write: (chunk, isOwned) => this.#reply.isOpen && this.#writeChunk(chunk, isOwned),
@@ -354,9 +356,9 @@ export class ResponseWriter {
     else this.#owner.resumeExchange()
   }
 
-  #guard<T>(act: () => T): T | undefined {
+  #catchErrors<T>(task: () => T): T | undefined {
     try {
-      return act()
+      return task()
     } catch (error) {
       this.#owner.fail(error)
       return undefined

@@ -14,13 +14,19 @@ export interface Transfer {
   readonly movedBytes: number | undefined
   /** True if it waits for a client to send. Otherwise it waits for a peer to read. */
   readonly awaitsUpload?: boolean
-  /** True while the transfer may wait for input that the worker has stopped reading. */
-  readonly isBraked?: boolean
+  /**
+   * True while the transfer may be waiting for input that the worker has stopped reading, which does not
+   * count as stalling.
+   */
+  readonly isInputSuspended?: boolean
   /** Responds with 503 if it still can, and returns a function that closes the connection or stream. */
   endStalled(): () => void
 }
 
-/** A transfer has stalled after this many sweeps without a byte. A busy worker sweeps, and judges, later. */
+/**
+ * A transfer has stalled after this many sweeps (periodic checks under memory pressure) without a byte. On a
+ * busy worker the sweeps are late, so the decision is too.
+ */
 export const stalledSweeps = 12
 
 /**
@@ -29,8 +35,11 @@ export const stalledSweeps = 12
  */
 export const stalledReaderSweeps = 120
 
-/** The fraction of open transfers that one sweep may end. The next measurement shows if more must go. */
-const endedPart = 1 / 16
+/**
+ * The fraction of open transfers that one sweep may end. The next measurement shows whether more must be
+ * ended.
+ */
+const endedFraction = 1 / 16
 
 interface Progress {
   readonly bytes: number
@@ -54,17 +63,19 @@ export class StalledTransfers {
 
   #sweep(): void {
     const all = this.#list()
-    const stalled = all.filter((transfer) => this.#countSilence(transfer) >= this.#patienceFor(transfer))
+    const stalled = all.filter(
+      (transfer) => this.#countSilentSweeps(transfer) >= this.#stallThresholdFor(transfer),
+    )
     // Once it has begun, keep ending transfers until the budget's reserve is free for other services.
     this.#isEnding = this.#isEnding
       ? this.#memory.pressure >= Pressure.high
       : this.#memory.pressure >= Pressure.severe
-    // A node with few transfers is short of memory for another reason, such as its configuration.
+    // A node with few transfers is low on memory for another reason, such as its configuration.
     if (!this.#isEnding || !this.#memory.isFilledBy(all.length)) return
     const silenceOf = (transfer: Transfer) => (this.#progress.get(transfer) as Progress).silentSweeps
     const closers = stalled
       .sort((a, b) => silenceOf(b) - silenceOf(a))
-      .slice(0, Math.ceil(all.length * endedPart))
+      .slice(0, Math.ceil(all.length * endedFraction))
       .map((transfer) => transfer.endStalled())
     // A rejected client has this long to read its response.
     this.#clock.after(sweepMs, () => {
@@ -72,17 +83,17 @@ export class StalledTransfers {
     })
   }
 
-  #patienceFor(transfer: Transfer): number {
+  #stallThresholdFor(transfer: Transfer): number {
     return this.#memory.pressure >= Pressure.extreme || transfer.awaitsUpload
       ? stalledSweeps
       : stalledReaderSweeps
   }
 
-  #countSilence(transfer: Transfer): number {
+  #countSilentSweeps(transfer: Transfer): number {
     const bytes = transfer.movedBytes
     const progress = this.#progress.get(transfer)
     if (progress && progress.bytes === bytes)
-      return transfer.isBraked ? progress.silentSweeps : ++progress.silentSweeps
+      return transfer.isInputSuspended ? progress.silentSweeps : ++progress.silentSweeps
     if (bytes === undefined) this.#progress.delete(transfer)
     else this.#progress.set(transfer, { bytes, silentSweeps: 0 })
     return 0

@@ -10,20 +10,20 @@ import type { VaultValues } from '../../plugins/api/host.ts'
 import type { Phases } from '../../plugins/api/plugin.ts'
 import type { ShippedPlugin } from '../../plugins/api/shipped.ts'
 
-export interface ConfigFault {
+export interface ConfigProblem {
   readonly reason: string
   /**
-   * If true, the plugin fails closed: its requests are refused. Loggers, and limits that have
+   * If true, the plugin fails closed: its requests are rejected. Loggers, and limits that have
    * `fault_tolerant`, report their failure and let the requests pass.
    */
-  readonly closes: boolean
+  readonly failsClosed: boolean
 }
 
 export const notInstalled = 'this node does not have the plugin'
 
 /**
  * Fills in missing fields and removes empty list elements, which would match nothing or everything. Rows that
- * older versions or plain SQL have written can have both faults.
+ * older versions or plain SQL have written can have both defects.
  */
 export function completeConfig(plugin: ShippedPlugin, stored: JsonObject): JsonObject {
   const fields = plugin.schema?.fields.config?.fields
@@ -46,37 +46,41 @@ export function fillConfig(
 }
 
 /**
- * For a configuration that cannot be opened, of which only the flags are known. Requests pass without a
- * logger, and without a limit that has `fault_tolerant`.
+ * True if the plugin may be enforcing something, so that requests must not pass without it. False for a
+ * logger, and for a limit with `fault_tolerant`. Also works for a configuration that cannot be decrypted, of
+ * which only the flags are known.
  */
-export function mayGuard({ streams }: Pick<ShippedPlugin, 'streams'>, config: JsonObject): boolean {
+export function mayEnforce({ streams }: Pick<ShippedPlugin, 'streams'>, config: JsonObject): boolean {
   return streams !== 'logs' && config.fault_tolerant !== true
 }
 
 /** @param phases  undefined on a thread that opens no plugin */
-export function findConfigFault(
+export function findConfigProblem(
   plugin: ShippedPlugin,
   complete: JsonObject,
   filled: JsonObject,
   phases?: Phases,
-): ConfigFault | undefined {
+): ConfigProblem | undefined {
   const fields = plugin.schema?.fields.config?.fields
   const isNeeded = (path: string) => plugin.needsReference?.(path, filled) ?? true
-  const mayInterfere = mayGuard(plugin, filled) && !(phases && onlyLogs(phases))
+  const mayInterfere = mayEnforce(plugin, filled) && !(phases && onlyLogs(phases))
   const lacking = fields && mayInterfere && findUnresolvedReference(fields, complete, filled, isNeeded)
-  if (lacking) return { reason: `${lacking.field} ${lacking.reason}`, closes: true }
+  if (lacking) return { reason: `${lacking.field} ${lacking.reason}`, failsClosed: true }
   const missing = filled !== complete && embeddedValuesOf(filled).find(([, value]) => value === null)
-  if (missing) return { reason: `${missing[0]} has no valid value`, closes: true }
-  const refusal = plugin.checkStored?.(filled)
+  if (missing) return { reason: `${missing[0]} has no valid value`, failsClosed: true }
+  const storedProblem = plugin.checkStored?.(filled)
   // An authentication plugin without its secret might accept an empty one, or the vault reference itself.
   const secret = findUnusableSetting(fields ?? plugin.config, complete, filled)
-  const reason = secret ? `${secret.field} ${secret.reason}` : refusal
+  const reason = secret ? `${secret.field} ${secret.reason}` : storedProblem
   if (reason === undefined) return undefined
-  // Guards declare one of the last two for `troop explain`.
-  const canRefuse = Boolean(
+  // Without `phases`, rely on the two flags that security plugins declare for `troop explain`.
+  const canReject = Boolean(
     phases ? (phases.access ?? phases.preread) : plugin.foresees || plugin.authenticates,
   )
-  return { reason, closes: refusal !== undefined || (canRefuse && filled.fault_tolerant === undefined) }
+  return {
+    reason,
+    failsClosed: storedProblem !== undefined || (canReject && filled.fault_tolerant === undefined),
+  }
 }
 
 function onlyLogs({ certificate, preread, rewrite, access, headers }: Phases): boolean {

@@ -1,4 +1,4 @@
-// The record of one connection of a stream route, in the form of Kong 3.9.
+// The log record of one connection of a stream route, in Kong 3.9's format.
 import type { Socket } from 'node:net'
 import type { JsonObject } from '../../base/json.ts'
 import type { RouteRow, ServiceRow } from '../../model/entity-rows.ts'

@@ -13,7 +13,7 @@ import type { RequestOwners } from '../http/request.ts'
  * out to belong to other consumers.
  */
 const undecidedWaitMs = 250
-/** A client that takes no error page within this time is cut off. */
+/** A client that does not read its error page within this time is disconnected. */
 const errorPageTimeoutMs = 100
 
 export class Termination {
@@ -49,13 +49,16 @@ export class Termination {
     this.#closes.push(closed)
   }
 
-  /** Calls `reset` unless the client has taken its error page soon. */
+  /** Calls `reset` unless the client reads its error page in time. */
   setErrorPageTimeout(closed: Promise<unknown>, reset: () => void): void {
     const timer = this.#clock.after(errorPageTimeoutMs, reset)
     void closed.then(() => timer.cancel())
   }
 
-  /** Resolves once the counted requests are closed. Call it after every open request was asked. */
+  /**
+   * Resolves once the counted requests are closed. Call it after `endIfSelected` was called on every open
+   * request.
+   */
   async result(): Promise<EndedCounts> {
     if (this.#undecided > 0) {
       const timer = this.#clock.after(undecidedWaitMs, this.#decided.resolve)

@@ -10,10 +10,10 @@ import type { Dialect, Match } from './match.ts'
 type FailedMatch = Pick<Match, 'subject'> & { readonly dialect: Pick<Dialect, 'subject'> }
 
 interface UpstreamState {
-  /** Time and reason of the last line about a failure. */
+  /** Time and reason of the last log line about a failure. */
   loggedAt: number
   loggedReason: string
-  /** Time of the first line of this failure; undefined after the line about its recovery. */
+  /** Time of the first log line for the current outage; undefined once the recovery has been logged. */
   failingSince: number | undefined
   /** Failures since the last recovery. */
   failures: number
@@ -34,7 +34,7 @@ export class UpstreamFailureLog {
     this.#logger = logger
   }
 
-  /** @param match  of the request that failed */
+  /** @param match  the match of the request that failed */
   failed(upstream: Upstream, error: UpstreamFailed, match: FailedMatch | null): void {
     const now = this.#clock.monotonic()
     const name = nameOf(upstream)
@@ -78,7 +78,7 @@ function newState(): UpstreamState {
   return { loggedAt: Number.NEGATIVE_INFINITY, loggedReason: '', failingSince: undefined, failures: 0 }
 }
 
-/** Targets fail one by one, so each is named by its own address. */
+/** Targets fail individually, so each is identified by its own address. */
 function nameOf(upstream: Upstream): string {
   const { host, port, target } = upstream
   return `${schemeOf(upstream)}://${formatAddress({ host: target?.address ?? host, port })}`

@@ -1,6 +1,6 @@
-// Decides by the server name whether a TLS client is asked for its certificate. This only spares browsers the
-// certificate dialog on other server names. Plugins check each request, regardless of the server name of its
-// connection.
+// Decides by the server name whether a client certificate is requested in a TLS handshake. This only spares
+// browsers the certificate dialog on other server names. Plugins check each request, regardless of the server
+// name of its connection.
 import { isIP } from 'node:net'
 import { normalizeHostName } from '../../base/net/host-name.ts'
 import type { PluginRow } from '../../model/entity-rows.ts'
@@ -9,21 +9,21 @@ import type { RouteTables } from './plans/route-tables.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './router/name-pattern.ts'
 import { isForRequests, type Route } from './router/route.ts'
 
-/** The server names on which one plugin configuration asks clients for a certificate. */
-interface Demand {
+/** The server names on which one plugin configuration requests a client certificate. */
+interface CertificateDemand {
   readonly names: readonly NamePattern[]
-  /** The ids of the authorities that clients are told of. */
+  /** The ids of the CA certificates that are listed in the certificate request. */
   readonly announced: readonly string[]
 }
 
 const anyName: NamePattern = { kind: 'ending', text: '', port: undefined }
-/** Clients name no server when they connect to an address (RFC 6066, 3). */
+/** Clients send no server name when they connect to an IP address (RFC 6066, 3). */
 const noName: NamePattern = { kind: 'exact', text: '', port: undefined }
 
 export class CertificateRequests {
   readonly #tables: RouteTables
   readonly #plugins: readonly Plugin[]
-  #known: { readonly revision: number; readonly demands: readonly Demand[] } | undefined
+  #cache: { readonly revision: number; readonly demands: readonly CertificateDemand[] } | undefined
 
   constructor(tables: RouteTables, plugins: readonly Plugin[]) {
     this.#tables = tables
@@ -35,8 +35,9 @@ export class CertificateRequests {
   }
 
   /**
-   * Returns the authorities to name to the client, in PEM, or undefined if the client is not asked.
-   * @param serverName  empty if the client has named no server
+   * Returns the CA certificates (PEM) to list in the certificate request, or undefined if no client
+   * certificate is requested.
+   * @param serverName  empty if the client sent no server name
    */
   authoritiesFor(serverName: string): readonly string[] | undefined {
     if (!this.isUsed) return undefined
@@ -47,13 +48,13 @@ export class CertificateRequests {
     return [...ids].flatMap((id) => (this.#tables.authority(id)?.cert as string | undefined) ?? [])
   }
 
-  #demands(): readonly Demand[] {
+  #demands(): readonly CertificateDemand[] {
     const { revision } = this.#tables
-    if (this.#known?.revision !== revision) this.#known = { revision, demands: this.#findDemands() }
-    return this.#known.demands
+    if (this.#cache?.revision !== revision) this.#cache = { revision, demands: this.#findDemands() }
+    return this.#cache.demands
   }
 
-  #findDemands(): Demand[] {
+  #findDemands(): CertificateDemand[] {
     const { plugins, routes } = this.#tables
     let byService: Map<unknown, Route[]> | undefined
     const namesFor = ({ route, service }: PluginRow): NamePattern[] => {

@@ -1,4 +1,5 @@
-// The match of a request to a route, or to none where requests without a match belong to routes.
+// A request's match with a route. It also represents "no route matched", unless unmatched requests are
+// handled as in Kong 0.8.
 
 import { forwardedScheme, type Scheme } from '../../base/http/forwarded-proto.ts'
 import type { View } from '../../catalog/catalog.ts'
@@ -12,7 +13,7 @@ import type { Upstream } from '../http/upstream.ts'
 import type { Dialect, Match, OpenOptions, RoutedRequest } from '../pipeline/match.ts'
 import type { Chain, PluginStep } from '../pipeline/plugin-chains.ts'
 import { ProxyRequest } from '../pipeline/proxy-request.ts'
-import { claims } from './dialect/forwarded-headers.ts'
+import { proxyAssertedFlags } from './dialect/forwarded-headers.ts'
 import type { RoutePlan } from './plans/route-plan.ts'
 import type { RoutePlans } from './plans/route-plans.ts'
 import { changedService, serviceUpstream } from './plans/service-upstream.ts'
@@ -30,8 +31,8 @@ export class MatchedRoute implements Match {
 
   /**
    * @param found  null if no route matches
-   * @param path   as the route matched it
-   * @param id     of the request
+   * @param path   the normalized path that was matched
+   * @param id     the request id
    */
   constructor(
     plan: RoutePlan,
@@ -87,30 +88,35 @@ export class MatchedRoute implements Match {
     return this.#plan.earlyRewrites
   }
 
-  upstreamOf({ service: own, serviceChanges, targetPort, substitute }: ProxyRequest): Upstream | undefined {
-    const service = own ?? (substitute && blankService)
+  upstreamOf({
+    service: routeService,
+    serviceChanges,
+    targetPort,
+    substitute,
+  }: ProxyRequest): Upstream | undefined {
+    const service = routeService ?? (substitute && emptyService)
     const { upstream, certificate, authorities } = this.#plan
     if (!service || !serviceChanges) return upstream
     const changed = serviceUpstream(changedService(service, serviceChanges), certificate, authorities)
     return targetPort === undefined ? changed : { ...changed, targetPort }
   }
 
-  presentUpstreamOf({ service, serviceChanges = {} }: ProxyRequest, old: Upstream): Upstream | undefined {
-    const present = service && this.#plans.serviceById(service.id)
-    if (!present) return undefined
-    if (present === service || serviceChanges.host !== undefined) return old
-    // The request's path is made for the old servers, and so is a port that a plugin has chosen.
-    const fits = present.protocol === service.protocol && present.path === service.path
-    if (fits && serviceChanges.port === undefined)
-      return this.#plans.upstreamOf(changedService(present, serviceChanges))
-    return present.host === service.host ? old : undefined
+  currentUpstreamOf({ service, serviceChanges = {} }: ProxyRequest, old: Upstream): Upstream | undefined {
+    const current = service && this.#plans.serviceById(service.id)
+    if (!current) return undefined
+    if (current === service || serviceChanges.host !== undefined) return old
+    // The request's path was built for the old servers, and so was a port that a plugin has chosen.
+    const isCompatible = current.protocol === service.protocol && current.path === service.path
+    if (isCompatible && serviceChanges.port === undefined)
+      return this.#plans.upstreamOf(changedService(current, serviceChanges))
+    return current.host === service.host ? old : undefined
   }
 
   isSame(other: Match | null): boolean {
     return other instanceof MatchedRoute && other.#plan === this.#plan
   }
 
-  /** Of requests that are answered here, only plugins for all requests see anything. */
+  /** If the router itself responds to the request, only global plugins run. */
   plugins(): Chain {
     return this.answer ? this.#plans.planOf(undefined).chain : this.#plan.chain
   }
@@ -137,7 +143,7 @@ export class MatchedRoute implements Match {
       route,
       service,
       id: this.#id,
-      headers: clientHeaders(incoming, peerTrust, claims, dropped),
+      headers: clientHeaders(incoming, peerTrust, proxyAssertedFlags, droppedFlags),
       host: upstreamHost(
         route,
         (request.rewritten ?? request).headers.get('host'),
@@ -154,7 +160,7 @@ export class MatchedRoute implements Match {
   }
 }
 
-/** Stands for the match while the phase `rewrite` can still change which route matches. */
+/** A placeholder match, used while the phase `rewrite` can still change which route matches. */
 export class ProvisionalMatch extends MatchedRoute {
   readonly isProvisional = true
   readonly #rewrites: readonly PluginStep[]
@@ -170,23 +176,26 @@ export class ProvisionalMatch extends MatchedRoute {
   }
 }
 
-/** Stands for the match of an invalid head. Global plugins see only its response and its log record. */
-export class RefusedMatch extends MatchedRoute {
+/**
+ * A placeholder match for a request that was rejected as invalid HTTP. Global plugins see only its response
+ * and its log record.
+ */
+export class RejectedMatch extends MatchedRoute {
   override get rewrites(): readonly PluginStep[] {
     return []
   }
 }
 
-/** Gives the defaults of a service to the destinations of a route that has none. */
-const blankService = {} as ServiceRow
+/** Provides the service defaults when a plugin supplies the destination for a route without a service. */
+const emptyService = {} as ServiceRow
 
 const noRow: Partial<NamedRow> = {}
 
 /** `forwardedHeaders` decides on `TE`. */
-const dropped = (notForUpstream | headerFlags.oddName) & ~headerFlags.te
+const droppedFlags = (notForUpstream | headerFlags.oddName) & ~headerFlags.te
 
 /** Returns the scheme of the client's connection to the gateway, or to a trusted proxy before it. */
 export function schemeOf({ incoming, headers }: RoutedRequest, peerTrust: PeerTrust): Scheme {
-  const own = incoming.encrypted ? 'https' : 'http'
-  return (peerTrust?.(incoming) ? forwardedScheme(headers) : undefined) ?? own
+  const listenerScheme = incoming.encrypted ? 'https' : 'http'
+  return (peerTrust?.(incoming) ? forwardedScheme(headers) : undefined) ?? listenerScheme
 }

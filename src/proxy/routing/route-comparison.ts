@@ -1,4 +1,5 @@
-// Why a route takes a request, which others almost did, and what they lacked, in words.
+// Explains in readable messages why a route matches a request, which other routes almost matched, and why
+// they did not.
 import type { Clock } from '../../base/clock.ts'
 import { referenceTo } from '../../reports/reference.ts'
 import type { CloseMatch, Reference } from '../../reports/request-explanation.ts'
@@ -11,14 +12,15 @@ import type { RequestAttributes } from './router/request-attributes.ts'
 import type { Route } from './router/route.ts'
 import { conditionOf, unmetTerms } from './router/route-expression.ts'
 
-/** Routes compared before the clock is read: about 0.1 ms. */
-const stepRoutes = 64
-/** Time without a pause, which delays the requests that the thread serves. */
+/** The number of routes compared between two clock reads: about 0.1 ms. */
+const routesPerStep = 64
+/** The longest time without yielding to the event loop. It delays the requests that the thread serves. */
 const sliceMs = 1
 
 export interface Comparison {
   /** What the winning route and the request have in common; null if no route wins. */
   readonly reason: string | null
+  /** The routes and APIs that almost matched, or matched with a lower priority. */
   readonly close: readonly CloseMatch[]
 }
 
@@ -35,7 +37,7 @@ export async function compareRoutes(
   let startMs = clock.monotonic()
   for (const route of tables.routes.all()) {
     explanation.add(route)
-    if (++compared % stepRoutes > 0 || clock.monotonic() - startMs < sliceMs) continue
+    if (++compared % routesPerStep > 0 || clock.monotonic() - startMs < sliceMs) continue
     await clock.sleep(0)
     startMs = clock.monotonic()
   }
@@ -49,13 +51,13 @@ export async function compareRoutes(
       route: referenceTo(route),
       api: null,
       lacks: unmet,
-      reason: lackOf({ route, unmet }, request, api),
+      reason: describeMismatch({ route, unmet }, request, api),
     })),
     ...losers.map((loser) => ({
       route: referenceTo(loser.route),
       api: null,
       lacks: 'priority',
-      reason: defeatOf(loser),
+      reason: describeLoss(loser),
     })),
   ]
   return { reason: winner ? reasonOf(winner, explanation.path, request) : null, close }
@@ -74,7 +76,11 @@ function reasonOf(route: Route, path: string | undefined, request: RequestAttrib
   return parts.filter((part) => part).join(', ')
 }
 
-function lackOf({ route, unmet }: NearMiss, request: RequestAttributes, api: Reference | null): string {
+function describeMismatch(
+  { route, unmet }: NearMiss,
+  request: RequestAttributes,
+  api: Reference | null,
+): string {
   if (unmet === 'service') return 'its service is disabled'
   if (unmet === 'exactness')
     return `its host and path are no more exact than those of the API ${api?.name ?? api?.id}`
@@ -84,18 +90,18 @@ function lackOf({ route, unmet }: NearMiss, request: RequestAttributes, api: Ref
   }
   switch (unmet) {
     case 'methods':
-      return `takes ${inWords(route.methods)}`
+      return `takes ${formatAlternatives(route.methods)}`
     case 'hosts':
-      return `takes the host ${inWords(route.hosts)}`
+      return `takes the host ${formatAlternatives(route.hosts)}`
     case 'paths':
-      return `takes the path ${inWords(route.paths)}`
+      return `takes the path ${formatAlternatives(route.paths)}`
     case 'snis':
-      return `takes the TLS server name ${inWords(route.snis)}`
+      return `takes the TLS server name ${formatAlternatives(route.snis)}`
     case 'headers': {
       const unmetFields = Object.entries(route.headers ?? {}).filter(([name, values]) =>
         headerConditions({ [name]: values }).some((condition) => !isHeaderMet(condition, request.headers)),
       )
-      return `needs the header ${unmetFields.map(([name, values]) => `${name}: ${inWords(values)}`).join(' and ')}`
+      return `needs the header ${unmetFields.map(([name, values]) => `${name}: ${formatAlternatives(values)}`).join(' and ')}`
     }
   }
 }
@@ -104,11 +110,11 @@ function oneLine(expression: string): string {
   return expression.trim().replace(/\s*\n\s*/g, ' ')
 }
 
-function defeatOf({ lostBy, path }: LosingRoute): string {
-  return lostBy === 'path-length' ? `its path ${path ?? '/'} is shorter` : defeats[lostBy]
+function describeLoss({ lostBy, path }: LosingRoute): string {
+  return lostBy === 'path-length' ? `its path ${path ?? '/'} is shorter` : lossMessages[lostBy]
 }
 
-const defeats: Readonly<Record<Exclude<LosingRoute['lostBy'], 'path-length'>, string>> = {
+const lossMessages: Readonly<Record<Exclude<LosingRoute['lostBy'], 'path-length'>, string>> = {
   expression: 'has no expression',
   priority: 'its priority is lower',
   'four-attributes': 'has fewer conditions',
@@ -120,10 +126,10 @@ const defeats: Readonly<Record<Exclude<LosingRoute['lostBy'], 'path-length'>, st
   id: 'is equal, and its id is lower',
 }
 
-/** Longer lists are cut. */
+/** Longer lists are truncated. */
 const shownMax = 3
 
-function inWords(values: readonly string[] | null | undefined): string {
+function formatAlternatives(values: readonly string[] | null | undefined): string {
   const shown = values?.slice(0, shownMax) ?? []
   const others = (values?.length ?? 0) - shown.length
   return [...shown, ...(others > 0 ? [`${others} others`] : [])].join(' or ')

@@ -1,5 +1,5 @@
-// Matches requests to routes, by route-index.ts. An API of Kong 0.8 that also matches keeps the request
-// unless the route is more exact, so that a new route can't take requests past the API's plugins.
+// Matches requests to routes, using route-index.ts. A Kong 0.8 API that also matches keeps the request
+// unless the route is more exact, so that a new route cannot make requests bypass the API's plugins.
 import type { Clock } from '../../base/clock.ts'
 import { encodePath, normalizePath } from '../../base/http/request-path.ts'
 import type { Row } from '../../base/json.ts'
@@ -24,12 +24,12 @@ import type { PluginChains } from '../pipeline/plugin-chains.ts'
 import type { GatewayHeaders } from './dialect/gateway-headers.ts'
 import { RequestIds } from './dialect/request-ids.ts'
 import { badRequest, misdirected, noRouteMatched, routeDialect } from './dialect/route-dialect.ts'
-import { MatchedRoute, ProvisionalMatch, RefusedMatch } from './matched-route.ts'
+import { MatchedRoute, ProvisionalMatch, RejectedMatch } from './matched-route.ts'
 import type { RoutePlan } from './plans/route-plan.ts'
 import { RoutePlans } from './plans/route-plans.ts'
 import type { RouteTables } from './plans/route-tables.ts'
 import { upstreamPath } from './plans/upstream-request.ts'
-import { protocolAnswer } from './protocol-answer.ts'
+import { protocolResponse } from './protocol-response.ts'
 import { type Comparison, compareRoutes } from './route-comparison.ts'
 import { hostAttributes, type RequestAttributes } from './router/request-attributes.ts'
 import { comparesServerName } from './router/route.ts'
@@ -44,7 +44,7 @@ export interface RouteRoutingOptions {
   readonly peerTrust: PeerTrust
   readonly clientAddress: ClientAddress
   readonly random: Random
-  /** True if a gateway without routes and APIs answers as one with routes does. Default false. */
+  /** True if a gateway without routes and APIs responds like a gateway with routes. Default false. */
   readonly expectsRoutes?: boolean | undefined
 }
 
@@ -67,7 +67,7 @@ export class RouteRouting implements Routing {
     return tables.revision + kong08.revision
   }
 
-  /** Requests without a match belong to Kong 0.8 only as long as no route exists or is expected. */
+  /** Unmatched requests get Kong 0.8's responses only as long as no route exists or is expected. */
   get dialect(): Dialect {
     return this.#usesRoutes ? this.#dialect : this.#options.kong08.dialect
   }
@@ -77,7 +77,7 @@ export class RouteRouting implements Routing {
   }
 
   match(request: RoutedRequest): Match | null {
-    if (request.incoming.refusal) return this.#refused(request, request.incoming.refusal)
+    if (request.incoming.refusal) return this.#rejectedMatch(request, request.incoming.refusal)
     const { kong08: apis } = this.#options
     if (!this.#usesRoutes) return apis.match(request)
     const kong08 = apis.isEmpty ? null : apis.match(request)
@@ -89,7 +89,7 @@ export class RouteRouting implements Routing {
       return this.#misdirected(request, path)
     const subject = found?.route ?? kong08?.subject
     if (subject && !isPlainPath(request.target.path)) {
-      this.#requireClear(request, subject)
+      this.#requireUnambiguous(request, subject)
       if (found) this.#requireBelowService(request, found, path as string)
     }
     return found || !kong08 ? this.#matchOf(request, path, found) : kong08
@@ -97,15 +97,15 @@ export class RouteRouting implements Routing {
 
   matchServerName(serverName: string): CertificateMatch | undefined {
     const { kong08, tables } = this.#options
-    const older = kong08.matchServerName(serverName)
+    const kong08Match = kong08.matchServerName(serverName)
     const name = tables.serverNames.find(serverName)
     const certificate = tables.certificate(name?.row.certificate)
-    if (!name || !certificate) return older
-    const own = { exactness: name.exactness, pair: () => certificatePair(certificate) }
-    if (!older || older.exactness <= own.exactness) return own
+    if (!name || !certificate) return kong08Match
+    const sniMatch = { exactness: name.exactness, pair: () => certificatePair(certificate) }
+    if (!kong08Match || kong08Match.exactness <= sniMatch.exactness) return sniMatch
     return {
-      exactness: older.exactness,
-      pair: (view) => andThen(older.pair(view), (pair) => pair ?? own.pair()),
+      exactness: kong08Match.exactness,
+      pair: (view) => andThen(kong08Match.pair(view), (pair) => pair ?? sniMatch.pair()),
     }
   }
 
@@ -114,7 +114,7 @@ export class RouteRouting implements Routing {
     return tables.routes.size > 0 || (kong08.isEmpty && (expectsRoutes || this.#hasRewrites))
   }
 
-  /** The phase `rewrite` can answer requests before the first route exists. */
+  /** The phase `rewrite` can respond to requests before the first route exists. */
   get #hasRewrites(): boolean {
     return this.#plans.planOf(undefined).rewrites.length > 0 || this.#hasEarlyRewrites
   }
@@ -123,10 +123,10 @@ export class RouteRouting implements Routing {
     return this.#plans.planOf(undefined).earlyRewrites.length > 0
   }
 
-  #refused({ target }: RoutedRequest, page: GatewayResponse): RefusedMatch {
+  #rejectedMatch({ target }: RoutedRequest, page: GatewayResponse): RejectedMatch {
     const id = page.headers?.['X-Kong-Request-Id'] ?? this.#ids.next()
     const path = normalizePath(target.path) ?? '/'
-    return new RefusedMatch(this.#plans.planOf(undefined), null, path, id, page, this.#plans, this.#dialect)
+    return new RejectedMatch(this.#plans.planOf(undefined), null, path, id, page, this.#plans, this.#dialect)
   }
 
   #provisional({ incoming, id = this.#ids.next() }: RoutedRequest, path = '/'): ProvisionalMatch {
@@ -134,7 +134,7 @@ export class RouteRouting implements Routing {
   }
 
   /**
-   * Compares the request with each route. The thread serves others meanwhile.
+   * Compares the request with each route. The thread serves other requests meanwhile.
    * @throws {PathAmbiguous}
    */
   async compare(request: RoutedRequest, clock: Clock): Promise<Comparison> {
@@ -144,7 +144,7 @@ export class RouteRouting implements Routing {
     return compareRoutes(tables, this.#attributesOf(request, path), kong08.match(request), clock)
   }
 
-  /** Returns the disabled configurations for all callers that have the route in their scope. */
+  /** Returns the disabled configurations without a consumer scope that have the route in their scope. */
   disabledPlugins(route: string, service: string | undefined): PluginRow[] {
     return [route, ...(service ? [service] : []), '']
       .flatMap((scope) => this.#options.tables.plugins.list(scope))
@@ -179,9 +179,9 @@ export class RouteRouting implements Routing {
   }
 
   /**
-   * True if a route for server names would take the request on a connection that was opened for its host.
-   * Browsers send it on an open connection for another name of the same certificate, where it would reach a
-   * route without that route's plugins.
+   * True if a route with an SNI condition would match the request, had the connection been opened for the
+   * request's host. Browsers reuse an open connection for another name on the same certificate, and the
+   * request would then reach a different route and bypass the intended route's plugins.
    */
   #isMisdirected(
     request: RoutedRequest,
@@ -194,8 +194,8 @@ export class RouteRouting implements Routing {
     const attributes = this.#attributesOf(request, path)
     const { hostName, serverName } = attributes
     if (hostName === undefined || hostName === serverName) return false
-    const meant = routes.match({ ...attributes, serverName: hostName }, kong08?.exactness)?.route
-    return meant !== found?.route && meant !== undefined && comparesServerName(meant)
+    const intended = routes.match({ ...attributes, serverName: hostName }, kong08?.exactness)?.route
+    return intended !== found?.route && intended !== undefined && comparesServerName(intended)
   }
 
   #misdirected({ incoming, id = this.#ids.next() }: RoutedRequest, path: string): MatchedRoute {
@@ -203,10 +203,10 @@ export class RouteRouting implements Routing {
     return new MatchedRoute(plan, null, path, id, misdirected(incoming, id), this.#plans, this.#dialect)
   }
 
-  /** @throws {PathAmbiguous} if another route or API takes the request once its path is decoded */
-  #requireClear(request: RoutedRequest, subject: object): void {
+  /** @throws {PathAmbiguous} if another route or API matches the request once its path is decoded */
+  #requireUnambiguous(request: RoutedRequest, subject: object): void {
     const { path } = request.target
-    const isClear = isReadAs(path, (reading) => {
+    const isUnambiguous = isReadAs(path, (reading) => {
       const read = { ...request, target: { ...request.target, path: reading } }
       const kong08 = this.#options.kong08.match(read, true)
       // It is decoded already, so a `%` stands for itself.
@@ -215,38 +215,44 @@ export class RouteRouting implements Routing {
       const other = found?.route ?? kong08?.subject
       return other === undefined || other === subject
     })
-    if (!isClear) throw new PathAmbiguous(path, 'match')
+    if (!isUnambiguous) throw new PathAmbiguous(path, 'match')
   }
 
-  /** @throws {PathAmbiguous} if the service could read its path as one outside its own `path` */
+  /**
+   * @throws {PathAmbiguous} if the service could interpret the forwarded path as being outside its configured
+   *   `path`
+   */
   #requireBelowService({ target }: RoutedRequest, found: RouteMatch, path: string): void {
-    const own = this.#options.tables.service(found.route.service)?.path
-    const base = encodePath((own ?? '').replace(/\/$/, ''))
-    if (!staysBelow(base, upstreamPath(found, path, own ?? undefined).path))
+    const servicePath = this.#options.tables.service(found.route.service)?.path
+    const base = encodePath((servicePath ?? '').replace(/\/$/, ''))
+    if (!staysBelow(base, upstreamPath(found, path, servicePath ?? undefined).path))
       throw new PathAmbiguous(target.path, 'service')
   }
 
   #matchOf(request: RoutedRequest, path: string | undefined, found: RouteMatch | null): MatchedRoute {
     const id = request.id ?? this.#ids.next()
     const plan = this.#plans.planOf(found?.candidate)
-    const answer = this.#answerTo(request, path, plan, id)
-    return new MatchedRoute(plan, found, path ?? '/', id, answer, this.#plans, this.#dialect)
+    const response = this.#routerResponse(request, path, plan, id)
+    return new MatchedRoute(plan, found, path ?? '/', id, response, this.#plans, this.#dialect)
   }
 
-  #answerTo(
+  #routerResponse(
     request: RoutedRequest,
     path: string | undefined,
-    { route, takesAll }: RoutePlan,
+    { route, acceptsAnyProtocol }: RoutePlan,
     id: string,
   ): GatewayResponse | undefined {
-    if (takesAll) return undefined
-    if (route) return protocolAnswer(route, request, id, this.#options.peerTrust)
+    if (acceptsAnyProtocol) return undefined
+    if (route) return protocolResponse(route, request, id, this.#options.peerTrust)
     const { incoming } = request
     return path === undefined ? badRequest(incoming, id) : noRouteMatched(incoming, id)
   }
 }
 
-/** The name that the TLS client asked for; empty if it named none. */
+/**
+ * Returns the server name (SNI) that the TLS client sent, an empty string if it sent none, or undefined
+ * without TLS.
+ */
 function serverNameOf({ encrypted, connection }: IncomingRequest): string | undefined {
   if (!encrypted) return undefined
   const { servername } = connection as { readonly servername?: string | false }

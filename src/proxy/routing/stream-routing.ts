@@ -16,18 +16,18 @@ import type { Chain, PluginChains } from '../pipeline/plugin-chains.ts'
 import { selectPlugins } from './plans/plugin-scopes.ts'
 import type { RouteTables } from './plans/route-tables.ts'
 import { serviceUpstream } from './plans/service-upstream.ts'
-import { findAddressFault } from './router/stream-index.ts'
+import { findInvalidAddress } from './router/stream-index.ts'
 
 export interface StreamRoutingOptions {
   readonly tables: RouteTables
   readonly chains: PluginChains
-  /** The port that clients use, by the port of a listener. */
+  /** Maps a listener's port to the public port that clients use (`port_maps`). */
   readonly publicPorts: ReadonlyMap<number, number>
 }
 
 export class StreamRouting {
   readonly #options: StreamRoutingOptions
-  /** Holds for `#revision` of the tables. */
+  /** A cache that is valid while the tables are at `#revision`. */
   readonly #matches = new Map<RouteRow | null, StreamMatch>()
   #revision = -1
 
@@ -60,17 +60,19 @@ export class StreamRouting {
     const service = this.#options.tables.service(route?.service)
     const passesTls = route?.protocols?.includes('tls_passthrough') ?? false
     const chain = this.#chainOf(route, service)
-    const fault = route && findAddressFault(route)
+    const invalidAddress = route && findInvalidAddress(route)
     return {
       route,
       service,
       passesTls,
       upstream: service ? this.#upstreamOf(service, passesTls) : undefined,
-      chain: fault ? { ...chain, unusable: new RowUnusable('route', route, fault.reason) } : chain,
+      chain: invalidAddress
+        ? { ...chain, unusable: new RowUnusable('route', route, invalidAddress.reason) }
+        : chain,
     }
   }
 
-  /** Bytes that pass through are encrypted already. */
+  /** With TLS passthrough, the bytes are already encrypted, so the gateway adds no TLS. */
   #upstreamOf(service: ServiceRow, passesTls: boolean): Upstream | undefined {
     if (service.protocol === 'udp') return undefined
     const { tables } = this.#options
@@ -89,10 +91,12 @@ export class StreamRouting {
       .filter((row) => concernsStreams(row, roleOf(row)))
     const selected = selectPlugins(rows, route, service)
     const runnable = selected.filter((row) => runsOnStreams(roleOf(row)))
-    const chain = chains.makeChain(runnable, tables.vaults)
-    const closing =
+    const chain = chains.buildChain(runnable, tables.vaults)
+    const blockingRow =
       selected.find((row) => !runnable.includes(row) && closesStreams(row)) ??
       chain.steps.find(({ plugin, phases }) => plugin.streams === 'guards' && !phases.preread)?.row
-    return closing ? { ...chain, unusable: new RowUnusable('plugin', closing, cannotRunOnStreams) } : chain
+    return blockingRow
+      ? { ...chain, unusable: new RowUnusable('plugin', blockingRow, cannotRunOnStreams) }
+      : chain
   }
 }

@@ -1,5 +1,5 @@
 // A worker's raw values of an ended request, and their conversion to a `RequestRecord`. A record needs
-// decoding and escaping, so it is made only for the few requests of a flood that are kept.
+// decoding and escaping, so it is only built for the few requests that are kept, even in a flood.
 import type { Position } from '../../base/stamp.ts'
 import type { ConsumerRow, NamedRow, Unchecked } from '../../model/entity-rows.ts'
 import { recordText } from '../../reports/record-text.ts'
@@ -10,7 +10,10 @@ import type { AccessEntry } from '../access-log/line-formats.ts'
 import { readableText } from '../http/readable-text.ts'
 import { parseTarget } from '../http/url.ts'
 
-/** An ended request has copies of values. The request itself would keep a connection and a body in memory. */
+/**
+ * Holds copies of values, since a reference to the request itself would keep a connection and a body in
+ * memory.
+ */
 export interface EndedRequest extends AccessEntry {
   readonly method: string
   readonly target: string
@@ -46,7 +49,8 @@ export function recordOf(request: EndedRequest): RequestRecord {
     id: textOrNull(request.requestId),
     method: recordText(readableText(request.method)),
     scheme: request.encrypted ? 'https' : 'http',
-    // A target in absolute form can have a login, and a faulty client sends a fragment. Both can be secret.
+    // A target in absolute form can contain credentials, and a faulty client may send a fragment. Both can be
+    // secret.
     host: recordText(readableText(authority.slice(authority.lastIndexOf('@') + 1))),
     path: recordText(readableText(path.split('#', 1)[0] ?? '')),
     route: referenceOf(routeRow?.id, routeRow?.name),
@@ -66,14 +70,17 @@ export function recordOf(request: EndedRequest): RequestRecord {
     protocol: `HTTP/${request.httpVersion}`,
     sent_status: request.status,
     body_bytes: request.bodyBytes,
-    duration_ms: inTenths(request.durationMs),
+    duration_ms: roundToTenths(request.durationMs),
     upstream_status: request.upstreamStatus ?? null,
-    upstream_ms: upstreamMs === undefined ? null : inTenths(upstreamMs),
+    upstream_ms: upstreamMs === undefined ? null : roundToTenths(upstreamMs),
     trace_id: request.traceId ?? null,
   }
 }
 
-/** A name that would have to be cut or escaped finds no row, so the id stands for it. */
+/**
+ * A name that would have to be truncated or escaped could not be used to look up the row, so only the id is
+ * given then.
+ */
 function referenceOf(id: unknown, name: unknown): Reference | null {
   if (id === undefined) return null
   const isUsable = typeof name === 'string' && recordText(name) === name
@@ -84,6 +91,6 @@ function textOrNull(text: string | undefined): string | null {
   return text === undefined ? null : recordText(text)
 }
 
-function inTenths(ms: number): number {
+function roundToTenths(ms: number): number {
   return Math.round(ms * 10) / 10
 }

@@ -5,9 +5,15 @@ import { loggedRequestOf } from '../../reports/request-record.ts'
 import { type EndedRequest, recordOf } from './ended-request.ts'
 
 const periodMs = 10_000
-/** A route gets so many lines in a period for each reason, so that its outage hides no other failure. */
+/**
+ * The maximum number of log lines per period for each route and reason, so that one route's outage does not
+ * hide other failures.
+ */
 const kindLinesMax = 10
-/** At about 500 bytes a line, a worker then writes 5 KB a second. */
+/**
+ * The maximum number of log lines per period in total. At about 500 bytes a line, a worker then writes 5 KB a
+ * second.
+ */
 const linesMax = 100
 
 export class FailureLog {
@@ -16,8 +22,8 @@ export class FailureLog {
   #periodEndsAt = Number.NEGATIVE_INFINITY
   #lines = 0
   readonly #linesByKind = new Map<string, number>()
-  /** The failures without a line since the last line. */
-  #keptBack = 0
+  /** The number of failures that were suppressed since the last log line. */
+  #suppressed = 0
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock
@@ -26,13 +32,13 @@ export class FailureLog {
 
   write(request: EndedRequest): void {
     if (!this.#takeLine(`${request.route ?? request.api} ${request.reason}`)) {
-      this.#keptBack++
+      this.#suppressed++
       return
     }
     // The logger gives each line a time of its own.
     const { time: _, ...fields } = loggedRequestOf(recordOf(request))
-    this.#logger.warn('a request failed', { ...fields, keptBack: this.#keptBack })
-    this.#keptBack = 0
+    this.#logger.warn('a request failed', { ...fields, keptBack: this.#suppressed })
+    this.#suppressed = 0
   }
 
   #takeLine(kind: string): boolean {

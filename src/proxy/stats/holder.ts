@@ -2,13 +2,13 @@
 import type { NamedRow } from '../../model/entity-rows.ts'
 import type { SubjectKind } from './subject-counters.ts'
 
-/** A service, an API of Kong 0.8, or a route without a service. */
-export interface Holder {
+/** A service, a Kong 0.8 API, or a route without a service. */
+export interface ShareHolder {
   readonly kind: SubjectKind
   readonly row: NamedRow
 }
 
-/** Returns words such as `service orders`. */
-export function holderName({ kind, row }: Holder): string {
+/** Returns a label such as `service orders`. */
+export function holderName({ kind, row }: ShareHolder): string {
   return `${kind === 'api' ? 'API' : kind} ${row.name ?? row.id}`
 }

@@ -1,9 +1,13 @@
-// Counts the requests that have no outcome yet. Workers count them only when asked, so requests pay nothing.
+// Counts the requests that have no outcome yet. Workers count them only on demand, so this adds no cost to
+// requests.
 
 import { overdueMs, type Variant } from '../../reports/traffic-terms.ts'
 import { routesMax } from './traffic-counts.ts'
 
-/** `ResponseCounts` explains the numbers. */
+/**
+ * Of the `open` requests, `waiting` have no response headers yet, and `overdue` have waited longer than
+ * `overdueMs`. See `ResponseCounts`.
+ */
 export type OpenCounts = {
   readonly route: string
   readonly variant: Variant | null
@@ -12,7 +16,7 @@ export type OpenCounts = {
   overdue: number
 }
 
-/** @param waitedMs  undefined once the service has sent its head */
+/** @param waitedMs  undefined once the service has sent its response headers */
 export function countOneOpen(
   route: string,
   variant: Variant | null,

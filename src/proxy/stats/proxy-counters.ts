@@ -3,8 +3,8 @@
 import { Histogram } from '../../base/histogram.ts'
 import { SharedCounters } from '../../base/threads/shared-counters.ts'
 import {
-  type RefusalReason,
-  refusalReasons,
+  type RejectionReason,
+  rejectionReasons,
   type UpstreamFailureReason,
   upstreamFailureReasons,
 } from '../http/errors.ts'
@@ -12,23 +12,23 @@ import {
 /**
  * Clients: `active` connections are open, of which `reading` have not sent a request yet, `writing` have one
  * in progress and `waiting` are idle. `accepted` and `handled` count all that were ever opened,
- * `handshakesFailed` those whose TLS handshake failed. Of all `requests`, `fast` were read in the fast lane,
- * `http2` came over HTTP/2 and `routed` matched a route or an API; `unrouted` were taken by neither and got a
- * status from 400; `open` have no complete response yet. `evicted` connections were closed to make room, and
- * `shed` requests were beyond a fair share.
+ * `handshakesFailed` those whose TLS handshake failed. Of all `requests`, `fast` were read on the fast path,
+ * without node:http, `http2` came over HTTP/2 and `routed` matched a route or an API; `unrouted` matched
+ * neither and got a status of 400 or higher; `open` have no complete response yet. `evicted` connections were
+ * closed to free slots, and `shed` requests were beyond a fair share.
  *
  * Upstreams: `upstreamOpen` connections are open, of which `upstreamInUse` carry a request. `upstreamOpened`
  * counts all that were opened, `upstreamNotOpened` failed attempts and `upstreamReused` requests on a
  * connection that had carried another. `retries` counts attempts after a failure, and `retriesDenied` the
  * attempts that the retry budget prevented.
  *
- * Names: `dnsFailed` lookups got no answer, and `dnsStale` counts how often expired addresses were used
+ * DNS: `dnsFailed` lookups got no answer, and `dnsStale` counts how often expired addresses were used
  * instead.
  *
- * Bodies: `heldBodyBytes` count against the budget. For lack of room in it, `bodiesWaiting` wait,
- * `bodiesNotHeld` were passed on or let go, and `bodiesRefused` ended their request. `diskBodyBytes` are in
- * the temporary files. `diskBudgetSpentAt` and `diskFailedAt` are the times at which a body last exceeded
- * `proxy.body_disk_budget`, or found the disk full or faulty.
+ * Bodies: `heldBodyBytes` count against the budget. Because the budget was exhausted, `bodiesWaiting` are
+ * waiting, `bodiesNotHeld` were streamed or released instead of buffered, and `bodiesRefused` caused their
+ * request to be rejected. `diskBodyBytes` are in the temporary files. `diskBudgetSpentAt` and `diskFailedAt`
+ * are the times at which a body last exceeded `proxy.body_disk_budget`, or found the disk full or faulty.
  */
 const counterNames = [
   'active',
@@ -66,8 +66,8 @@ const counterNames = [
 export type Counter = (typeof counterNames)[number]
 
 /**
- * `proxy` lasts until the request goes upstream, `upstream` until the response's head, `request` until the
- * last byte of the response, also of the gateway's own.
+ * `proxy` lasts until the request goes upstream, `upstream` until the response headers, `request` until the
+ * last byte of the response, including responses that the gateway generates.
  */
 export const latencies = ['proxy', 'upstream', 'request'] as const
 export type Latency = (typeof latencies)[number]
@@ -83,12 +83,12 @@ const statusCount = statusMax - statusMin + 1
 
 const latencyLength = Histogram.lengthFor(latencyBoundsMs)
 const statusesAt = counterNames.length
-// After the statuses, one number counts values that HTTP does not have.
-const refusalsAt = statusesAt + statusCount + 1
-const failuresAt = refusalsAt + refusalReasons.length
+// After the statuses, one number counts invalid statuses.
+const rejectionsAt = statusesAt + statusCount + 1
+const failuresAt = rejectionsAt + rejectionReasons.length
 const latenciesAt = failuresAt + upstreamFailureReasons.length
 
-/** Numbers that the counters of one worker take. */
+/** The length of the array that holds one worker's counters. */
 export const counterCount = latenciesAt + latencies.length * latencyLength
 
 const gauges = [
@@ -107,15 +107,15 @@ const gauges = [
 export class ProxyCounters {
   readonly #counts: SharedCounters<Counter>
   readonly #statuses: Float64Array
-  readonly #refusals: SharedCounters<RefusalReason>
+  readonly #rejections: SharedCounters<RejectionReason>
   readonly #failures: SharedCounters<UpstreamFailureReason>
   readonly #latencies: Readonly<Record<Latency, Histogram>>
 
   /** @param numbers  `counterCount` of them, written by one thread only, so no atomics are needed */
   constructor(numbers: Float64Array = new Float64Array(counterCount)) {
     this.#counts = new SharedCounters(counterNames, numbers)
-    this.#statuses = numbers.subarray(statusesAt, refusalsAt)
-    this.#refusals = new SharedCounters(refusalReasons, numbers.subarray(refusalsAt, failuresAt))
+    this.#statuses = numbers.subarray(statusesAt, rejectionsAt)
+    this.#rejections = new SharedCounters(rejectionReasons, numbers.subarray(rejectionsAt, failuresAt))
     this.#failures = new SharedCounters(upstreamFailureReasons, numbers.subarray(failuresAt, latenciesAt))
     this.#latencies = Object.fromEntries(
       latencies.map((latency, i) => {
@@ -133,14 +133,14 @@ export class ProxyCounters {
     return this.#counts.get(counter)
   }
 
-  /** Upstreams and plugins can give a `status` that HTTP does not have. */
+  /** Upstreams and plugins can set a `status` outside HTTP's range. */
   countResponse(status: number): void {
     const isStatus = status >= statusMin && status <= statusMax
     const i = isStatus ? status - statusMin : statusCount
     this.#statuses[i] = (this.#statuses[i] as number) + 1
   }
 
-  /** Responses by status, without zeros; `other` for values that HTTP does not have. */
+  /** Responses by status, without zeros; `other` for statuses outside HTTP's range. */
   get responses(): ReadonlyMap<number | 'other', number> {
     const counts = [...this.#statuses].map(
       (count, i) => [i === statusCount ? 'other' : i + statusMin, count] as const,
@@ -148,12 +148,12 @@ export class ProxyCounters {
     return new Map(counts.filter(([, count]) => count > 0))
   }
 
-  countRefusal(reason: RefusalReason): void {
-    this.#refusals.add(reason)
+  countRejection(reason: RejectionReason): void {
+    this.#rejections.add(reason)
   }
 
-  get refusals(): Readonly<Record<RefusalReason, number>> {
-    return this.#refusals.all()
+  get rejections(): Readonly<Record<RejectionReason, number>> {
+    return this.#rejections.all()
   }
 
   countFailure(reason: UpstreamFailureReason): void {
@@ -173,7 +173,7 @@ export class ProxyCounters {
     return this.#latencies[latency]
   }
 
-  /** Resets what ends with a thread, such as its open connections. */
+  /** Resets the gauges, such as open connections, whose values are lost when a worker thread ends. */
   resetGauges(): void {
     for (const counter of gauges) this.#counts.clear(counter)
   }

@@ -1,15 +1,15 @@
-// Request counters of single APIs, routes and services, in memory that threads share: a scrape disturbs no
-// worker, and the counts of one that dies stay. Each subject takes some tens of series in the metrics, so
-// only a limited number of each kind has a slot of its own; slot 0 counts all others.
+// Request counters for each API, route and service (a "subject"), in shared memory: a scrape does not
+// interrupt any worker, and the counts survive a worker crash. Each subject takes some tens of series in the
+// metrics, so only a limited number of each kind has a slot of its own; slot 0 counts all others.
 
 import { Histogram } from '../../base/histogram.ts'
 import { http } from '../../base/http/http.ts'
 
-/** These are labels and parts of the names of metrics. */
+/** These strings appear in metric labels and metric names. */
 export type SubjectKind = 'api' | 'route' | 'service'
 
-export function forEachKind<T>(make: (kind: SubjectKind) => T): Readonly<Record<SubjectKind, T>> {
-  return { api: make('api'), route: make('route'), service: make('service') }
+export function forEachKind<T>(create: (kind: SubjectKind) => T): Readonly<Record<SubjectKind, T>> {
+  return { api: create('api'), route: create('route'), service: create('service') }
 }
 
 /**
@@ -39,8 +39,8 @@ export class SubjectSlots {
   }
 
   /**
-   * Assigns a slot to a subject, or frees it. Called by one thread only; the others see it before any later
-   * message.
+   * Assigns a slot to a subject, or frees it. Called by one thread only; the other threads see the change
+   * before any later message.
    */
   assign(slot: number, id: string | undefined): void {
     this.#ids.fill(0, (slot - 1) * idBytes, slot * idBytes)
@@ -71,7 +71,7 @@ const revisionBytes = Int32Array.BYTES_PER_ELEMENT
 /** The length of a UUID. */
 const idBytes = 36
 
-/** The statuses of HTTP, and 499 for clients that disconnected. Others are counted together. */
+/** The standard HTTP statuses, and 499 for clients that disconnected. Others are counted together. */
 const statuses = [...Object.keys(http.STATUS_CODES).map(Number), 499].sort((a, b) => a - b)
 const statusIndexes: ReadonlyMap<number, number> = new Map(statuses.map((status, i) => [status, i]))
 
@@ -89,7 +89,7 @@ const shedAt = upstreamAt + latencyLength
 const openAt = shedAt + 1
 const waitingAt = openAt + 1
 
-/** Numbers that the counters of one subject take. */
+/** The length of the array that holds one subject's counters. */
 export const subjectCountsLength = waitingAt + 1
 
 /** The counters of one slot. */
@@ -133,7 +133,7 @@ export class SubjectCounts {
     ;(this.#numbers[waitingAt] as number) += waiting
   }
 
-  /** Open requests, before and after the head of their response. */
+  /** Open requests, before and after their response headers were sent. */
   get requests(): { readonly waiting: number; readonly responding: number } {
     const waiting = this.#numbers[waitingAt] as number
     // Another thread can read between the two writes of `addRequests`.
@@ -150,7 +150,7 @@ export class SubjectCounts {
   }
 }
 
-/** Numbers that a worker takes, with `count` slots for single subjects. */
+/** Returns the length of the array that one worker needs, with `count` slots for individual subjects. */
 export function subjectCountersLength(count: number): number {
   return (count + 1) * subjectCountsLength
 }

@@ -1,7 +1,10 @@
 // Counts of requests by status and latency, for all requests of a node, for each route, or for each target.
 import type { TrafficFigures } from '../../reports/cluster-activity.ts'
 
-/** Errors, client errors, then the requests in each bucket of latency. Wire format. */
+/**
+ * The 5xx count, the 4xx count, and then the request count of each latency bucket. This layout is sent
+ * between nodes.
+ */
 export type Counts = readonly number[]
 
 /** Upper bounds of a route's buckets, in ms. With 11 buckets, an hour of 1,000 routes takes 4.1 MB. */
@@ -14,14 +17,14 @@ const bucketsAt = 2
 /** Length of the counts of one route. */
 export const routeCountsLength = bucketsAt + routeBoundsMs.length + 1
 
-/** Routes in a sample. */
+/** The maximum number of routes in one traffic sample. */
 export const routesMax = 1000
 
 export type CountsEntry<Id = string> = readonly [id: Id, counts: Counts]
 
 /**
  * Counts by route or by target. It holds up to twice `routesMax` of them, then drops the less busy half. So
- * one that gets busy always finds room, and the counts of quiet ones may be too low.
+ * an entry that becomes busy is always tracked, but the counts of quiet entries may be too low.
  */
 export class BusiestCounts<Id = string> {
   #byId = new Map<Id, number[]>()
@@ -103,9 +106,9 @@ export function figuresOf(counts: Counts, boundsMs: readonly number[]): TrafficF
 export function quantileOf(
   buckets: readonly number[],
   bounds: readonly number[],
-  share: number,
+  quantile: number,
 ): number | null {
-  let rank = share * buckets.reduce((sum, count) => sum + count, 0)
+  let rank = quantile * buckets.reduce((sum, count) => sum + count, 0)
   for (const [i, count] of buckets.entries()) {
     const lower = bounds[i - 1] ?? 0
     if (count > 0 && rank <= count)

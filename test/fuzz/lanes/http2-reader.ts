@@ -4,7 +4,7 @@ import { duplexPair } from 'node:stream'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { WriteBatch } from '../../../src/base/write-batch.ts'
-import { refusalPage } from '../../../src/proxy/http/errors.ts'
+import { rejectionPage } from '../../../src/proxy/http/errors.ts'
 import { Headers } from '../../../src/proxy/http/headers.ts'
 import type { IncomingRequest } from '../../../src/proxy/http/request.ts'
 import { ConnectionLimit } from '../../../src/proxy/inbound/connection-limit.ts'
@@ -71,8 +71,8 @@ export class Http2Reader {
     counters: new ProxyCounters(new Float64Array(counterCount)),
     handler: (incoming, reply) => this.#take(incoming, reply),
     product: 'troop/1.2.3',
-    refusalPage,
-    onRefused() {},
+    rejectionPage,
+    onRejected() {},
   })
 
   /** All at once. */

@@ -137,9 +137,9 @@ forEachProtocol('buffered uploads', (way) => {
 
   /** Resolves when the gateway has noticed that the client of the newest request has left. */
   function leave(exchange: PendingExchange): Promise<void> {
-    const breakOff = newest.breakOff?.bind(newest)
+    const breakOff = newest.finishWithoutClient?.bind(newest)
     return new Promise((resolve) => {
-      newest.breakOff = (isUnfinished) => {
+      newest.finishWithoutClient = (isUnfinished) => {
         resolve()
         return breakOff?.(isUnfinished)
       }

@@ -7,7 +7,7 @@ import { definePlugin } from '../../../src/plugins/api/plugin.ts'
 import {
   evictionSweepMs,
   idleAfterMs,
-  patientIdleAfterMs,
+  lenientIdleAfterMs,
 } from '../../../src/proxy/inbound/connection-limit.ts'
 import { handshakesMax } from '../../../src/proxy/inbound/handshake-queue.ts'
 import { StreamInbound } from '../../../src/proxy/inbound/stream-inbound.ts'
@@ -56,7 +56,7 @@ describe('a worker that is full', () => {
   const count = (counter: Counter) => counters().get(counter)
   const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: test\r\n\r\n`
   const upload = 'POST /sick HTTP/1.1\r\nHost: test\r\nContent-Length: 9\r\n\r\na'
-  const becomeIdle = () => clock.advance(patientIdleAfterMs + 2 * evictionSweepMs)
+  const becomeIdle = () => clock.advance(lenientIdleAfterMs + 2 * evictionSweepMs)
 
   function keep(socket: Socket): Socket {
     cleanups.unshift(() => socket.destroy())
@@ -352,7 +352,7 @@ describe('a worker that is full', () => {
       await askOn(busy)
       for (let i = 0; i < 20; i++) await open()
       expect(await askOn(busy)).to.include('Connection: keep-alive')
-      expect(counters().refusals.connections).to.equal(21 - 2 - 8)
+      expect(counters().rejections.connections).to.equal(21 - 2 - 8)
       expect((await ask(gateway.port, '/well')).status).to.equal(200)
     })
 
@@ -417,7 +417,7 @@ describe('a worker that is full', () => {
         await start(1)
         const socket = await begin()
         await fill(1)
-        clock.advance(patientIdleAfterMs - evictionSweepMs)
+        clock.advance(lenientIdleAfterMs - evictionSweepMs)
         expect(count('evicted')).to.equal(0)
         becomeIdle()
         await new Promise((resolve) => socket.once('close', resolve))

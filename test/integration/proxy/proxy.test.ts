@@ -1143,7 +1143,7 @@ forEachProtocolAndModel('proxy', (way, model) => {
         await nextEvent(socket.resume(), 'close')
       }
       await eventually(() => expect(new ProxyCounters(gateway.counters).get('active')).equal(0))
-      expect(new ProxyCounters(gateway.counters).refusals).include({ syntax: 0 })
+      expect(new ProxyCounters(gateway.counters).rejections).include({ syntax: 0 })
       expect(gateway.lines).deep.equal([])
     })
 

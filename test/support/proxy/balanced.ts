@@ -3,11 +3,11 @@
 
 import type { JsonObject, Row } from '../../../src/base/json.ts'
 import type { TargetRow, UpstreamRow } from '../../../src/model/entity-rows.ts'
-import { AddressMemory } from '../../../src/proxy/balancing/address-memory.ts'
 import { Balancer } from '../../../src/proxy/balancing/balancer.ts'
+import { SharedAddressState } from '../../../src/proxy/balancing/shared-address-state.ts'
 import type { TargetAddress } from '../../../src/proxy/balancing/target-address.ts'
 import { upstreamSettings } from '../../../src/proxy/balancing/upstream-settings.ts'
-import type { AddressState, RequestNews, UpstreamState } from '../../../src/proxy/balancing/upstream-state.ts'
+import type { AddressState, HealthEvent, UpstreamState } from '../../../src/proxy/balancing/upstream-state.ts'
 import { seededRandom } from '../../simulation/chance.ts'
 import { ManualClock } from '../base/manual-clock.ts'
 
@@ -48,7 +48,7 @@ export function addTo(counts: number[], i: number, count = 1): void {
 /** A balancer per worker over the same memory. */
 export class SharedUpstream {
   readonly balancers: readonly Balancer[]
-  readonly memories: readonly AddressMemory[]
+  readonly memories: readonly SharedAddressState[]
   /** Verdicts that requests have changed. */
   readonly changes: string[] = []
   readonly epoch = new Int32Array(new SharedArrayBuffer(4))
@@ -63,16 +63,16 @@ export class SharedUpstream {
       address: `10.0.0.${i}`,
       port: 80,
       weight,
-      memory: AddressMemory.bufferFor(workers),
+      memory: SharedAddressState.bufferFor(workers),
     }))
-    this.memories = this.#addresses.map(({ memory }) => new AddressMemory(memory))
-    const onNews = ({ address, memory }: TargetAddress, { isNewVerdict }: RequestNews) => {
-      if (isNewVerdict) this.changes.push(`${address} ${memory.isDown ? 'down' : 'up'}`)
+    this.memories = this.#addresses.map(({ memory }) => new SharedAddressState(memory))
+    const onHealthEvent = ({ address, state }: TargetAddress, { hasHealthChanged }: HealthEvent) => {
+      if (hasHealthChanged) this.changes.push(`${address} ${state.isDown ? 'down' : 'up'}`)
     }
     const clock = new ManualClock()
     this.balancers = Array.from(
       { length: workers },
-      (_, i) => new Balancer(this.state(), { worker: i + 1, random: seededRandom(i), clock, onNews }),
+      (_, i) => new Balancer(this.state(), { worker: i + 1, random: seededRandom(i), clock, onHealthEvent }),
     )
   }
 
@@ -90,7 +90,7 @@ export class SharedUpstream {
   }
 
   setHealth(i: number, isHealthy: boolean): void {
-    this.memories[i]?.setVerdict(isHealthy)
+    this.memories[i]?.setHealthy(isHealthy)
     Atomics.add(this.epoch, 0, 1)
   }
 

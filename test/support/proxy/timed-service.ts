@@ -18,7 +18,7 @@ import type { Upstream } from '../../../src/proxy/http/upstream.ts'
 import { Attempts, type AttemptsContext } from '../../../src/proxy/outbound/attempts.ts'
 import type { FailureReceiver } from '../../../src/proxy/outbound/outbound.ts'
 import { RetryBudget, retryBudgetBuffer } from '../../../src/proxy/outbound/retry-budget.ts'
-import { type RetryRules, usualRetryRules } from '../../../src/proxy/outbound/retry-rules.ts'
+import { defaultRetryRules, type RetryRules } from '../../../src/proxy/outbound/retry-rules.ts'
 import { TargetUpstreams } from '../../../src/proxy/outbound/target-upstreams.ts'
 import { defaultTimeouts } from '../../../src/proxy/outbound/timeouts.ts'
 import type {
@@ -116,11 +116,11 @@ export class TimedService {
       const balancing = new Balancing({ end: this.monitor.connect(i + 1), worker: i + 1, random, clock })
       return {
         timeouts: defaultTimeouts,
-        retryRules: options.retryRules ?? usualRetryRules,
+        retryRules: options.retryRules ?? defaultRetryRules,
         readAhead: { clock, heldBytesMax: 0, ms: Infinity },
         counters,
-        tlsFault: () => undefined,
-        isAskingAgain: () => false,
+        tlsError: () => undefined,
+        isReresolving: () => false,
         freshness: undefined,
         retryBudget: hasBudget ? new RetryBudget(budget, clock) : undefined,
         balancing: {
@@ -219,7 +219,7 @@ export class TimedService {
     const address = owner.request.upstream.target?.address ?? `10.0.0.${turn % this.servers.length}`
     let timer: Timer | undefined
     let status = 0
-    const onVerdict = (error: StatusRejected | undefined) => {
+    const onRetryDecision = (error: StatusRejected | undefined) => {
       owner.onRelease()
       if (error) owner.onFailure({ error, repeatable: 'idempotent', isHarmless: false })
       else owner.receiver.onStatus(status)
@@ -227,11 +227,11 @@ export class TimedService {
     const respond = (given: number) => {
       status = given
       const verdict = owner.onHead(status)
-      if (verdict !== 'pending') onVerdict(verdict)
+      if (verdict !== 'pending') onRetryDecision(verdict)
     }
     return {
       address,
-      onVerdict,
+      onRetryDecision,
       untriedAddresses: Math.max(0, this.servers.length - 1 - (owner.failed?.length ?? 0)),
       bodyBytes: 0,
       resume() {},
@@ -259,7 +259,7 @@ export class TimedService {
       })
     }
     addTo(this.attempts, index)
-    if (server === 'refuses' || owner.isTargetOut) return clock.after(1, () => fail('refused', 'all'))
+    if (server === 'refuses' || owner.isTargetUnavailable) return clock.after(1, () => fail('refused', 'all'))
     if (server === 'vanished') return clock.after(connectMs, () => fail('connect-timeout', 'all'))
     if (server === 'busy') return clock.after(connectMs, () => fail('busy', undefined))
     if (server === 'hangs') return clock.after(readMs, () => fail('read-timeout', 'idempotent'))

@@ -2,7 +2,7 @@
 // level, while others pass between them. After the last step all peers resume. Jobs run meanwhile.
 import { setTimeout } from 'node:timers/promises'
 import type { Random } from '../../../src/base/random.ts'
-import { roomWaitMs } from '../../../src/proxy/http/body-account.ts'
+import { memoryWaitMs } from '../../../src/proxy/http/body-account.ts'
 import { chanceFor, pick } from '../../simulation/chance.ts'
 import { smallRequest } from './bystander.ts'
 import { Clients } from './clients.ts'
@@ -242,7 +242,7 @@ export class MixedLoad {
     return (
       this.#stage.workers * rejectionMsPerWorker +
       uploadMs +
-      (outcome.includes('no memory left for the bodies') ? roomWaitMs : 0)
+      (outcome.includes('no memory left for the bodies') ? memoryWaitMs : 0)
     )
   }
 

@@ -5,7 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
-import type { RefusalReason } from '../../../src/proxy/http/errors.ts'
+import type { RejectionReason } from '../../../src/proxy/http/errors.ts'
 import { errorCodes, settingIds, windowBytesMax } from '../../../src/proxy/http2/frames.ts'
 import { NodeGroup } from '../../support/node/node-group.ts'
 import type { NodeProcess } from '../../support/node/node-process.ts'
@@ -193,7 +193,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
 
   /** Runs `misbehave` while another client sends one request after the other. */
   async function expectGuard(
-    reason: RefusalReason | undefined,
+    reason: RejectionReason | undefined,
     misbehave: () => Promise<void>,
   ): Promise<void> {
     const other = await connectHttp2(port, null)
@@ -214,7 +214,7 @@ describe('limits of HTTP/2 on a node @slow', () => {
     if (reason) expect(await refusals(reason), reason).above(refused)
   }
 
-  async function refusals(reason: RefusalReason): Promise<number> {
+  async function refusals(reason: RejectionReason): Promise<number> {
     const metrics = await node.ask('GET', '/metrics')
     return Number(
       new RegExp(`^troop_refused_total{reason="${reason}"} (\\d+)$`, 'm').exec(metrics.text)?.[1] ?? 0,

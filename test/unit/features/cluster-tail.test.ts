@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/base/logs/logger.ts'
 import { ClusterTail } from '../../../src/features/requests/cluster-tail.ts'
 import { NodeWatches } from '../../../src/features/requests/node-watches.ts'
 import { RequestStream } from '../../../src/features/requests/request-stream.ts'
-import type { WatchOrder } from '../../../src/proxy/stats/request-watches.ts'
+import type { WatchPoll } from '../../../src/proxy/stats/request-watches.ts'
 import { RequestWatches } from '../../../src/proxy/stats/request-watches.ts'
 import { encodedPath, type RequestFilter } from '../../../src/reports/request-filter.ts'
 import type { TailEvent } from '../../../src/reports/request-record.ts'
@@ -27,7 +27,7 @@ class FakeNode {
     this.watches = new NodeWatches(
       {
         collect: async (_method, [order], add) => {
-          add(this.worker.take(order as WatchOrder) as never)
+          add(this.worker.take(order as WatchPoll) as never)
           await this.otherWorker
         },
         notifyAll: (_method, ...[id]) => this.worker.end(id as string),

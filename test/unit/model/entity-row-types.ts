@@ -28,7 +28,7 @@ import { defineShippedPlugin } from '../../../src/plugins/api/shipped.ts'
 import type { GrantRequest } from '../../../src/plugins/shipped/oauth2/grant-store.ts'
 import type { Match } from '../../../src/proxy/pipeline/match.ts'
 import type { ProxyRequest } from '../../../src/proxy/pipeline/proxy-request.ts'
-import type { Holder } from '../../../src/proxy/stats/holder.ts'
+import type { ShareHolder } from '../../../src/proxy/stats/holder.ts'
 
 export function readService(service: ServiceRow): Row {
   service.connect_timeout satisfies number | null | undefined
@@ -72,7 +72,7 @@ export function readPlugin(plugin: PluginRow): Row {
   return plugin
 }
 
-export function readInProxy({ subject }: Match, { row }: Holder, { serviceChanges }: ProxyRequest) {
+export function readInProxy({ subject }: Match, { row }: ShareHolder, { serviceChanges }: ProxyRequest) {
   void [subject.name, row.name, serviceChanges?.host]
   // @ts-expect-error: the field is misspelt
   void subject.nmae

@@ -11,7 +11,10 @@ export interface ErrorMessage {
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** @param type  in place of `Accept`, if the client sent none; undefined if routing decided on the error */
+/**
+ * @param type  the media type to use if the client sent no `Accept`; undefined if the error comes from
+ *   routing
+ */
 export function errorMessage(
   { status, message, headers }: ErrorMessage,
   incoming: IncomingRequest,
@@ -27,7 +30,7 @@ export function errorMessage(
   return { status, body: page.body, headers: { ...headers, 'Content-Type': page.type }, errorText: message }
 }
 
-/** Over HTTP/1.1, a client can't read the trailers of gRPC, and gets a plain error. */
+/** Over HTTP/1.1, a client can't read gRPC's trailers, and gets a plain error. */
 export function isGrpcRequest({ httpVersion, headers }: IncomingRequest): boolean {
   return httpVersion === http2Version && isGrpcType(headers.get('content-type'))
 }

@@ -1,73 +1,79 @@
-// The headers that services get. What a trusted proxy says of the client is passed on.
+// Builds the request headers that upstream services get. `X-Forwarded-*` values from a trusted proxy are
+// passed on.
 import { plainAddress } from '../../http/client-address.ts'
 import { headerFlags, headerNameOf } from '../../http/field-names.ts'
-import { type HeaderField, makeHeaderField, makeNamedField } from '../../http/header-field.ts'
+import { createHeaderField, createNamedField, type HeaderField } from '../../http/header-field.ts'
 import { Headers } from '../../http/headers.ts'
 import type { ProxyRequest } from '../../pipeline/proxy-request.ts'
 import { splitHost } from '../router/request-attributes.ts'
 import type { GatewayHeaders } from './gateway-headers.ts'
 
 /**
- * Returns the headers for the upstream, and last those about the client. Of these, plugins can change what a
- * trusted proxy may send.
+ * Returns the headers for the upstream, with the forwarding headers at the end. Plugins can only change those
+ * forwarding headers that a trusted proxy may send.
  * @throws {TypeError} for an invalid host
  */
-export function forwardedHeaders(request: ProxyRequest, own: GatewayHeaders): Headers {
+export function forwardedHeaders(request: ProxyRequest, gateway: GatewayHeaders): Headers {
   const { incoming, target, host, clientAddress, scheme, id, prefix } = request
-  const fields: HeaderField[] = [makeNamedField(names.host, host)]
+  const fields: HeaderField[] = [createNamedField(names.host, host)]
   let forwardedFor = ''
   let forwardedProto: string = scheme
   let via = ''
-  let takesTrailers = false
+  let acceptsTrailers = false
   let seen = 0
   for (const field of request.forwardedFields) {
     const { flags } = field
-    if ((flags & replaced) === 0) fields.push(field)
+    if ((flags & replacedFlags) === 0) fields.push(field)
     else if ((flags & headerFlags.forwardedFor) !== 0) forwardedFor += `${field.value}, `
-    // As in Kong (`get_header` in kong/tools/http.lua), only the first line stays.
+    // As in Kong (`get_header` in kong/tools/http.lua), only the first `Via` header is kept.
     else if ((flags & headerFlags.via) !== 0) via ||= `${field.value}, `
-    else if ((flags & headerFlags.te) !== 0) takesTrailers ||= listsTrailers(field.value)
-    // Of several values, some may come from the client.
+    else if ((flags & headerFlags.te) !== 0) acceptsTrailers ||= listsTrailers(field.value)
+    // If there are several values, some may come from the client, so none is trusted.
     else if ((flags & headerFlags.forwardedProto) !== 0)
       forwardedProto =
         (seen & headerFlags.forwardedProto) !== 0 || field.value.includes(',') ? scheme : field.value
-    else if ((flags & claims) !== 0 && field.value !== '') fields.push(field)
+    else if ((flags & proxyAssertedFlags) !== 0 && field.value !== '') fields.push(field)
     seen |= flags
   }
-  if (takesTrailers) fields.push(trailersTaken)
-  // A proxy that names the client in another header has begun no list, so the client is its only entry.
+  if (acceptsTrailers) fields.push(teTrailersField)
+  // A proxy that sends the client address in a different header has not started `X-Forwarded-For`, so the
+  // client becomes its only entry.
   const last = forwardedFor === '' ? clientAddress : plainAddress(incoming.remoteAddress)
-  fields.push(makeNamedField(names.realIp, clientAddress))
-  fields.push(makeNamedField(names.forwardedFor, forwardedFor + last))
-  if (forwardedProto !== '') fields.push(makeNamedField(names.forwardedProto, forwardedProto))
+  fields.push(createNamedField(names.realIp, clientAddress))
+  fields.push(createNamedField(names.forwardedFor, forwardedFor + last))
+  if (forwardedProto !== '') fields.push(createNamedField(names.forwardedProto, forwardedProto))
   if ((seen & headerFlags.forwardedHost) === 0) {
     const sentHost = target?.authority ?? incoming.headers.get('host') ?? ''
-    fields.push(makeNamedField(names.forwardedHost, splitHost(sentHost).name.toLowerCase()))
+    fields.push(createNamedField(names.forwardedHost, splitHost(sentHost).name.toLowerCase()))
   }
   if ((seen & headerFlags.forwardedPort) === 0) {
-    const port = own.publicPorts.get(incoming.localPort) ?? incoming.localPort
-    fields.push(makeNamedField(names.forwardedPort, String(port)))
+    const port = gateway.publicPorts.get(incoming.localPort) ?? incoming.localPort
+    fields.push(createNamedField(names.forwardedPort, String(port)))
   }
   if ((seen & headerFlags.forwardedPath) === 0)
-    fields.push(makeNamedField(names.forwardedPath, target?.path ?? '/'))
+    fields.push(createNamedField(names.forwardedPath, target?.path ?? '/'))
   if ((seen & headerFlags.forwardedPrefix) === 0 && prefix !== undefined)
-    fields.push(makeNamedField(names.forwardedPrefix, prefix))
+    fields.push(createNamedField(names.forwardedPrefix, prefix))
   const version = incoming.httpVersion === '1.1' ? '1.1' : incoming.httpVersion[0]
-  fields.push(makeNamedField(names.via, `${via}${version} ${own.product}`))
-  if (id !== undefined && own.sendsIdUpstream) fields.push(makeNamedField(names.requestId, id))
+  fields.push(createNamedField(names.via, `${via}${version} ${gateway.product}`))
+  if (id !== undefined && gateway.sendsIdUpstream) fields.push(createNamedField(names.requestId, id))
   return new Headers(fields)
 }
 
-/** What a proxy says about the client's connection: passed on if the proxy is trusted. */
-export const claims =
-  headerFlags.claim |
+/**
+ * The flags of the headers in which a proxy describes the client's connection. They are passed on if the
+ * proxy is trusted.
+ */
+export const proxyAssertedFlags =
+  headerFlags.trustedProxyOnly |
   headerFlags.forwardedProto |
   headerFlags.forwardedHost |
   headerFlags.forwardedPort |
   headerFlags.forwardedPath |
   headerFlags.forwardedPrefix
 
-const replaced = headerFlags.setByGateway | headerFlags.via | headerFlags.te | headerFlags.kong | claims
+const replacedFlags =
+  headerFlags.setByGateway | headerFlags.via | headerFlags.te | headerFlags.kong | proxyAssertedFlags
 
 /** Looked up once instead of for each request. */
 const names = {
@@ -82,7 +88,7 @@ const names = {
   via: headerNameOf('Via'),
   requestId: headerNameOf('X-Kong-Request-Id'),
 }
-const trailersTaken = makeHeaderField('TE', 'trailers')
+const teTrailersField = createHeaderField('TE', 'trailers')
 
 /** @param te  value of `TE`; `trailers` has no weight */
 export function listsTrailers(te: string): boolean {

@@ -1,4 +1,4 @@
-// Decides which of its own headers the gateway sends for routes, and which port it names in them.
+// Decides which of its own headers the gateway sends for routes, and which port it reports in them.
 
 export interface GatewayHeaders {
   /** `troop/<version>`, for `Server` and `Via`. */
@@ -7,7 +7,7 @@ export interface GatewayHeaders {
   readonly sends: ResponseHeaders
   /** True if services get `X-Kong-Request-Id`. */
   readonly sendsIdUpstream: boolean
-  /** The port that clients use, by the port of a listener. */
+  /** Maps a listener's port to the public port that clients use (`port_maps`). */
   readonly publicPorts: ReadonlyMap<number, number>
 }
 
@@ -39,24 +39,24 @@ export function gatewayHeaders(product: string, options: HeaderOptions = {}): Ga
   return {
     product,
     sends: responseHeaders(headers),
-    sendsIdUpstream: lists(upstreamHeaders, requestId),
+    sendsIdUpstream: isEnabled(upstreamHeaders, requestId),
     publicPorts: new Map(pairs.map(([publicPort, port]) => [port, publicPort])),
   }
 }
 
 export function responseHeaders(list: readonly string[]): ResponseHeaders {
   return {
-    server: lists(list, 'server', 'server_tokens'),
-    via: lists(list, 'via', 'server_tokens'),
-    proxyLatency: lists(list, 'x-kong-proxy-latency', 'latency_tokens'),
-    upstreamLatency: lists(list, 'x-kong-upstream-latency', 'latency_tokens'),
-    responseLatency: lists(list, 'x-kong-response-latency', 'latency_tokens'),
-    upstreamStatus: lists(list, 'x-kong-upstream-status'),
-    requestId: lists(list, requestId),
+    server: isEnabled(list, 'server', 'server_tokens'),
+    via: isEnabled(list, 'via', 'server_tokens'),
+    proxyLatency: isEnabled(list, 'x-kong-proxy-latency', 'latency_tokens'),
+    upstreamLatency: isEnabled(list, 'x-kong-upstream-latency', 'latency_tokens'),
+    responseLatency: isEnabled(list, 'x-kong-response-latency', 'latency_tokens'),
+    upstreamStatus: isEnabled(list, 'x-kong-upstream-status'),
+    requestId: isEnabled(list, requestId),
   }
 }
 
-/** As in Kong (kong/conf_loader/init.lua), `off` counts only in the first place. */
-function lists(list: readonly string[], ...names: string[]): boolean {
+/** As in Kong (kong/conf_loader/init.lua), `off` only has an effect as the first element. */
+function isEnabled(list: readonly string[], ...names: string[]): boolean {
   return list[0] !== 'off' && names.some((name) => list.includes(name))
 }

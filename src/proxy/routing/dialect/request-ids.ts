@@ -1,28 +1,29 @@
 import type { Random } from '../../../base/random.ts'
 
 /**
- * Makes ids of requests, 32 hex digits as in Kong (`$kong_request_id` in kong/templates/nginx_kong.lua):
- * random ones of a thread, then a number. Randomness for each would cost more.
+ * Generates request ids of 32 hex digits, as in Kong (`$kong_request_id` in kong/templates/nginx_kong.lua).
+ * An id is a random prefix for the thread, followed by a counter. Random bytes for each request would cost
+ * more.
  */
 export class RequestIds {
-  readonly #thread: string
+  readonly #threadPrefix: string
   #last = 0
   /** All but the last two digits, which repeat for 256 ids. */
-  #beginning = ''
+  #prefix = ''
 
   constructor(random: Random) {
-    this.#thread = random.hex(10)
+    this.#threadPrefix = random.hex(10)
   }
 
   next(): string {
     const low = this.#last++ & 255
     if (low === 0)
-      this.#beginning =
-        this.#thread +
+      this.#prefix =
+        this.#threadPrefix +
         Math.floor(this.#last / 256)
           .toString(16)
           .padStart(10, '0')
-    return this.#beginning + lastDigits[low]
+    return this.#prefix + lastDigits[low]
   }
 }
 

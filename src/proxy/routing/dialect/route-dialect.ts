@@ -1,13 +1,13 @@
-// How requests to services are forwarded, answered and logged, as in Kong 3.9 (compared in
-// proxy-recordings.test.ts).
+// The `Dialect` for routes and services: the headers, error pages and log records, in Kong 3.9's format
+// (compared in proxy-recordings.test.ts).
 
 import { withCharset } from '../../../base/http/charset.ts'
 import { plainMessage } from '../../../base/http/error-formats.ts'
 import { grpcStatus } from '../../../base/http/grpc-codes.ts'
 import { statusPage } from '../../../base/http/status-page.ts'
-import { failureTexts, refusalPage, statusOf, UpstreamFailed } from '../../http/errors.ts'
+import { failureTexts, rejectionPage, statusOf, UpstreamFailed } from '../../http/errors.ts'
 import { headerFlags, headerNameOf } from '../../http/field-names.ts'
-import { makeHeaderField, makeNamedField } from '../../http/header-field.ts'
+import { createHeaderField, createNamedField } from '../../http/header-field.ts'
 import { Headers } from '../../http/headers.ts'
 import type { GatewayResponse, IncomingRequest } from '../../http/request.ts'
 import type { Dialect, ResponseContext } from '../../pipeline/match.ts'
@@ -23,12 +23,15 @@ const names = {
   proxyLatency: headerNameOf('X-Kong-Proxy-Latency'),
   requestId: headerNameOf('X-Kong-Request-Id'),
 }
-const own = ['x-kong-upstream-latency', 'x-kong-proxy-latency', 'x-kong-request-id']
+const gatewayHeaderNames = ['x-kong-upstream-latency', 'x-kong-proxy-latency', 'x-kong-request-id']
 
 const noTarget = { status: 503, message: 'failure to get a peer from the ring-balancer' }
 
-/** By the status of Troop's own pages, or the reason. */
-const refusals: Readonly<Record<number | string, readonly [status: number, message?: string]>> = {
+/**
+ * Kong's status and message for an invalid request, keyed by the rejection reason or by the status of Troop's
+ * own error page.
+ */
+const kongRejections: Readonly<Record<number | string, readonly [status: number, message?: string]>> = {
   'unknown-coding': [501],
   unencoded: [400, 'Bad request: characters beyond ASCII in the URL have to be percent-encoded'],
   tunnel: [400, 'Bad request'],
@@ -44,14 +47,14 @@ const refusals: Readonly<Record<number | string, readonly [status: number, messa
 
 export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect {
   const { product, sends } = gateway
-  const server = makeHeaderField('Server', product)
-  const http1Via = makeHeaderField('Via', `1.1 ${product}`)
-  const http2Via = makeHeaderField('Via', `2 ${product}`)
+  const server = createHeaderField('Server', product)
+  const http1Via = createHeaderField('Via', `1.1 ${product}`)
+  const http2Via = createHeaderField('Via', `2 ${product}`)
   const addResponseHeaders = (headers: Headers, context: ResponseContext, status: number) => {
     const { incoming, request, upstream, proxyMs, upstreamMs } = context
     let seen = 0
     for (const { flags } of headers.fields) seen |= flags
-    if ((seen & headerFlags.kong) !== 0) for (const name of own) headers.remove(name)
+    if ((seen & headerFlags.kong) !== 0) for (const name of gatewayHeaderNames) headers.remove(name)
     if ((seen & headerFlags.trailer) !== 0 && !listsTrailers(incoming.headers.get('te') ?? ''))
       headers.remove('Trailer')
     if (sends.server && (seen & headerFlags.server) === 0) headers.add(server)
@@ -60,11 +63,11 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
     else if (sends.via) headers.set('Via', [...headers.all('via'), via.value].join(', '))
     addCharset(headers, status)
     if (sends.upstreamStatus) headers.set('X-Kong-Upstream-Status', String(status))
-    if (sends.upstreamLatency) headers.add(makeNamedField(names.upstreamLatency, wholeMs(upstreamMs)))
-    if (sends.proxyLatency) headers.add(makeNamedField(names.proxyLatency, wholeMs(proxyMs)))
+    if (sends.upstreamLatency) headers.add(createNamedField(names.upstreamLatency, wholeMs(upstreamMs)))
+    if (sends.proxyLatency) headers.add(createNamedField(names.proxyLatency, wholeMs(proxyMs)))
     if (!upstream && sends.responseLatency)
       headers.set('X-Kong-Response-Latency', wholeMs(proxyMs + upstreamMs))
-    if (sends.requestId) headers.add(makeNamedField(names.requestId, request?.id ?? ids.next()))
+    if (sends.requestId) headers.add(createNamedField(names.requestId, request?.id ?? ids.next()))
   }
   return {
     subject: 'route',
@@ -81,17 +84,17 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
       else if (sends.responseLatency)
         headers.set('X-Kong-Response-Latency', wholeMs(context.proxyMs + context.upstreamMs))
       addCharset(headers, response.status)
-      // The same as in the body.
+      // The header must have the same request id as the body.
       if (sends.requestId) headers.set('X-Kong-Request-Id', id)
       else headers.remove('X-Kong-Request-Id')
       return { body: Buffer.from(content), headers }
     },
-    refusalPage(reason) {
-      const page = refusalPage(reason)
+    rejectionPage(reason) {
+      const page = rejectionPage(reason)
       if (!page) return undefined
       const id = ids.next()
       const { message } = page.body as { readonly message: string }
-      const [status, text] = refusals[reason] ?? refusals[page.status] ?? [page.status, message]
+      const [status, text] = kongRejections[reason] ?? kongRejections[page.status] ?? [page.status, message]
       const type = { 'Content-Type': 'text/plain; charset=utf-8' }
       const { body, headers } = text ? { body: plainMessage(text, id), headers: type } : statusPage(status)
       return {
@@ -105,9 +108,9 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
         },
       }
     },
-    targetRefused: (incoming) => badRequest(incoming, ids.next()),
+    invalidTarget: (incoming) => badRequest(incoming, ids.next()),
     notFound: ({ incoming }) => noRouteMatched(incoming, ids.next()),
-    refusal({ answer, hasBody }, { incoming, id = '' }) {
+    rejectionResponse({ answer, hasBody }, { incoming, id = '' }) {
       const { message } = (answer.body ?? {}) as { readonly message?: unknown }
       if (hasBody || typeof message !== 'string') return answer
       return errorMessage({ status: answer.status, message, headers: answer.headers ?? {} }, incoming, id)
@@ -123,7 +126,7 @@ export function routeDialect(gateway: GatewayHeaders, ids: RequestIds): Dialect 
       const status = statusOf(error)
       const message = failureTexts[status] as string
       if (isGrpcRequest(incoming)) {
-        // As in Kong (kong/error_handlers.lua): without a type, some clients go by the HTTP status.
+        // As in Kong (kong/error_handlers.lua): without a Content-Type, some clients use the HTTP status.
         const { 'Content-Type': _, ...headers } = grpcStatus(status, message)
         return { status, headers }
       }
@@ -139,12 +142,12 @@ export function badRequest(incoming: IncomingRequest, id: string): GatewayRespon
 }
 
 export function noRouteMatched(incoming: IncomingRequest, id: string): GatewayResponse {
-  // gRPC calls an unknown method `UNIMPLEMENTED`, and clients then try an older one.
+  // gRPC reports an unknown method as `UNIMPLEMENTED`, and clients then fall back to an older method.
   if (isGrpcRequest(incoming)) return { status: 404, headers: grpcStatus(501) }
   return errorMessage({ status: 404, message: 'no Route matched with those values' }, incoming, id)
 }
 
-/** Tells the client to send the request again on a connection of its own (RFC 9110, 15.5.20). */
+/** 421 Misdirected Request: the client should retry on a separate connection (RFC 9110, 15.5.20). */
 export function misdirected(incoming: IncomingRequest, id: string): GatewayResponse {
   const message = 'The host differs from the server name of the TLS connection'
   return errorMessage({ status: 421, message }, incoming, id)
@@ -173,8 +176,8 @@ function contentOf(
 }
 
 /**
- * Services behind Kong rely on it: without a charset, Python's requests and some browsers take UTF-8 for
- * Latin-1.
+ * Adds a charset to Content-Type, as Kong does. Services rely on that: without a charset, Python's `requests`
+ * and some browsers decode UTF-8 as Latin-1.
  */
 function addCharset(headers: Headers, status: number): void {
   const type = withCharset(headers.get('content-type') ?? '', status)

@@ -4,7 +4,7 @@ import type { ConfigList, ConfigSource } from '../../../plugins/api/shipped.ts'
 import type { PluginChains } from '../../pipeline/plugin-chains.ts'
 import type { RouteTables } from './route-tables.ts'
 
-/** @param retired  ends the calls of listeners */
+/** @param retired  when this resolves, the listeners are removed */
 export function configSource(
   name: string,
   tables: RouteTables,
@@ -19,12 +19,12 @@ export function configSource(
       if (revision === tables.revision) return list
       revision = tables.revision
       const { plugins, consumerPlugins, vaults } = tables
-      const present = [plugins.versionOf(name), consumerPlugins.versionOf(name), vaults.version]
-      if (present.every((version, i) => version === versions[i])) return list
-      versions = present
+      const current = [plugins.versionOf(name), consumerPlugins.versionOf(name), vaults.version]
+      if (current.every((version, i) => version === versions[i])) return list
+      versions = current
       const rows = [...plugins.named(name), ...consumerPlugins.named(name)]
       const enabled = rows.filter((row) => row.enabled !== false).sort(byCreation)
-      const { steps, unusable } = chains.makeChain(enabled, vaults)
+      const { steps, unusable } = chains.buildChain(enabled, vaults)
       list = { configs: steps.map(({ config }) => config), unusable }
       return list
     },

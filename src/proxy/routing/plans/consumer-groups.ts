@@ -1,5 +1,5 @@
-// The whole table of consumer groups. Memberships are too many for that: they are looked up with their
-// consumer.
+// All consumer groups, kept in memory. There are too many memberships to preload, so those are looked up for
+// each consumer.
 import type { Row } from '../../../base/json.ts'
 import type { View } from '../../../catalog/catalog.ts'
 import type { ConsumerRow, Unchecked } from '../../../model/entity-rows.ts'
@@ -9,7 +9,7 @@ import { isUuid } from '../../../model/tables/uuid.ts'
 import { andThen, type GroupFinder } from '../../../plugins/api/plugin.ts'
 
 const memberships = gatewayTables.consumer_group_consumers
-const ofConsumer = lookupBy(memberships, 'consumer')
+const byConsumer = lookupBy(memberships, 'consumer')
 const noGroups: readonly Row[] = []
 
 export class ConsumerGroups implements GroupFinder {
@@ -40,9 +40,9 @@ export class ConsumerGroups implements GroupFinder {
   }
 
   of(view: View, { id }: Unchecked<ConsumerRow>): readonly Row[] | Promise<readonly Row[]> {
-    // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
+    // A plugin can create a synthetic consumer, whose id is not a UUID and would cause an error in Postgres.
     if (this.size === 0 || !isUuid(id)) return noGroups
-    return andThen(view.many(memberships, ofConsumer, id), (rows) =>
+    return andThen(view.many(memberships, byConsumer, id), (rows) =>
       rows
         .map(({ consumer_group }) => this.get(consumer_group as string))
         .filter((group) => group !== undefined)
@@ -51,7 +51,7 @@ export class ConsumerGroups implements GroupFinder {
   }
 }
 
-/** By code units, so that all nodes agree in any locale. */
+/** Compares by UTF-16 code units, so that all nodes agree in any locale. */
 function byName(one: Row, other: Row): number {
   return (one.name as string) < (other.name as string) ? -1 : 1
 }

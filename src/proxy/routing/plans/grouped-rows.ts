@@ -1,14 +1,14 @@
-// Rows by id, and in lists by what several of them have in common.
+// A table of rows, indexed by id and also grouped by a key that `groupOf` derives from each row.
 import type { Row } from '../../../base/json.ts'
 import { ShardedMap } from '../router/sharded-map.ts'
 
-export class GroupedRows<Kept extends Row = Row> {
-  readonly #groupOf: (row: Kept) => string
-  readonly #rows: ShardedMap<string, Kept>
+export class GroupedRows<StoredRow extends Row = Row> {
+  readonly #groupOf: (row: StoredRow) => string
+  readonly #rows: ShardedMap<string, StoredRow>
   /** A list is replaced when it changes. */
-  readonly #lists: ShardedMap<string, readonly Kept[]>
+  readonly #lists: ShardedMap<string, readonly StoredRow[]>
 
-  constructor(groupOf: (row: Kept) => string, mapMax: number) {
+  constructor(groupOf: (row: StoredRow) => string, mapMax: number) {
     this.#groupOf = groupOf
     this.#rows = new ShardedMap(mapMax)
     this.#lists = new ShardedMap(mapMax)
@@ -18,19 +18,19 @@ export class GroupedRows<Kept extends Row = Row> {
     return this.#rows.size
   }
 
-  get(id: string): Kept | undefined {
+  get(id: string): StoredRow | undefined {
     return this.#rows.get(id)
   }
 
-  all(): Iterable<Kept> {
+  all(): Iterable<StoredRow> {
     return this.#rows.values()
   }
 
-  list(group: string): readonly Kept[] {
-    return this.#lists.get(group) ?? none
+  list(group: string): readonly StoredRow[] {
+    return this.#lists.get(group) ?? noRows
   }
 
-  insert(row: Kept): void {
+  insert(row: StoredRow): void {
     this.remove(row.id as string)
     this.#rows.set(row.id as string, row)
     const group = this.#groupOf(row)
@@ -42,10 +42,10 @@ export class GroupedRows<Kept extends Row = Row> {
     if (!row) return
     this.#rows.delete(id)
     const group = this.#groupOf(row)
-    const left = this.list(group).filter((other) => other !== row)
-    if (left.length > 0) this.#lists.set(group, left)
+    const remaining = this.list(group).filter((other) => other !== row)
+    if (remaining.length > 0) this.#lists.set(group, remaining)
     else this.#lists.delete(group)
   }
 }
 
-const none: readonly never[] = []
+const noRows: readonly never[] = []

@@ -1,11 +1,15 @@
-// The plugins by what they are for, and Kong's choice among the configurations of one plugin.
+// Plugin rows grouped by scope (consumer, consumer group, route, service or global), and Kong's precedence
+// rules among the configurations of one plugin.
 
 import type { PluginRow, ServiceRow } from '../../../model/entity-rows.ts'
 import { precedenceOf } from '../../../model/plugin-precedence.ts'
 import type { Route } from '../router/route.ts'
 import { GroupedRows } from './grouped-rows.ts'
 
-/** Lists by the id of the consumer or its group, else of the route, else of the service, else ''. */
+/**
+ * Groups rows by the id of their consumer or consumer group, else route, else service. Global plugins have
+ * the key ''.
+ */
 export class PluginScopes extends GroupedRows<PluginRow> {
   /** A new object after each change of a group's plugin. */
   groupsVersion: object | undefined
@@ -24,7 +28,7 @@ export class PluginScopes extends GroupedRows<PluginRow> {
     return this.#countsByName.get(name)
   }
 
-  /** Reads all rows. */
+  /** Returns the rows of one plugin. Scans the entire table. */
   named(name: string): PluginRow[] {
     return [...this.all()].filter((row) => row.name === name)
   }
@@ -51,8 +55,9 @@ function scopeOf({ consumer, consumer_group, route, service }: PluginRow): strin
 }
 
 /**
- * Returns for each plugin the most specific configuration that is enabled, and the first of equal ones.
- * @param rows  for all callers, and for one consumer and its groups
+ * Returns for each plugin the most specific configuration that is enabled. If several are equally specific,
+ * the first one wins.
+ * @param rows  the rows without a consumer scope, plus those of one consumer and its groups
  */
 export function selectPlugins(
   rows: readonly PluginRow[],

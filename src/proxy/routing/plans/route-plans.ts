@@ -1,5 +1,5 @@
-// Makes the plan of a route: its service, their plugins and the upstream. A plan is made at the first
-// request, and again only if a row has changed that it depends on.
+// Builds the "plan" of a route: its service, the plugins of both, and the upstream. A plan is built at the
+// first request, and rebuilt only if a row that it depends on has changed.
 
 import type { Row } from '../../../base/json.ts'
 import { isSealed } from '../../../base/sealed-row.ts'
@@ -18,12 +18,12 @@ import type { Upstream } from '../../http/upstream.ts'
 import type { Chain, PluginChains } from '../../pipeline/plugin-chains.ts'
 import type { Candidate } from '../router/candidate.ts'
 import { outrankedBy, selectPlugins } from './plugin-scopes.ts'
-import type { CachedPlan, RoutePlan, Sources } from './route-plan.ts'
+import type { CachedPlan, PlanSources, RoutePlan } from './route-plan.ts'
 import type { RouteTables } from './route-tables.ts'
 import { serviceUpstream } from './service-upstream.ts'
 
 const { plugins: pluginEntity } = gatewayTables
-const ofConsumer = lookupBy(pluginEntity, 'consumer')
+const byConsumer = lookupBy(pluginEntity, 'consumer')
 
 /** The plugins of a route for some callers: for all, for the members of some groups, or for one consumer. */
 type Layer = Pick<RoutePlan, 'route' | 'service' | 'plugins' | 'chain'>
@@ -51,8 +51,8 @@ export class RoutePlans {
   /** Returns the cached plan until a row changes that the plan depends on. */
   planOf(candidate: Candidate | undefined): RoutePlan {
     const { revision } = this.#tables
-    const place = candidate ?? this.#unrouted
-    const cached = place.plan?.maker === this ? place.plan : undefined
+    const holder = candidate ?? this.#unrouted
+    const cached = holder.plan?.builtBy === this ? holder.plan : undefined
     if (cached?.revision === revision) return cached
     const route = routeOf(candidate)
     const sources = this.#sourcesOf(route)
@@ -60,8 +60,8 @@ export class RoutePlans {
       cached.revision = revision
       return cached
     }
-    place.plan = this.#makePlan(candidate, sources)
-    return place.plan
+    holder.plan = this.#buildPlan(candidate, sources)
+    return holder.plan
   }
 
   serviceById(id: string): ServiceRow | null {
@@ -79,25 +79,25 @@ export class RoutePlans {
 
   /** Adds the plugins of the consumer and its groups to the plan's chain. Rejects if a lookup fails. */
   chainForConsumer(view: View, consumer: Unchecked<ConsumerRow>, plan: RoutePlan): Chain | Promise<Chain> {
-    // A plugin can make up a consumer, with an id that Postgres would refuse to look up.
+    // A plugin can create a synthetic consumer, whose id is not a UUID and would cause an error in Postgres.
     if (!isUuid(consumer.id)) return plan.chain
     const groups = this.groups.of(view, consumer)
-    const own = view.many(pluginEntity, ofConsumer, consumer.id)
-    if (groups instanceof Promise || own instanceof Promise)
-      return Promise.all([groups, own]).then((rows) => this.#chainFor(plan, ...rows))
-    return this.#chainFor(plan, groups, own)
+    const consumerRows = view.many(pluginEntity, byConsumer, consumer.id)
+    if (groups instanceof Promise || consumerRows instanceof Promise)
+      return Promise.all([groups, consumerRows]).then((rows) => this.#chainFor(plan, ...rows))
+    return this.#chainFor(plan, groups, consumerRows)
   }
 
-  #chainFor(plan: RoutePlan, groups: readonly Row[], own: readonly Row[]): Chain {
+  #chainFor(plan: RoutePlan, groups: readonly Row[], consumerRows: readonly Row[]): Chain {
     let layer: Layer = plan
     for (const { id } of groups) layer = this.#add(layer, this.#tables.plugins.list(id as string))
-    return this.#add(layer, own as readonly PluginRow[]).chain
+    return this.#add(layer, consumerRows as readonly PluginRow[]).chain
   }
 
   #add(below: Layer, rows: readonly PluginRow[]): Layer {
     if (rows.length === 0) return below
-    const known = this.#layers.get(rows)?.get(below)
-    if (known) return known
+    const cached = this.#layers.get(rows)?.get(below)
+    if (cached) return cached
     const { route, service } = below
     const plugins = [...below.plugins, ...rows]
     const layer = { route, service, plugins, chain: this.#chainOf(plugins, route, service) }
@@ -112,14 +112,15 @@ export class RoutePlans {
       const { keptBeside } = this.#chains.pluginNamed(row.name) ?? {}
       if (!keptBeside) return [row]
       const outranked = outrankedBy(row, rows, route, service)
-      // `keptBeside` cannot judge a configuration that the keyring failed to decrypt, so that one is kept.
+      // `keptBeside` picks an overridden configuration that must run too. It cannot evaluate one that the
+      // keyring failed to decrypt, so such a configuration is always kept.
       const kept = outranked.find(({ config }) => isSealed(config)) ?? keptBeside(row, outranked)
       return kept ? [row, kept] : [row]
     })
-    return this.#chains.makeChain(running, this.#tables.vaults)
+    return this.#chains.buildChain(running, this.#tables.vaults)
   }
 
-  #sourcesOf(route: RouteRow | null): Sources {
+  #sourcesOf(route: RouteRow | null): PlanSources {
     const { plugins, vaults, groups } = this.#tables
     const service = this.#tables.service(route?.service)
     return [
@@ -135,15 +136,17 @@ export class RoutePlans {
     ]
   }
 
-  #makePlan(candidate: Candidate | undefined, sources: Sources): CachedPlan {
+  #buildPlan(candidate: Candidate | undefined, sources: PlanSources): CachedPlan {
     const route = routeOf(candidate)
-    const [service, certificate, , , , shared, ofService, ofRoute, ...authorities] = sources
+    const [service, certificate, , , , shared, servicePlugins, routePlugins, ...authorities] = sources
     const upstream = service ? serviceUpstream(service, certificate, authorities) : undefined
     // Users can choose ids, so a group can share its list with a service or a route.
-    const plugins = [...shared, ...(ofService ?? []), ...(ofRoute ?? [])].filter((row) => !row.consumer_group)
+    const plugins = [...shared, ...(servicePlugins ?? []), ...(routePlugins ?? [])].filter(
+      (row) => !row.consumer_group,
+    )
     const chain = this.#chainOf(plugins, route, service)
-    // A route's own configuration does not replace the global one in the phase `rewrite`, which may be a
-    // guard.
+    // A route's own configuration does not replace the global one in the phase `rewrite`, and the global one
+    // may be a security check.
     const unusable =
       candidate &&
       (findUnusable(candidate) ??
@@ -151,7 +154,7 @@ export class RoutePlans {
         this.planOf(undefined).chain.unusableRewrite)
     const { rewrites, earlyRewrites } = candidate ? this.planOf(undefined) : rewritesOf(chain)
     return {
-      maker: this,
+      builtBy: this,
       revision: this.#tables.revision,
       sources,
       route,
@@ -164,13 +167,13 @@ export class RoutePlans {
       hasVariants: chain.steps.some(({ phases }) => (phases as ShippedPhases).noteVariant),
       rewrites,
       earlyRewrites,
-      takesAll: route !== null && (!route.protocols?.length || route.protocols.includes('http')),
+      acceptsAnyProtocol: route !== null && (!route.protocols?.length || route.protocols.includes('http')),
       api: route ? apiOf(route, upstream) : {},
     }
   }
 }
 
-/** The router returns the catalog's whole rows, although its own type asks for less. */
+/** The router returns the catalog's complete rows, although its own type declares fewer fields. */
 function routeOf(candidate: Candidate | undefined): RouteRow | null {
   return (candidate?.route ?? null) as RouteRow | null
 }
@@ -182,16 +185,16 @@ function rewritesOf({ steps }: Chain): Pick<RoutePlan, 'rewrites' | 'earlyRewrit
 }
 
 /**
- * A candidate whose pattern cannot run matches all requests that the pattern could mean, and these are
- * refused. The route's other paths keep working.
+ * A candidate whose pattern cannot be evaluated matches every request that the pattern might match, and those
+ * requests are rejected. The route's other paths keep working.
  */
 function findUnusable({ route, rank }: Candidate): RowUnusable | undefined {
-  const fault = findPatternError({
+  const problem = findPatternError({
     paths: route.paths?.slice(rank, rank + 1) ?? null,
     headers: route.headers ?? null,
     expression: route.expression ?? null,
   })
-  return fault && new RowUnusable('route', route, fault.reason)
+  return problem && new RowUnusable('route', route, problem.reason)
 }
 
 function apiOf(route: RouteRow, upstream: Upstream | undefined): Row {

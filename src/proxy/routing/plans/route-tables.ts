@@ -1,4 +1,5 @@
-// The tables of services, routes, plugins and certificates, each whole and patched row by row.
+// The tables of services, routes, plugins and certificates, each kept entirely in memory and updated row by
+// row.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Row } from '../../../base/json.ts'
@@ -19,7 +20,7 @@ import { ServerNames } from './server-names.ts'
 import { type VaultOptions, Vaults } from './vaults.ts'
 
 /**
- * Rows by id, with what else finds them. The catalog's rows get their types here: a table receives only the
+ * Rows by id, with any additional indexes. The catalog's rows get their types here: a table receives only the
  * rows of its entity, and declares its methods with that type.
  */
 interface Table {
@@ -31,23 +32,23 @@ interface Table {
 }
 
 export class RouteTables {
-  /** Called with every change, while it may be applied only in part. */
+  /** Called with every change, possibly while the change is only partly applied. */
   readonly listeners = new Set<() => void>()
   #vaultOptions: VaultOptions
   #revision = 0
-  readonly #services = this.#follow(() => new RowTable<ServiceRow>())
-  readonly #certificates = this.#follow(() => new CertificateTable())
-  readonly #authorities = this.#follow(() => new RowTable())
-  readonly #vaults = this.#follow(() => new Vaults(() => this.#vaultOptions))
-  readonly #routes = this.#follow(
+  readonly #services = this.#createSyncedTable(() => new RowTable<ServiceRow>())
+  readonly #certificates = this.#createSyncedTable(() => new CertificateTable())
+  readonly #authorities = this.#createSyncedTable(() => new RowTable())
+  readonly #vaults = this.#createSyncedTable(() => new Vaults(() => this.#vaultOptions))
+  readonly #routes = this.#createSyncedTable(
     () => new RouteIndex({ isServed: (route, plan) => this.isServed(route, plan) }),
   )
-  readonly #plugins = this.#follow(() => new PluginScopes(tableLimits.mapMax))
-  readonly #consumerPlugins = this.#follow(() => new PluginScopes(tableLimits.mapMax))
-  readonly #groups = this.#follow(() => new ConsumerGroups())
-  readonly #serverNames = this.#follow(() => new ServerNames())
+  readonly #plugins = this.#createSyncedTable(() => new PluginScopes(tableLimits.mapMax))
+  readonly #consumerPlugins = this.#createSyncedTable(() => new PluginScopes(tableLimits.mapMax))
+  readonly #groups = this.#createSyncedTable(() => new ConsumerGroups())
+  readonly #serverNames = this.#createSyncedTable(() => new ServerNames())
 
-  /** By the names of their entities. */
+  /** The tables that the catalog keeps up to date, keyed by entity name. */
   readonly projections: Readonly<Record<string, Projection>> = {
     gateway_services: this.#services,
     gateway_certificates: this.#certificates,
@@ -66,12 +67,13 @@ export class RouteTables {
 
   takeVaultFiles(files: VaultFiles): void {
     this.#vaultOptions = { ...this.#vaultOptions, files }
-    this.#noteChange()
+    this.#recordChange()
   }
 
   /**
-   * Returns empty tables, which log nothing, and the present rows that decide about a request. The caller
-   * adds these at its own pace. Tables cannot be shared, since the router's candidates cache their plans.
+   * Returns empty tables, which log nothing, and the current rows that affect request handling. The caller
+   * inserts those rows at its own pace. Tables cannot be shared, since the router's candidates cache their
+   * plans.
    */
   fork(): { readonly tables: RouteTables; readonly rows: Readonly<Record<string, readonly Row[]>> } {
     const rows = {
@@ -84,7 +86,7 @@ export class RouteTables {
     return { tables: new RouteTables({ ...this.#vaultOptions, logger: silentLogger }), rows }
   }
 
-  /** Rises with every change. */
+  /** Increases with every change. */
   get revision(): number {
     return this.#revision
   }
@@ -93,12 +95,15 @@ export class RouteTables {
     return this.#routes.table
   }
 
-  /** Those without a consumer. */
+  /** The plugin rows that are not scoped to a consumer. */
   get plugins(): PluginScopes {
     return this.#plugins.table
   }
 
-  /** Those with a consumer, but only of plugins with `needsAllConfigs`. Requests look theirs up. */
+  /**
+   * The consumer-scoped plugin rows, but only of plugins with `needsAllConfigs`. Requests look up their
+   * consumer's rows in the catalog instead.
+   */
   get consumerPlugins(): PluginScopes {
     return this.#consumerPlugins.table
   }
@@ -116,8 +121,8 @@ export class RouteTables {
   }
 
   /**
-   * True if a certificate has `cert_alt` or a route compares the server name. Both need the hellos of TLS
-   * clients.
+   * True if a certificate has `cert_alt` or a route compares the server name. Both require parsing each TLS
+   * ClientHello.
    */
   get needsHellos(): boolean {
     return this.#certificates.table.withAlternative.size > 0 || this.routes.hasServerNames
@@ -134,16 +139,21 @@ export class RouteTables {
     return row?.enabled !== false
   }
 
-  /** With the values of vaults, null for one that is missing. */
+  /**
+   * Returns the certificate row with its vault references resolved. A reference without a value becomes null.
+   */
   certificate(id: Row[string] | undefined): Row | null {
     const row = id == null ? undefined : this.#certificates.table.get(id as string)
     return row ? this.#vaults.table.fillCertificate(row) : null
   }
 
-  /** Returns the rows that `ca_certificates` of the service name, null for one that does not exist. */
+  /**
+   * Returns the rows that the service's `ca_certificates` references, with null for each row that does not
+   * exist.
+   */
   authoritiesOf(service: ServiceRow | null): readonly (Row | null)[] {
-    const ids = service?.ca_certificates ?? none
-    return ids.length === 0 ? none : ids.map((id) => this.authority(id))
+    const ids = service?.ca_certificates ?? noRows
+    return ids.length === 0 ? noRows : ids.map((id) => this.authority(id))
   }
 
   /** Returns a row of `ca_certificates`. */
@@ -151,31 +161,32 @@ export class RouteTables {
     return this.#authorities.table.get(id.toLowerCase()) ?? null
   }
 
-  #follow<T extends Table>(makeTable: () => T): FollowedTable<T> {
-    return new FollowedTable(makeTable, () => this.#noteChange())
+  #createSyncedTable<T extends Table>(createTable: () => T): SyncedTable<T> {
+    return new SyncedTable(createTable, () => this.#recordChange())
   }
 
-  #noteChange(): void {
+  #recordChange(): void {
     this.#revision++
     for (const listener of this.listeners) listener()
   }
 }
 
-const none: readonly never[] = []
+const noRows: readonly never[] = []
 
-class FollowedTable<T extends Table> implements Projection {
+/** A table that the catalog keeps up to date, by patching single rows or by rebuilding it. */
+class SyncedTable<T extends Table> implements Projection {
   table: T
-  readonly #makeTable: () => T
+  readonly #createTable: () => T
   readonly #onChange: () => void
 
-  constructor(makeTable: () => T, onChange: () => void) {
-    this.table = makeTable()
-    this.#makeTable = makeTable
+  constructor(createTable: () => T, onChange: () => void) {
+    this.table = createTable()
+    this.#createTable = createTable
     this.#onChange = onChange
   }
 
   rebuild(): ProjectionBuilder {
-    const table = this.#makeTable()
+    const table = this.#createTable()
     let isChanged = false
     return {
       add: (row) => {
@@ -193,7 +204,7 @@ class FollowedTable<T extends Table> implements Projection {
     }
   }
 
-  /** Replaces the row with this id, even if `old` differs from it: the old row can't stay behind. */
+  /** Replaces the row with this id, even if `old` differs from it, so that a stale row never remains. */
   patch(old: Row | null, next: Row | null): void {
     if (next) this.table.insert(next)
     else if (old) this.table.remove(old.id as string)
@@ -201,22 +212,22 @@ class FollowedTable<T extends Table> implements Projection {
   }
 }
 
-class RowTable<Kept extends Row = Row> implements Table {
-  readonly #rows = new ShardedMap<string, Kept>(tableLimits.mapMax)
+class RowTable<StoredRow extends Row = Row> implements Table {
+  readonly #rows = new ShardedMap<string, StoredRow>(tableLimits.mapMax)
 
   get size(): number {
     return this.#rows.size
   }
 
-  get(id: string): Kept | undefined {
+  get(id: string): StoredRow | undefined {
     return this.#rows.get(id)
   }
 
-  all(): Iterable<Kept> {
+  all(): Iterable<StoredRow> {
     return this.#rows.values()
   }
 
-  insert(row: Kept): void {
+  insert(row: StoredRow): void {
     this.#rows.set(row.id as string, row)
   }
 

@@ -4,8 +4,9 @@ import type { ServiceRow, Unchecked } from '../../../model/entity-rows.ts'
 import type { ClientCertificate, Upstream } from '../../http/upstream.ts'
 
 /**
- * @param certificate  the row that `client_certificate` of the service names
- * @param authorities  the rows that its `ca_certificates` name, null for one that does not exist
+ * Builds the `Upstream` (address, timeouts and TLS options) of a service.
+ * @param certificate  the row that the service's `client_certificate` references
+ * @param authorities  the rows that its `ca_certificates` references, with null for each missing row
  */
 export function serviceUpstream(
   service: ServiceRow,
@@ -25,9 +26,9 @@ export function serviceUpstream(
     path: service.path ?? '/',
     query: undefined,
     service: {
-      connectMs: service.connect_timeout ?? timeoutMs,
-      sendMs: service.write_timeout ?? timeoutMs,
-      readMs: service.read_timeout ?? timeoutMs,
+      connectMs: service.connect_timeout ?? defaultTimeoutMs,
+      sendMs: service.write_timeout ?? defaultTimeoutMs,
+      readMs: service.read_timeout ?? defaultTimeoutMs,
       key: hash('sha256', `${service.id} ${host} ${port}`, 'buffer').readInt32LE(),
       retries: retries ?? 5,
       verifiesTls: tls_verify ?? null,
@@ -39,23 +40,23 @@ export function serviceUpstream(
   }
 }
 
-/** Applies `serviceChanges` of a request. Nothing has validated these, so a port may be a text. */
+/** Applies `serviceChanges` of a request. Nothing has validated these, so a port may be a string. */
 export function changedService(service: ServiceRow, changes: Unchecked<ServiceRow>): ServiceRow {
   const changed = { ...service, ...changes }
   changed.id = String(changed.id)
   changed.host = String(changed.host)
   changed.port = Number(changed.port)
-  for (const name of optionalTexts) if (changed[name] != null) changed[name] = String(changed[name])
+  for (const name of optionalStrings) if (changed[name] != null) changed[name] = String(changed[name])
   for (const name of optionalNumbers) if (changed[name] != null) changed[name] = Number(changed[name])
   return changed as ServiceRow
 }
 
-const optionalTexts = ['path', 'client_certificate'] as const
+const optionalStrings = ['path', 'client_certificate'] as const
 const optionalNumbers = ['retries', 'connect_timeout', 'write_timeout', 'read_timeout'] as const
 
 /**
- * A row or a vault's value that is missing stays empty, so that the service is not called without its
- * certificate.
+ * A missing row or vault value becomes an empty string, which fails validation later. That way the service is
+ * never called without its client certificate.
  */
 function clientCertificateOf(
   { client_certificate: id }: ServiceRow,
@@ -66,4 +67,4 @@ function clientCertificateOf(
 }
 
 /** Kong's default. */
-const timeoutMs = 60_000
+const defaultTimeoutMs = 60_000

@@ -1,4 +1,4 @@
-// The vaults, and records with the values that they have for references such as `{vault://env/name}`.
+// The vault rows. Also resolves references such as `{vault://env/name}` in a record, and caches the result.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Json, JsonObject, Row } from '../../../base/json.ts'
@@ -20,17 +20,19 @@ import { tableLimits } from '../router/table-limits.ts'
 import { GroupedRows } from './grouped-rows.ts'
 
 export interface VaultOptions extends VaultSources {
-  /** For references without a value. */
+  /** Logs references that have no value. */
   readonly logger?: Pick<Logger, 'warn'> | undefined
 }
 
 export class Vaults extends GroupedRows {
   readonly #options: () => VaultOptions
-  /** By the stored record. An entry of an earlier version may be outdated. */
+  /**
+   * Caches the resolved record, keyed by the stored record. An entry with an earlier version may be stale.
+   */
   readonly #filled = new WeakMap<JsonObject, { readonly version: object; readonly record: JsonObject }>()
   #version: { readonly files: VaultFiles | undefined } | undefined
   #usesFiles = false
-  /** The vaults whose configuration cannot be opened, by id. */
+  /** The vaults whose configuration cannot be decrypted, by id. */
   readonly #sealed = new Map<string, Row>()
 
   /** @param options  a function, so that it can return newer files */
@@ -52,7 +54,7 @@ export class Vaults extends GroupedRows {
     this.#version = undefined
   }
 
-  /** Another object after each change of a vault or a file. */
+  /** A new object after each change of a vault or a file. */
   get version(): object {
     const { files } = this
     if (!this.#version || this.#version.files !== files) this.#version = { files }
@@ -68,34 +70,37 @@ export class Vaults extends GroupedRows {
     return this.#usesFiles
   }
 
-  /** Returns a vault to which `record` refers, and whose configuration cannot be opened. */
+  /** Returns a vault to which `record` refers, and whose configuration cannot be decrypted. */
   findSealed(record: JsonObject): Row | undefined {
     if (this.#sealed.size === 0) return undefined
     const text = JSON.stringify(record)
     return this.#sealed.values().find(({ prefix }) => text.includes(`{vault://${prefix}/`))
   }
 
-  /** Like `fill`. While the files of a certificate and its key do not fit, it has the former pair. */
+  /**
+   * Like `fill`. While the files of a certificate and its key do not match, the result has the previous pair.
+   */
   fillCertificate(row: Row): Row {
-    // TLS refuses the references, as it does a damaged value. With null, clients would get another
-    // certificate.
+    // Leave the references unresolved: TLS rejects them, like a damaged value. With null, clients would get a
+    // different certificate.
     if (this.findSealed(row)) return row
     return (
-      this.#current(row) ??
-      this.#keep(row, this.#withValues(this.#withFormerPairs(row), certificates.fields, row))
+      this.#getCached(row) ??
+      this.#cache(row, this.#withValues(this.#withPreviousPairs(row), certificates.fields, row))
     )
   }
 
   /**
-   * Returns the same object until one of its values changes: connections and the state of plugins are kept by
-   * it. Missing and invalid values are null, and logged once for each version.
+   * Resolves the vault references in a record. Returns the same object until one of its values changes,
+   * because connection pools and plugin state are keyed by that object. Missing and invalid values are null,
+   * and logged once for each version.
    * @param owner  the certificate or plugin that the record belongs to
    */
   fill(record: JsonObject, fields: Fields, owner: Unchecked<NamedRow>): JsonObject {
-    return this.#current(record) ?? this.#keep(record, this.#withValues(record, fields, owner))
+    return this.#getCached(record) ?? this.#cache(record, this.#withValues(record, fields, owner))
   }
 
-  /** Returns the references in `record` that have no value, or one that their field refuses. */
+  /** Returns the references in `record` that have no value, or a value that is invalid for their field. */
   findLacking(record: JsonObject, fields: Fields = {}): string[] {
     const lacking: string[] = []
     withVaultValues(record, fields, (reference, field) => {
@@ -106,7 +111,7 @@ export class Vaults extends GroupedRows {
     return lacking
   }
 
-  /** Returns what a reference stands for on this node. */
+  /** Returns the value of a reference on this node. */
   read(reference: string): VaultValue {
     if (this.findSealed({ reference })) return { variable: undefined, value: undefined }
     const found = readReference(reference, (prefix) => this.list(prefix)[0], process.env, this.#options())
@@ -126,26 +131,26 @@ export class Vaults extends GroupedRows {
     return typeof cert === 'string' && typeof key === 'string' ? [cert, key] : undefined
   }
 
-  #current(stored: JsonObject): JsonObject | undefined {
+  #getCached(stored: JsonObject): JsonObject | undefined {
     const known = this.#filled.get(stored)
     return known?.version === this.version ? known.record : undefined
   }
 
-  #keep(stored: JsonObject, filled: JsonObject): JsonObject {
-    const former = this.#filled.get(stored)?.record
-    const record = former && isDeepStrictEqual(former, filled) ? former : filled
+  #cache(stored: JsonObject, filled: JsonObject): JsonObject {
+    const previous = this.#filled.get(stored)?.record
+    const record = previous && isDeepStrictEqual(previous, filled) ? previous : filled
     this.#filled.set(stored, { version: this.version, record })
     return record
   }
 
-  #withFormerPairs(row: Row): Row {
+  #withPreviousPairs(row: Row): Row {
     const previousPairs = this.files?.previousPairs
     if (!previousPairs?.size) return row
     let kept = row
     for (const fields of pairFields) {
       const pair = this.readPair(row, fields)
-      const former = pair && previousPairs.get(pairKey(pair))
-      if (former) kept = { ...kept, [fields[0]]: former[0], [fields[1]]: former[1] }
+      const previous = pair && previousPairs.get(pairKey(pair))
+      if (previous) kept = { ...kept, [fields[0]]: previous[0], [fields[1]]: previous[1] }
     }
     return kept
   }

@@ -1,5 +1,5 @@
-// Candidates, the best first. Most lists have one element, which then stands for the list; long ones turn
-// into a table.
+// A list of routing candidates (candidate.ts), sorted best first. Most lists have one element, which is then
+// stored without an array. A long list is converted into a table.
 import { type Candidate, compareCandidates } from './candidate.ts'
 import type { RouteSearch } from './route-search.ts'
 
@@ -10,22 +10,22 @@ export interface CandidateTable {
   insert(candidate: Candidate): void
   /** Only for a candidate that was inserted. */
   remove(candidate: Candidate): void
-  /** Offers the search all candidates that could match, perhaps some more. */
+  /** Offers `search` every candidate that could match, and possibly some that cannot. */
   search(search: RouteSearch): void
   /** A candidate can be in several lists. */
   lists(): Iterable<CandidateList>
 }
 
-export interface Growth {
+export interface ListGrowth {
   /** Longer lists turn into a table. */
   readonly listMax: number
-  readonly makeTable: () => CandidateTable
+  readonly createTable: () => CandidateTable
 }
 
 export function withCandidate(
   list: CandidateList | undefined,
   candidate: Candidate,
-  growth?: Growth,
+  growth?: ListGrowth,
 ): CandidateList {
   if (list === undefined) return candidate
   if (isTable(list)) {
@@ -33,10 +33,10 @@ export function withCandidate(
     return list
   }
   const candidates = isArray(list) ? list : [list]
-  // Other than `splice`, this leaves no spare room, which would be half of a small array.
-  const longer = candidates.toSpliced(placeOf(candidates, candidate), 0, candidate)
+  // Unlike `splice`, this allocates no spare capacity, which would be half of a small array.
+  const longer = candidates.toSpliced(sortedIndexOf(candidates, candidate), 0, candidate)
   if (!growth || longer.length <= growth.listMax) return longer
-  const table = growth.makeTable()
+  const table = growth.createTable()
   for (const one of longer) table.insert(one)
   return table
 }
@@ -48,8 +48,8 @@ export function withoutCandidate(list: CandidateList, candidate: Candidate): Can
     return list.isEmpty ? undefined : list
   }
   if (!isArray(list)) return undefined
-  const place = placeOf(list, candidate)
-  return list.length > 2 ? list.toSpliced(place, 1) : list[1 - place]
+  const index = sortedIndexOf(list, candidate)
+  return list.length > 2 ? list.toSpliced(index, 1) : list[1 - index]
 }
 
 export function searchList(list: CandidateList, search: RouteSearch): void {
@@ -79,7 +79,7 @@ function isTable(list: CandidateList): list is CandidateTable {
 }
 
 /** Returns the index of an equal candidate, else the one to insert at. */
-function placeOf(candidates: readonly Candidate[], candidate: Candidate): number {
+function sortedIndexOf(candidates: readonly Candidate[], candidate: Candidate): number {
   let from = 0
   let to = candidates.length
   while (from < to) {

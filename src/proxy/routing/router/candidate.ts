@@ -1,9 +1,10 @@
-// What competes for a request: a route, or a part of it. Kong splits a route whose `paths` have several
-// lengths, or prefixes and regular expressions, and each part has a priority of its own. Here every value of
-// `paths` is a candidate, and those of one part share id and priority. A route with an expression has a
-// candidate for each of its keys (expression-keys.ts).
+// A candidate is the unit that the router matches against a request: a route, or a part of it. Kong splits a
+// route whose `paths` have several lengths, or prefixes and regular expressions, and each part has a priority
+// of its own. Here every value of `paths` is a candidate, and those of one part share id and priority. A
+// route with an expression has a candidate for each of its keys (expression-keys.ts).
 //
-// There is one for each path of each route, so what few routes set is in an object of its own.
+// There is a candidate for each path of each route, so rarely used conditions are in a separate object to
+// save memory.
 import { hash } from 'node:crypto'
 import type { Expression } from '../../../model/expression/expression.ts'
 import { PathRegex } from '../../../model/regex/path-regex.ts'
@@ -28,34 +29,37 @@ export interface Candidate extends Priority {
   readonly path: string
   readonly methods: readonly string[] | undefined
   readonly further: FurtherConditions | undefined
-  /** Kept here by RoutePlans, which saves it a map as large as the table. */
+  /**
+   * `RoutePlans` caches the route's resolved service and plugins here, which avoids a map as large as the
+   * table.
+   */
   plan: CachedPlan | undefined
 }
 
 export interface FurtherConditions {
   /**
-   * Set if one names a port, or if `hosts` of the route does not have them. Otherwise finding the candidate
-   * by its host says enough.
+   * Set if a host has a port, or if the hosts do not come from the route's `hosts`. Otherwise, having found
+   * the candidate by its host already proves the match.
    */
   readonly hosts: readonly NamePattern[] | undefined
   readonly serverNames: readonly NamePattern[] | undefined
   readonly headers: readonly HeaderCondition[]
   readonly regex: PathRegex | undefined
   /**
-   * True if the request's path has to equal `path`. This spares `/shop-17` the expression of a route for
-   * `/shop-1`.
+   * True if the request's path has to equal `path`. That way a request for `/shop-17` does not evaluate the
+   * expression of a route for `/shop-1`.
    */
-  readonly isWholePath: boolean
+  readonly isExactPath: boolean
   readonly expression: Expression | undefined
 }
 
-/** Returns none for a route that no request can match. */
+/** Returns an empty array for a route that no request can match. */
 export function candidatesOf(route: Route): Candidate[] {
   if (!isForRequests(route)) return []
   return route.expression ? expressionCandidates(route) : attributeCandidates(route)
 }
 
-/** Returns the hosts of which the request's has to be one; empty for any host. */
+/** Returns the host patterns of which the request must match one; empty for any host. */
 export function hostsOf({ route, further }: Candidate): readonly NamePattern[] {
   return further?.hosts ?? route.hosts?.map(parseNamePattern) ?? []
 }
@@ -63,14 +67,14 @@ export function hostsOf({ route, further }: Candidate): readonly NamePattern[] {
 function expressionCandidates(route: Route): Candidate[] {
   const expression = conditionOf(route)
   const { tier, withinTier } = expressionPriority(route.priority ?? 0)
-  return keysOf(expression).map(({ host, path, isWholePath, header }, rank) => {
-    const headers = header ? [header] : nothingFurther.headers
+  return keysOf(expression).map(({ host, path, isExactPath, header }, rank) => {
+    const headers = header ? [header] : noFurtherConditions.headers
     const further = {
       hosts: host && [host],
       serverNames: undefined,
       headers,
       regex: undefined,
-      isWholePath,
+      isExactPath,
       expression,
     }
     return { route, id: route.id, tier, withinTier, rank, path, methods: undefined, further, plan: undefined }
@@ -82,10 +86,10 @@ function attributeCandidates(route: Route): Candidate[] {
   const input = {
     attributes: attributes.filter((values) => values && values.length > 0).length,
     headers: Object.keys(route.headers ?? {}).length,
-    hasPlainHosts: listed(route.hosts)?.every((host) => !host.includes('*')) ?? false,
+    hasPlainHosts: nonEmpty(route.hosts)?.every((host) => !host.includes('*')) ?? false,
   }
   if (input.attributes === 0) return []
-  const methods = listed(route.methods)
+  const methods = nonEmpty(route.methods)
   const shared = furtherConditions(route)
   return partsOf(route).flatMap(({ id, paths }) => {
     const isRegex = paths[0]?.startsWith(PathRegex.mark) ?? false
@@ -100,22 +104,22 @@ function attributeCandidates(route: Route): Candidate[] {
       if (!isRegex)
         return { route, id, tier, withinTier, rank, path: value, methods, further: shared, plan: undefined }
       const regex = new PathRegex(value)
-      const further = { ...(shared ?? nothingFurther), regex }
+      const further = { ...(shared ?? noFurtherConditions), regex }
       return { route, id, tier, withinTier, rank, path: regex.beginning, methods, further, plan: undefined }
     })
   })
 }
 
-const nothingFurther: FurtherConditions = {
+const noFurtherConditions: FurtherConditions = {
   hosts: undefined,
   serverNames: undefined,
   headers: [],
   regex: undefined,
-  isWholePath: false,
+  isExactPath: false,
   expression: undefined,
 }
 
-function listed<T>(values: readonly T[] | null | undefined): readonly T[] | undefined {
+function nonEmpty<T>(values: readonly T[] | null | undefined): readonly T[] | undefined {
   return values && values.length > 0 ? values : undefined
 }
 
@@ -123,10 +127,10 @@ function furtherConditions({ hosts, snis, headers }: Route): FurtherConditions |
   const hostPatterns = hosts?.map(parseNamePattern)
   const further = {
     hosts: hostPatterns?.some(({ port }) => port !== undefined) ? hostPatterns : undefined,
-    serverNames: listed(snis)?.map(parseNamePattern),
+    serverNames: nonEmpty(snis)?.map(parseNamePattern),
     headers: headerConditions(headers ?? {}),
     regex: undefined,
-    isWholePath: false,
+    isExactPath: false,
     expression: undefined,
   }
   return further.hosts || further.serverNames || further.headers.length > 0 ? further : undefined
@@ -150,8 +154,8 @@ function partsOf({ id, paths }: Route): Part[] {
 const partNamespace = Buffer.from('7f145bf90dce4f9198ebdebbce4b9f6b', 'hex')
 
 /**
- * A UUID of version 5 (RFC 9562, 5.5). It decides ties with other routes, so it has to be the one that Kong
- * makes.
+ * A version 5 UUID (RFC 9562, 5.5). It decides ties with other routes, so it has to be the same id that Kong
+ * generates.
  */
 function partId(routeId: string, number: number): string {
   const bytes = hash('sha1', Buffer.concat([partNamespace, Buffer.from(`${routeId}#${number}`)]), 'buffer')

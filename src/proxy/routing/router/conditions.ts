@@ -1,4 +1,4 @@
-// Whether a request meets what a candidate asks.
+// Checks whether a request meets the conditions of a routing candidate (a route, or one path of a route).
 import { type Candidate, type FurtherConditions, hostsOf } from './candidate.ts'
 import { isExpressionMet } from './expression-evaluation.ts'
 import { isHeaderMet } from './header-condition.ts'
@@ -7,7 +7,7 @@ import type { RequestAttributes } from './request-attributes.ts'
 import type { Attribute, Route } from './route.ts'
 import { attributeOf, unmetTerms } from './route-expression.ts'
 
-/** Checks everything but host names without port. */
+/** Checks all conditions except for host names without a port, which the index lookup has already matched. */
 export function isMet(candidate: Candidate, request: RequestAttributes): boolean {
   const { path, methods, further } = candidate
   if (!request.path.startsWith(path)) return false
@@ -39,11 +39,11 @@ export function unmetAttributes(candidate: Candidate, request: RequestAttributes
 }
 
 function isRestOfPathMet(
-  { regex, isWholePath }: FurtherConditions,
-  beginning: string,
+  { regex, isExactPath }: FurtherConditions,
+  prefix: string,
   { path }: RequestAttributes,
 ): boolean {
-  return isWholePath ? path.length === beginning.length : !regex || regex.matches(path)
+  return isExactPath ? path.length === prefix.length : !regex || regex.matches(path)
 }
 
 export function isHostMet(host: NamePattern, { hostName, port }: RequestAttributes): boolean {

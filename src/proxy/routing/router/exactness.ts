@@ -1,5 +1,5 @@
-// Decides between two routers on one listener. The match of Kong 0.8 keeps a request unless a route is more
-// exact, so that a new route can't take requests past the plugins that they ran before.
+// Decides between a route and a Kong 0.8 API that both match a request. The API keeps the request unless the
+// route is more exact, so that a new route cannot make requests bypass the plugins that ran for them before.
 
 import { comparisonsOf, type Expression } from '../../../model/expression/expression.ts'
 import type { Exactness } from '../../pipeline/match.ts'

@@ -1,5 +1,6 @@
-// Why a request gets its route: compares it with all routes one by one, and keeps the reasons. With 100,000
-// routes this takes up to 150 ms, so the caller adds them in slices. Tests compare `RouteIndex` with it.
+// Explains why a request matches its route: compares the request with all routes one by one, and keeps the
+// reasons. With 100,000 routes this takes up to 150 ms, so the caller adds the routes in batches. Tests use
+// it as a reference implementation for `RouteIndex`.
 
 import { attributesOf, type Criterion, decisiveCriterion } from '../../../model/routes/priority.ts'
 import type { Exactness } from '../../pipeline/match.ts'
@@ -11,15 +12,18 @@ import type { Attribute, Route } from './route.ts'
 
 export interface LosingRoute {
   readonly route: Route
-  /** What the winner has more of. */
+  /** The priority criterion on which the winning route beats this route. */
   readonly lostBy: Criterion
   readonly path: string | undefined
 }
 
-/** `service`: it is disabled. `exactness`: it does not exceed that of another router's match. */
+/**
+ * Why a route does not match. `service`: its service is disabled. `exactness`: it is not more exact than the
+ * matching Kong 0.8 API.
+ */
 export type Reason = Attribute | 'service' | 'exactness'
 
-/** A route that a single thing keeps from matching. */
+/** A route that fails exactly one condition. */
 export interface NearMiss {
   readonly route: Route
   readonly unmet: Reason
@@ -27,16 +31,19 @@ export interface NearMiss {
 
 export interface ExplanationOptions {
   readonly isServed?: (route: Route) => boolean
-  /** As for `RouteIndex.match`. */
+  /** The exactness of the matching Kong 0.8 API, if any. Only routes that are more exact can win. */
   readonly kong08?: Exactness | undefined
-  /** Most losing routes, and most near misses, that are kept: those of the highest priority. Default: 20. */
+  /**
+   * The maximum number of losing routes, and of near misses, to keep. Those with the highest priority are
+   * kept. Default: 20.
+   */
   readonly listMax?: number
 }
 
-interface Found {
+interface EvaluatedCandidate {
   readonly candidate: Candidate
   readonly unmet: Reason | undefined
-  /** Of a path that does not match: characters at its beginning that do. */
+  /** If the path does not match: the length of its common prefix with the request's path. */
   readonly sharedLength: number
 }
 
@@ -45,9 +52,9 @@ export class Explanation {
   readonly #isServed: (route: Route) => boolean
   readonly #kong08: Exactness | undefined
   readonly #listMax: number
-  /** The best first, one candidate of each route. */
-  readonly #matches: Found[] = []
-  readonly #nearMisses: Found[] = []
+  /** Sorted best first, with one candidate for each route. */
+  readonly #matches: EvaluatedCandidate[] = []
+  readonly #nearMisses: EvaluatedCandidate[] = []
 
   constructor(
     request: RequestAttributes,
@@ -60,17 +67,18 @@ export class Explanation {
   }
 
   add(route: Route): void {
-    let match: Found | undefined
-    let nearMiss: Found | undefined
+    let match: EvaluatedCandidate | undefined
+    let nearMiss: EvaluatedCandidate | undefined
     for (const candidate of candidatesOf(route)) {
       const unmet = this.#reasons(candidate)
-      const sharedLength = unmet[0] === 'paths' ? lengthShared(candidate.path, this.#request.path) : Infinity
+      const sharedLength =
+        unmet[0] === 'paths' ? commonPrefixLength(candidate.path, this.#request.path) : Infinity
       const found = { candidate, unmet: unmet[0], sharedLength }
       if (unmet.length === 0) match = betterOf(match, found)
       else if (unmet.length === 1) nearMiss = betterOf(nearMiss, found)
     }
-    if (match) keep(this.#matches, match, this.#listMax + 1, compareMatches)
-    else if (nearMiss) keep(this.#nearMisses, nearMiss, this.#listMax, compareNearMisses)
+    if (match) insertSorted(this.#matches, match, this.#listMax + 1, compareMatches)
+    else if (nearMiss) insertSorted(this.#nearMisses, nearMiss, this.#listMax, compareNearMisses)
   }
 
   get winner(): Route | undefined {
@@ -93,7 +101,8 @@ export class Explanation {
   }
 
   /**
-   * The closest first. If there is a winner, only those that seem to be made for the request rather than it.
+   * Sorted closest first. If there is a winner, this only has the routes that seem a better fit for the
+   * request than the winner.
    */
   get nearMisses(): NearMiss[] {
     const [winner] = this.#matches
@@ -105,7 +114,7 @@ export class Explanation {
   #reasons(candidate: Candidate): Reason[] {
     const reasons: Reason[] = unmetAttributes(candidate, this.#request)
     if (!this.#isServed(candidate.route)) reasons.push('service')
-    // Only what matches has an exactness.
+    // Exactness is only defined for a candidate that matches.
     if (
       reasons.length === 0 &&
       this.#kong08 &&
@@ -122,16 +131,16 @@ function pathOf({ route, rank }: Candidate): string | undefined {
 
 /**
  * True if `found` would win if it matched, and not by its id alone, and if its path has more in common with
- * the request. Also for the twin of the winner that takes other methods.
+ * the request. Also true for a route of the same priority as the winner that only fails on the method.
  */
-function isCloser(found: Found, { candidate: winner }: Found): boolean {
+function isCloser(found: EvaluatedCandidate, { candidate: winner }: EvaluatedCandidate): boolean {
   const { candidate, unmet, sharedLength } = found
   if (decisiveCriterion(candidate, winner) === 'id') return unmet === 'methods'
   const wouldWin = compareCandidates(candidate, winner) < 0
   return wouldWin && sharedLength > winner.path.length
 }
 
-type Compare = (a: Found, b: Found) => number
+type Compare = (a: EvaluatedCandidate, b: EvaluatedCandidate) => number
 
 const compareMatches: Compare = (a, b) => compareCandidates(a.candidate, b.candidate)
 
@@ -141,18 +150,23 @@ const compareNearMisses: Compare = (a, b) =>
   b.sharedLength - a.sharedLength ||
   compareMatches(a, b)
 
-function keep(list: Found[], found: Found, max: number, compare: Compare): void {
-  const place = list.findIndex((other) => compare(found, other) < 0)
-  list.splice(place < 0 ? list.length : place, 0, found)
+function insertSorted(
+  list: EvaluatedCandidate[],
+  found: EvaluatedCandidate,
+  max: number,
+  compare: Compare,
+): void {
+  const index = list.findIndex((other) => compare(found, other) < 0)
+  list.splice(index < 0 ? list.length : index, 0, found)
   if (list.length > max) list.pop()
 }
 
-function lengthShared(a: string, b: string): number {
+function commonPrefixLength(a: string, b: string): number {
   let length = 0
   while (length < a.length && a[length] === b[length]) length++
   return length
 }
 
-function betterOf(a: Found | undefined, b: Found): Found {
+function betterOf(a: EvaluatedCandidate | undefined, b: EvaluatedCandidate): EvaluatedCandidate {
   return a && compareCandidates(a.candidate, b.candidate) <= 0 ? a : b
 }

@@ -1,11 +1,12 @@
-// Whether a request meets an expression, and which part of its path the expression matched.
+// Evaluates a route expression: whether a request meets it, and which part of its path the expression
+// matched.
 import type { Comparison, Expression, Test } from '../../../model/expression/expression.ts'
 import type { Captures } from '../../../model/regex/path-regex.ts'
 import { type Value, valuesOf } from './expression-values.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 
 export interface ExpressionMatch {
-  /** The beginning of the path that `strip_path` removes. */
+  /** The path prefix that `strip_path` removes. */
   readonly path: string
   readonly captures: Captures | undefined
 }
@@ -17,13 +18,13 @@ interface Evaluation {
 }
 
 export function isExpressionMet(expression: Expression, request: RequestAttributes): boolean {
-  return holds(expression, { request, onPass: undefined }, false)
+  return evaluate(expression, { request, onPass: undefined }, false)
 }
 
 /**
  * As in Kong (src/interpreter.rs of atc-router), the last comparison of `http.path` that passes gives the
  * path, and all regular expressions give captures.
- * @param request  meets the expression
+ * @param request  must meet the expression
  */
 export function expressionMatch(expression: Expression, request: RequestAttributes): ExpressionMatch {
   let path = ''
@@ -31,36 +32,37 @@ export function expressionMatch(expression: Expression, request: RequestAttribut
   const onPass = (comparison: Comparison, value: Value) => {
     const found = comparison.operator === '~' ? comparison.operand.match(value as string) : undefined
     if (found?.captures) captures = Object.assign(Object.create(null), captures, found.captures)
-    if (comparison.subject.name !== 'http.path' || !stripping.includes(comparison.operator)) return
+    if (comparison.subject.name !== 'http.path' || !strippingOperators.includes(comparison.operator)) return
     const text = found?.text ?? (comparison.operand as string)
-    // Kong would cut the length of a later part off the beginning.
+    // Only a match at the start of the path is stripped. For a later match, Kong would strip that many
+    // characters from the start.
     path = (value as string).startsWith(text) ? request.path.slice(0, text.length) : ''
   }
-  holds(expression, { request, onPass }, false)
+  evaluate(expression, { request, onPass }, false)
   return { path, captures }
 }
 
-const stripping: readonly string[] = ['==', '^=', '=^', '~']
+const strippingOperators: readonly string[] = ['==', '^=', '=^', '~']
 
 /** @param isNegated  true within an odd number of `!` */
-function holds(expression: Expression, evaluation: Evaluation, isNegated: boolean): boolean {
+function evaluate(expression: Expression, evaluation: Evaluation, isNegated: boolean): boolean {
   switch (expression.kind) {
     case 'and':
-      return expression.parts.every((part) => holds(part, evaluation, isNegated))
+      return expression.parts.every((part) => evaluate(part, evaluation, isNegated))
     case 'or':
-      return expression.parts.some((part) => holds(part, evaluation, isNegated))
+      return expression.parts.some((part) => evaluate(part, evaluation, isNegated))
     case 'not':
-      return !holds(expression.part, evaluation, !isNegated)
+      return !evaluate(expression.part, evaluation, !isNegated)
     case 'comparison':
-      // A regular expression that can't run matches in doubt, so that its route refuses the request. `!` must
-      // not undo that.
+      // A regular expression that cannot be evaluated counts as matching, so that its route rejects the
+      // request (fail closed). `!` must not undo that.
       if (isNegated && expression.operator === '~' && expression.operand.fault) return false
-      return comparisonHolds(expression, evaluation)
+      return evaluateComparison(expression, evaluation)
   }
 }
 
-/** A field without a value fails each comparison, `!=` too. */
-function comparisonHolds(comparison: Comparison, evaluation: Evaluation): boolean {
+/** A field without a value fails every comparison, including `!=`. */
+function evaluateComparison(comparison: Comparison, evaluation: Evaluation): boolean {
   const values = valuesOf(comparison.subject, evaluation.request)
   if (typeof values !== 'object') return values !== undefined && passes(comparison, values, evaluation)
   const isPassing = (value: Value) => passes(comparison, value, evaluation)

@@ -1,25 +1,25 @@
-// Where the tables of the index hold a route with an expression. Each request that meets the expression fits
-// one of its keys, so the route is evaluated for few others. A comparison that the tables can't use leaves a
-// key wider, and never wrong.
+// Derives the index keys (host, path prefix, header) under which a route with an expression is stored. Every
+// request that meets the expression matches one of its keys, so the expression is evaluated for few other
+// requests. A comparison that the index cannot use makes a key less selective, but never wrong.
 import type { Comparison, Expression } from '../../../model/expression/expression.ts'
 import type { HeaderCondition } from './header-condition.ts'
 import { type NamePattern, nameCharsMax } from './name-pattern.ts'
 
 export interface ExpressionKey {
   readonly host: NamePattern | undefined
-  /** The beginning of the path. */
+  /** The path prefix. */
   readonly path: string
-  /** Whether the path has to end there. */
-  readonly isWholePath: boolean
+  /** True if the request's path must equal `path`. */
+  readonly isExactPath: boolean
   readonly header: HeaderCondition | undefined
 }
 
-/** Comparisons that all hold. */
+/** One way to satisfy the expression: a conjunction of comparisons. */
 type Alternative = readonly Comparison[]
 
 /**
- * `&&` multiplies the alternatives of its parts. A part that would take their number above this is left to
- * the evaluation.
+ * `&&` multiplies the alternatives of its parts. A part that would take their number above this is not
+ * indexed, and only checked when the expression is evaluated.
  */
 const productMax = 64
 
@@ -54,17 +54,17 @@ function isNarrowing(comparison: Comparison): boolean {
 
 function keyOf(alternative: Alternative): ExpressionKey {
   const hosts = alternative.flatMap((comparison) => hostOf(comparison) ?? [])
-  const whole = alternative.find((comparison) => comparison.operator === '==' && pathOf(comparison) !== '')
-  const paths = whole ? [pathOf(whole)] : [...alternative.map(pathOf), segmentPath(alternative)]
+  const exact = alternative.find((comparison) => comparison.operator === '==' && pathOf(comparison) !== '')
+  const paths = exact ? [pathOf(exact)] : [...alternative.map(pathOf), segmentPath(alternative)]
   return {
     host: hosts.find(({ kind }) => kind === 'exact') ?? hosts[0],
     path: paths.reduce((longest, path) => (path.length > longest.length ? path : longest)),
-    isWholePath: whole !== undefined,
+    isExactPath: exact !== undefined,
     header: alternative.map(headerOf).find((header) => header),
   }
 }
 
-/** The table of hosts knows whole labels only. */
+/** The host table only indexes complete DNS labels. */
 function hostOf({ subject, operator, operand }: Comparison): NamePattern | undefined {
   if (subject.name !== 'http.host') return undefined
   const text = operator === '~' ? operand.beginning : String(operand)
@@ -86,13 +86,13 @@ function segmentsOf({ subject, isLower, operator, operand }: Comparison) {
   return { first: subject.first, last: subject.last, text: String(operand) }
 }
 
-/** Returns the beginning of the path that segments spell without a gap. */
+/** Returns the path prefix that is fixed by consecutive segment comparisons, starting at segment `from`. */
 function segmentPath(alternative: Alternative, from = 0): string {
   const next = alternative.map(segmentsOf).find((segments) => segments?.first === from)
   return next ? `/${next.text}${segmentPath(alternative, next.last + 1)}` : ''
 }
 
-/** The table of headers folds the case of bytes, which agrees with `lower` in ASCII alone. */
+/** The header table lowercases byte by byte, which agrees with the `lower()` function only for ASCII. */
 function headerOf({ subject, operator, operand }: Comparison): HeaderCondition | undefined {
   if (subject.name !== 'http.headers' || operator !== '==' || /[^ -~]/.test(String(operand))) return undefined
   return { key: subject.key, values: [String(operand).toLowerCase()], regexes: [] }

@@ -29,7 +29,7 @@ export function valuesOf(subject: Subject, request: RequestAttributes): Value | 
     case 'http.path.segments.len':
       return segmentsOf(request.path).length
     case 'http.headers':
-      return headerValues(request.headers, subject.key).map(textOf)
+      return headerValues(request.headers, subject.key).map(decodeUtf8)
     case 'http.queries':
       return parameterValues(request.query ?? '', subject.key)
     case 'net.protocol':
@@ -39,7 +39,7 @@ export function valuesOf(subject: Subject, request: RequestAttributes): Value | 
     case 'net.src.ip':
       return addressBits(clientAddressOf(request))
     case 'net.src.port':
-      // The port of a proxy says nothing about the client behind it.
+      // The port of a proxy reveals nothing about the client behind it.
       return clientAddressOf(request) === plainAddress(request.peer.remoteAddress)
         ? socketOf(request).remotePort
         : undefined
@@ -55,8 +55,8 @@ function segmentsOf(path: string): string[] {
   return path.split('/').filter((segment) => segment !== '')
 }
 
-/** @param bytes  of UTF-8, each one character */
-function textOf(bytes: string): string {
+/** @param bytes  UTF-8 bytes, with one character per byte */
+function decodeUtf8(bytes: string): string {
   return /[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
 }
 
@@ -64,8 +64,9 @@ function textOf(bytes: string): string {
 function parameterValues(query: string, name: string): string[] {
   const values: string[] = []
   for (const part of query.split('&')) {
-    const mark = part.includes('=') ? part.indexOf('=') : part.length
-    if (decodeParameter(part.slice(0, mark)) === name) values.push(decodeParameter(part.slice(mark + 1)))
+    const equalsAt = part.includes('=') ? part.indexOf('=') : part.length
+    if (decodeParameter(part.slice(0, equalsAt)) === name)
+      values.push(decodeParameter(part.slice(equalsAt + 1)))
   }
   return values
 }
@@ -74,7 +75,7 @@ function clientAddressOf({ clientAddress, peer, headers }: RequestAttributes): s
   return clientAddress(peer, headers)
 }
 
-/** A request that is only explained has no socket. */
+/** A simulated request from `troop explain` has no socket. */
 function socketOf({ peer }: RequestAttributes): {
   readonly remotePort?: number
   readonly localAddress?: string

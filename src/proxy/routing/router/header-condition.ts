@@ -1,11 +1,11 @@
-// What a route asks of one request header.
+// A route's condition on one request header.
 import { HeaderRegex } from '../../../model/regex/header-regex.ts'
 import type { Headers } from '../../http/headers.ts'
 
 export interface HeaderCondition {
   /** As `headerKey` returns it. */
   readonly key: string
-  /** In lower case. One of them, or of the expressions, has to match one value of the request. */
+  /** In lower case. One of these values, or one of `regexes`, must match one of the request's values. */
   readonly values: readonly string[]
   readonly regexes: readonly HeaderRegex[]
 }

@@ -1,5 +1,5 @@
-// Many candidates with one beginning of the path, found by the value of a header. Typical are a thousand
-// tenants that differ in nothing else.
+// An index of many routing candidates (candidate.ts) with the same path prefix, keyed by a header value. A
+// typical case is a thousand tenants whose routes differ in nothing else.
 import type { Candidate } from './candidate.ts'
 import {
   type CandidateList,
@@ -21,7 +21,10 @@ interface HeaderLists {
 export class HeaderTable implements CandidateTable {
   readonly #limits: TableLimits
   readonly #headers: HeaderLists[] = []
-  /** Candidates without a header whose values are all plain text. */
+  /**
+   * The candidates that cannot be indexed, because they have no header condition that consists only of
+   * literal values.
+   */
   #others: CandidateList | undefined
 
   constructor(limits: TableLimits) {
@@ -52,8 +55,8 @@ export class HeaderTable implements CandidateTable {
     const i = this.#headers.findIndex(({ key }) => key === condition.key)
     const { byValue } = this.#headers[i] as HeaderLists
     for (const value of new Set(condition.values)) {
-      const left = withoutCandidate(byValue.get(value) as CandidateList, candidate)
-      if (left) byValue.set(value, left)
+      const remaining = withoutCandidate(byValue.get(value) as CandidateList, candidate)
+      if (remaining) byValue.set(value, remaining)
       else byValue.delete(value)
     }
     if (byValue.size === 0) this.#headers.splice(i, 1)

@@ -1,8 +1,8 @@
-// All candidates, found by the name of the host.
+// The top-level index of all routing candidates (candidate.ts), keyed by host name.
 import { type Candidate, hostsOf } from './candidate.ts'
 import {
   type CandidateList,
-  type Growth,
+  type ListGrowth,
   searchList,
   withCandidate,
   withoutCandidate,
@@ -16,13 +16,13 @@ import type { TableLimits } from './table-limits.ts'
 type Lists = ShardedMap<string, CandidateList>
 
 export class HostTable {
-  readonly #growth: Growth
+  readonly #growth: ListGrowth
   readonly #lists: Readonly<Record<NamePattern['kind'], Lists>>
   /** Candidates of routes without hosts. */
   #hostless: CandidateList | undefined
 
   constructor(limits: TableLimits) {
-    this.#growth = { listMax: limits.listMax, makeTable: () => new PathTable(limits) }
+    this.#growth = { listMax: limits.listMax, createTable: () => new PathTable(limits) }
     this.#lists = {
       exact: new ShardedMap(limits.mapMax),
       ending: new ShardedMap(limits.mapMax),
@@ -31,24 +31,27 @@ export class HostTable {
   }
 
   insert(candidate: Candidate): void {
-    const places = this.#placesOf(candidate)
-    if (places.length === 0) this.#hostless = withCandidate(this.#hostless, candidate, this.#growth)
-    for (const { lists, text } of places)
+    const entries = this.#entriesOf(candidate)
+    if (entries.length === 0) this.#hostless = withCandidate(this.#hostless, candidate, this.#growth)
+    for (const { lists, text } of entries)
       lists.set(text, withCandidate(lists.get(text), candidate, this.#growth))
   }
 
   /** Only for a candidate that was inserted. */
   remove(candidate: Candidate): void {
-    const places = this.#placesOf(candidate)
-    if (places.length === 0) this.#hostless = this.#hostless && withoutCandidate(this.#hostless, candidate)
-    for (const { lists, text } of places) {
-      const left = withoutCandidate(lists.get(text) as CandidateList, candidate)
-      if (left) lists.set(text, left)
+    const entries = this.#entriesOf(candidate)
+    if (entries.length === 0) this.#hostless = this.#hostless && withoutCandidate(this.#hostless, candidate)
+    for (const { lists, text } of entries) {
+      const remaining = withoutCandidate(lists.get(text) as CandidateList, candidate)
+      if (remaining) lists.set(text, remaining)
       else lists.delete(text)
     }
   }
 
-  /** All of them have to be searched: a wildcard, or no host at all, can win over the exact name. */
+  /**
+   * All lists that fit the host have to be searched: a wildcard, or no host at all, can win over the exact
+   * name.
+   */
   search(search: RouteSearch): void {
     const { hostName } = search.request
     if (hostName !== undefined) {
@@ -69,14 +72,15 @@ export class HostTable {
     if (this.#hostless) yield this.#hostless
   }
 
-  /** Values that differ only in their port are one place. */
-  #placesOf(candidate: Candidate): { lists: Lists; text: string }[] {
-    const places: { lists: Lists; text: string }[] = []
+  /** Returns where a candidate is stored. Hosts that differ only in their port share one entry. */
+  #entriesOf(candidate: Candidate): { lists: Lists; text: string }[] {
+    const entries: { lists: Lists; text: string }[] = []
     for (const { kind, text } of hostsOf(candidate)) {
       const lists = this.#lists[kind]
-      if (!places.some((place) => place.lists === lists && place.text === text)) places.push({ lists, text })
+      if (!entries.some((entry) => entry.lists === lists && entry.text === text))
+        entries.push({ lists, text })
     }
-    return places
+    return entries
   }
 }
 

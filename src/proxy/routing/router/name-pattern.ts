@@ -1,15 +1,19 @@
-// Values of `hosts` and `snis`: a name, `*.name` with any labels in front, or `name.*` with any behind.
+// Values of `hosts` and `snis`: a name, `*.name` with any labels in front, or `name.*` with any labels after
+// it.
 import { normalizeHostName } from '../../../base/net/host-name.ts'
 import { splitHost } from './request-attributes.ts'
 
 export interface NamePattern {
   readonly kind: 'exact' | 'ending' | 'beginning'
-  /** With the dot that the star stands beside, as in `.a.test`. */
+  /** The name without the `*`, but with the adjacent dot, as in `.a.test`. */
   readonly text: string
   readonly port: number | undefined
 }
 
-/** Names in DNS are shorter (RFC 1035, 2.3.4). It bounds the look-ups for a `Host` with thousands of dots. */
+/**
+ * DNS names are shorter than this (RFC 1035, 2.3.4). It bounds the look-ups for a `Host` with thousands of
+ * dots.
+ */
 export const nameCharsMax = 255
 
 export function parseNamePattern(value: string): NamePattern {

@@ -1,10 +1,11 @@
-// Many candidates of one host, found by the beginning of their path. The request's path is hashed once,
-// character by character. At each length that a candidate has, the hash so far is looked up.
+// An index of many routing candidates (candidate.ts) of one host, keyed by path prefix. The request's path is
+// hashed once, character by character. At each length that some candidate's prefix has, the hash so far is
+// looked up.
 import type { Candidate } from './candidate.ts'
 import {
   type CandidateList,
   type CandidateTable,
-  type Growth,
+  type ListGrowth,
   searchList,
   withCandidate,
   withoutCandidate,
@@ -15,17 +16,19 @@ import { mixHash, ShardedMap } from './sharded-map.ts'
 import type { TableLimits } from './table-limits.ts'
 
 export class PathTable implements CandidateTable {
-  readonly #growth: Growth
-  /** By the hash of the beginning. Two beginnings may share one, since each candidate compares its own. */
+  readonly #growth: ListGrowth
+  /**
+   * Keyed by the hash of the prefix. Collisions are harmless, since each candidate compares its own prefix.
+   */
   readonly #lists: ShardedMap<number, CandidateList>
   /**
-   * Number of candidates by the length of their beginning. The last is never 0: beyond it, nothing has to be
-   * hashed.
+   * The number of candidates for each prefix length. The last element is never 0, so no path needs hashing
+   * beyond that length.
    */
   readonly #lengths: number[] = []
 
   constructor(limits: TableLimits) {
-    this.#growth = { listMax: limits.samePathMax, makeTable: () => new HeaderTable(limits) }
+    this.#growth = { listMax: limits.samePathMax, createTable: () => new HeaderTable(limits) }
     this.#lists = new ShardedMap(limits.mapMax)
   }
 
@@ -46,8 +49,8 @@ export class PathTable implements CandidateTable {
     this.#lengths[length] = (this.#lengths[length] as number) - 1
     while (this.#lengths.at(-1) === 0) this.#lengths.pop()
     const hash = hashOf(candidate.path)
-    const left = withoutCandidate(this.#lists.get(hash) as CandidateList, candidate)
-    if (left) this.#lists.set(hash, left)
+    const remaining = withoutCandidate(this.#lists.get(hash) as CandidateList, candidate)
+    if (remaining) this.#lists.set(hash, remaining)
     else this.#lists.delete(hash)
   }
 

@@ -10,23 +10,25 @@ export interface RequestAttributes {
   readonly hostName: string | undefined
   /** The port in `Host`, else that of the listener. */
   readonly port: number
-  /** The port of the listener, or the one that `port_maps` gives it. A client cannot choose it by `Host`. */
+  /**
+   * The port of the listener, or the one that `port_maps` gives it. A client cannot choose it through `Host`.
+   */
   readonly publicPort: number
   /** As `normalizePath` returns it. */
   readonly path: string
   readonly headers: Headers
-  /** The name that the TLS client asked for, empty if it named none; undefined without TLS. */
+  /** The server name (SNI) that the TLS client sent. Empty if it sent none, and undefined without TLS. */
   readonly serverName: string | undefined
   /** As sent, without `?`. */
   readonly query: string | undefined
-  /** Only expressions ask for addresses, so these are worked out on demand. */
+  /** Only expressions use IP addresses, so those are computed on demand. */
   readonly peer: Peer & Pick<IncomingRequest, 'connection'>
   readonly clientAddress: ClientAddress
 }
 
 /**
  * @param host          value of `Host` or `:authority`
- * @param listenerPort  of the listener that took the request
+ * @param listenerPort  the port of the listener that accepted the request
  */
 export function hostAttributes(
   host: string | undefined,

@@ -1,4 +1,4 @@
-// The whole condition of a route with an expression, and the parts of it that a request fails.
+// The complete condition of a route with an expression, and the parts of it that a request fails.
 import { comparisonsOf, type Expression, termsOf } from '../../../model/expression/expression.ts'
 import { parseExpression } from '../../../model/expression/parser.ts'
 import type { Subject } from '../../../model/expression/subjects.ts'
@@ -7,23 +7,24 @@ import type { RequestAttributes } from './request-attributes.ts'
 import type { Attribute, Route } from './route.ts'
 
 /**
- * Stands for an expression that can't be parsed. It could concern any request, and its route refuses them.
+ * Replaces an expression that cannot be parsed. That expression could have matched any request, so its route
+ * matches and rejects all requests (fail closed).
  */
 const always: Expression = { kind: 'and', parts: [], source: '', isEnclosed: false }
 
 /** @param route  has an expression */
 export function conditionOf({ expression, protocols }: Route): Expression {
-  const own = parseExpression(expression ?? '')
-  if (own instanceof SyntaxError) return always
+  const parsed = parseExpression(expression ?? '')
+  if (parsed instanceof SyntaxError) return always
   const scheme = onlySchemeOf(protocols ?? [])
-  if (!scheme) return own
-  const parts = [own, parseExpression(`net.protocol == "${scheme}"`) as Expression]
-  return { kind: 'and', parts, source: own.source, isEnclosed: false }
+  if (!scheme) return parsed
+  const parts = [parsed, parseExpression(`net.protocol == "${scheme}"`) as Expression]
+  return { kind: 'and', parts, source: parsed.source, isEnclosed: false }
 }
 
 /**
  * In Kong, `protocols` is a part of the expression. A route for `https` alone still matches plain requests,
- * to refuse them.
+ * in order to reject them.
  */
 function onlySchemeOf(protocols: readonly string[]): string | undefined {
   if (protocols.length !== 1 || protocols[0] === 'https') return undefined
@@ -44,7 +45,10 @@ const attributes: Readonly<Partial<Record<Subject['name'], Attribute>>> = {
   'tls.sni': 'snis',
 }
 
-/** Returns the attribute of other routes that `term` corresponds to, if it corresponds to exactly one. */
+/**
+ * Returns the traditional route attribute (`hosts`, `paths` and so on) that `term` corresponds to, if it
+ * corresponds to exactly one.
+ */
 export function attributeOf(term: Expression): Attribute {
   const [first, ...others] = new Set(comparisonsOf(term).map(({ subject }) => attributes[subject.name]))
   return first && others.length === 0 ? first : 'expression'

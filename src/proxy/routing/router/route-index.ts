@@ -1,8 +1,9 @@
-// Finds the route of a request. Every route is one or more candidates (candidate.ts), which the tables hold:
+// Finds the route of a request. Every route is one or more candidates (candidate.ts), which are stored in
+// nested tables:
 //
-//   host-table.ts    by the name of the host; a list of candidates there grows into a
-//   path-table.ts    by the beginning of the path; a list there grows into a
-//   header-table.ts  by the value of a header
+//   host-table.ts    by host name; a long list of candidates there becomes a path table
+//   path-table.ts    by path prefix; a long list there becomes a header table
+//   header-table.ts  by header value
 //
 // The tables only narrow the choice. The search compares priorities and checks the conditions
 // (route-search.ts).
@@ -27,7 +28,7 @@ export interface RouteMatch {
    * The value of `hosts` that matched, an exact name if there is one; undefined for a route without hosts.
    */
   readonly host: string | undefined
-  /** The beginning of the path that matched; empty for a route without paths. */
+  /** The path prefix that matched; empty for a route without paths. */
   readonly path: string
   readonly isRegex: boolean
   /** Groups of the regular expression, if it has any. */
@@ -36,15 +37,15 @@ export interface RouteMatch {
 
 export interface RouteIndexOptions {
   /**
-   * Returns false for a route whose service is disabled. Asked in each match, so that switching a service
-   * changes no table.
+   * Returns false for a route whose service is disabled. It is called during each match, so that enabling or
+   * disabling a service changes no table.
    */
   readonly isServed?: IsServed
   readonly limits?: TableLimits
 }
 
 export class RouteIndex {
-  /** Has the routes of connections. */
+  /** The index of the stream (TCP and TLS) routes. */
   readonly streams = new StreamIndex()
   readonly #isServed: IsServed
   readonly #routes: ShardedMap<string, Route>
@@ -92,14 +93,17 @@ export class RouteIndex {
     for (const candidate of candidatesOf(route)) this.#table.remove(candidate)
   }
 
-  /** Each route gets a new plan at its next request. */
+  /**
+   * Drops the cached plans (resolved service and plugins), so that each route builds a new one at its next
+   * request.
+   */
   dropPlans(): void {
     forEachCandidate(this.#table.lists(), (candidate) => {
       candidate.plan = undefined
     })
   }
 
-  /** @param kong08  the exactness of another router's match: only routes that are more exact compete */
+  /** @param kong08  the exactness of the matching Kong 0.8 API: only routes that are more exact compete */
   match(request: RequestAttributes, kong08?: Exactness): RouteMatch | null {
     const search = new RouteSearch(request, this.#isServed, kong08)
     this.#table.search(search)

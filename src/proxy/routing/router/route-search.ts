@@ -8,7 +8,7 @@ import { exactnessOf, isMoreExact } from './exactness.ts'
 import type { RequestAttributes } from './request-attributes.ts'
 import type { Route } from './route.ts'
 
-/** @param plan  of the route, if one was made; it may be outdated */
+/** @param plan  the route's cached plan, if any; it may be stale */
 export type IsServed = (route: Route, plan?: CachedPlan) => boolean
 
 export class RouteSearch {
@@ -28,7 +28,8 @@ export class RouteSearch {
   }
 
   /**
-   * Returns true when no worse candidate can win any more. The caller has compared host names without port.
+   * Returns true if no lower-priority candidate can win any more, so that the caller can skip the rest of its
+   * sorted list. The caller has already matched host names without a port.
    */
   offer(candidate: Candidate): boolean {
     if (this.#best && compareCandidates(this.#best, candidate) <= 0) return true

@@ -6,15 +6,15 @@ export type Route = Pick<RouteRow, 'id'> & { readonly [Name in keyof RouteRow]?:
 
 export type RouteAddress = NonNullable<RouteRow['sources']>[number]
 
-/** The fields by which a route chooses its requests. */
+/** The fields on which a route matches requests. */
 export type Attribute = 'methods' | 'hosts' | 'headers' | 'snis' | 'paths' | 'expression'
 
-/** False for routes of connections (tcp, tls, udp, tls_passthrough), which no request can match. */
+/** False for stream routes (tcp, tls, udp, tls_passthrough), which no request can match. */
 export function isForRequests({ protocols }: Route): boolean {
   return !protocols || protocols.length === 0 || protocols.some((one) => /^(http|grpc)s?$/.test(one))
 }
 
-/** True also for an expression that only has the name of the field in a text, which is harmless. */
+/** True also for an expression that only contains `tls.sni` inside a string literal, which is harmless. */
 export function comparesServerName({ snis, expression }: Route): boolean {
   return Boolean(snis?.length || expression?.includes('tls.sni'))
 }

@@ -1,5 +1,5 @@
-// A map that never stops the thread for long. Growing a `Map` copies all of it: 7 ms at 131,072 entries.
-// Above a limit this one is made of many small ones.
+// A map that never blocks the thread for long. Growing a `Map` copies all of it: 7 ms at 131,072 entries.
+// Above a limit this map is split into many small maps.
 
 const shards = 128
 
@@ -9,7 +9,7 @@ export class ShardedMap<K extends string | number, V> {
   #shards: Map<K, V>[] = []
   #size = 0
 
-  /** @param limit  entries of the first map, which is copied when there are more */
+  /** @param limit  the size above which the single map is split into shards */
   constructor(limit: number) {
     this.#limit = limit
   }
@@ -22,7 +22,7 @@ export class ShardedMap<K extends string | number, V> {
     return this.#mapOf(key).get(key)
   }
 
-  /** Finds all that are there from the start to the end. */
+  /** Yields at least every value that is present during the entire iteration. */
   *values(): Generator<V> {
     for (const map of this.#map ? [this.#map] : this.#shards) yield* map.values()
   }
@@ -58,8 +58,8 @@ function shardOf(key: string | number): number {
 }
 
 /**
- * One step of FNV-1a, with 0 as its start. Only configuration is hashed into tables, so clients can't cause
- * collisions.
+ * One step of FNV-1a, with 0 as the initial value. Only configuration is hashed into tables, so clients can't
+ * cause collisions.
  */
 export function mixHash(hash: number, code: number): number {
   return Math.imul(hash ^ code, 0x01000193)

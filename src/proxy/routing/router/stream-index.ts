@@ -1,5 +1,5 @@
-// Finds the route of a connection (tcp, tls, tls_passthrough), by its addresses and the server name that a
-// TLS client asks for.
+// Finds the route of a connection (tcp, tls, tls_passthrough), by its addresses and the server name (SNI)
+// that a TLS client sends.
 import type { Address } from '../../../base/net/address.ts'
 import { AddressList, validateRange } from '../../../base/net/address-list.ts'
 import { isNameMatch, type NamePattern, parseNamePattern } from './name-pattern.ts'
@@ -9,7 +9,7 @@ export interface StreamAttributes {
   readonly source: Address
   readonly destination: Address
   /**
-   * In lower case. It is empty if a TLS client has named no server, and undefined on a listener without
+   * In lower case. It is empty if a TLS client sent no server name, and undefined on a listener without
    * `ssl`.
    */
   readonly serverName: string | undefined
@@ -18,9 +18,9 @@ export interface StreamAttributes {
 interface StreamCandidate {
   readonly route: Route
   readonly priority: number
-  readonly takesPlain: boolean
-  readonly takesTls: boolean
-  /** An empty list is no condition. */
+  readonly acceptsPlain: boolean
+  readonly acceptsTls: boolean
+  /** An empty list matches anything. */
   readonly serverNames: readonly NamePattern[]
   readonly sources: readonly AddressCondition[]
   readonly destinations: readonly AddressCondition[]
@@ -31,7 +31,7 @@ interface AddressCondition {
   readonly port: number | undefined
 }
 
-/** The key of the candidates that neither a server name nor a port can find. */
+/** The key of the candidates that cannot be indexed by server name or port. */
 const anyKey = ''
 
 export class StreamIndex {
@@ -67,10 +67,10 @@ export class StreamIndex {
 }
 
 /**
- * Names an address that can't be read. It matches all addresses, so that no other route gets the connections
- * that it means.
+ * Reports an address that cannot be parsed. Such an address matches all addresses, so that no other route
+ * gets the connections that it was meant for.
  */
-export function findAddressFault(
+export function findInvalidAddress(
   route: Route,
 ): { readonly field: string; readonly reason: string } | undefined {
   for (const field of ['sources', 'destinations'] as const) {
@@ -81,17 +81,17 @@ export function findAddressFault(
 }
 
 function candidateOf(route: Route): StreamCandidate | undefined {
-  const takesTls = route.protocols?.some((protocol) => protocol.startsWith('tls')) ?? false
+  const acceptsTls = route.protocols?.some((protocol) => protocol.startsWith('tls')) ?? false
   const hasAddresses = Boolean(route.sources?.length || route.destinations?.length)
-  // Server names are no condition for plain connections, so a route that has only these would take them all.
-  const takesPlain = hasAddresses && (route.protocols?.includes('tcp') ?? false)
-  if (!takesPlain && !(takesTls && (hasAddresses || route.snis?.length))) return undefined
+  // Server names do not restrict plain connections, so a route with only `snis` would match all of them.
+  const acceptsPlain = hasAddresses && (route.protocols?.includes('tcp') ?? false)
+  if (!acceptsPlain && !(acceptsTls && (hasAddresses || route.snis?.length))) return undefined
   const serverNames = route.snis?.map(parseNamePattern) ?? []
   return {
     route,
     priority: 2 * kongPriority(route) + Number(areExact(serverNames)),
-    takesPlain,
-    takesTls,
+    acceptsPlain,
+    acceptsTls,
     serverNames,
     sources: route.sources?.map(conditionOf) ?? [],
     destinations: route.destinations?.map(conditionOf) ?? [],
@@ -108,8 +108,8 @@ function areExact(names: readonly NamePattern[]): boolean {
 }
 
 /**
- * A server name, or source and destination together, count most. Then the source counts, and last the
- * destination.
+ * Kong's priority: a server name, or a source together with a destination, weighs most. Then comes the
+ * source, and last the destination.
  */
 function kongPriority({ snis, sources, destinations }: Route): number {
   const isNarrow = Boolean(snis?.length || (sources?.length && destinations?.length))
@@ -125,8 +125,8 @@ function weightOf(addresses: readonly RouteAddress[]): number {
 }
 
 /** Each connection that the candidate matches has one of these server names or ports. */
-function keysOf({ takesPlain, serverNames, destinations }: StreamCandidate): readonly (string | number)[] {
-  if (!takesPlain && areExact(serverNames)) return serverNames.map(({ text }) => text)
+function keysOf({ acceptsPlain, serverNames, destinations }: StreamCandidate): readonly (string | number)[] {
+  if (!acceptsPlain && areExact(serverNames)) return serverNames.map(({ text }) => text)
   const ports = destinations.flatMap(({ port }) => port ?? [])
   return ports.length > 0 && ports.length === destinations.length ? ports : [anyKey]
 }
@@ -137,12 +137,12 @@ function beats(a: StreamCandidate, b: StreamCandidate): boolean {
 }
 
 function isMatch(candidate: StreamCandidate, { source, destination, serverName }: StreamAttributes): boolean {
-  const { takesPlain, takesTls, serverNames, sources, destinations } = candidate
-  const isTaken =
+  const { acceptsPlain, acceptsTls, serverNames, sources, destinations } = candidate
+  const isAccepted =
     serverName === undefined
-      ? takesPlain
-      : takesTls && (serverNames.length === 0 || serverNames.some((name) => isNameMatch(name, serverName)))
-  return isTaken && hasAddress(destinations, destination) && hasAddress(sources, source)
+      ? acceptsPlain
+      : acceptsTls && (serverNames.length === 0 || serverNames.some((name) => isNameMatch(name, serverName)))
+  return isAccepted && hasAddress(destinations, destination) && hasAddress(sources, source)
 }
 
 function hasAddress(conditions: readonly AddressCondition[], address: Address): boolean {

@@ -1,10 +1,13 @@
-/** Sizes at which a table takes its next form. Tests lower them, so that small tables take all forms. */
+/**
+ * The sizes at which the router's index switches to its next data structure. Tests lower them, so that small
+ * tables exercise every structure.
+ */
 export interface TableLimits {
-  /** Candidates of one host in a sorted list. */
+  /** The most candidates of one host in a sorted list. More go into a `PathTable`. */
   readonly listMax: number
-  /** Candidates with one beginning of the path in a sorted list. */
+  /** The most candidates with the same path prefix in a sorted list. More go into a `HeaderTable`. */
   readonly samePathMax: number
-  /** Entries of one `Map`, which is copied when it grows: 0.3 ms. */
+  /** The most entries in a single `Map` before it is sharded. Growing a map of this size takes 0.3 ms. */
   readonly mapMax: number
 }
 

@@ -10,7 +10,7 @@ import { WriteFailed } from '../../../../src/node/host/errors.ts'
 import { sessionEntity } from '../../../../src/plugins/kit/auth/session-entity.ts'
 import { session } from '../../../../src/plugins/shipped/session/session.ts'
 import { heldBytesMaxDefault } from '../../../../src/proxy/http/buffered-body.ts'
-import { completeConfig, findConfigFault } from '../../../../src/proxy/pipeline/stored-config.ts'
+import { completeConfig, findConfigProblem } from '../../../../src/proxy/pipeline/stored-config.ts'
 import { type Seen, Upstream } from '../../../../src/testing/upstream.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { signedToken } from '../../../support/plugins/token.ts'
@@ -127,7 +127,7 @@ describe('session', () => {
   it('is named as a problem of the node if its stored secret is the placeholder or null', () => {
     for (const secret of ['<random>', null]) {
       const config = completeConfig(session, { secret })
-      expect(findConfigFault(session, config, config)).to.deep.equal({
+      expect(findConfigProblem(session, config, config)).to.deep.equal({
         reason: "secret is missing or is the schema's placeholder",
         closes: true,
       })

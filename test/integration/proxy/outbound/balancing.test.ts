@@ -175,9 +175,9 @@ describe('balancing', () => {
       ].sort()
     }
     const makeTrialDue = async (i: number) => {
-      const { memory } = (balancing.find('up') as Balancer).addresses[i] as TargetAddress
-      await until(() => memory.isOnTrial)
-      memory.trials.start(fairClock.monotonic() - 60_000)
+      const { state } = (balancing.find('up') as Balancer).addresses[i] as TargetAddress
+      await until(() => state.isOnTrial)
+      state.trials.start(fairClock.monotonic() - 60_000)
     }
     const hashing = { algorithm: 'consistent-hashing', hash_on: 'ip' }
 
@@ -299,9 +299,9 @@ describe('balancing', () => {
     const [first, second] = targets as [Target, Target]
     first.status = 503
     await askUntil(send, () => first.requests.length > 0)
-    const { memory } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
-    await until(() => memory.isOnTrial)
-    const makeDue = () => memory.trials.start(fairClock.monotonic() - 60_000)
+    const { state } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
+    await until(() => state.isOnTrial)
+    const makeDue = () => state.trials.start(fairClock.monotonic() - 60_000)
 
     makeDue()
     expect(await send({ method: 'PUT', body: 'order' })).to.include({ status: 200, body: `${second.port}` })
@@ -321,11 +321,11 @@ describe('balancing', () => {
     const [first] = targets as [Target]
     first.status = 503
     await send()
-    const { memory } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
-    await until(() => memory.isOnTrial)
+    const { state } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
+    await until(() => state.isOnTrial)
     first.status = 200
     const sendTrial = () => {
-      memory.trials.start(fairClock.monotonic() - 60_000)
+      state.trials.start(fairClock.monotonic() - 60_000)
       const client = connect(gateway.port, '127.0.0.1').on('error', () => {})
       client.write('GET / HTTP/1.1\r\nHost: patient\r\n\r\n')
       return client.resume()
@@ -337,7 +337,7 @@ describe('balancing', () => {
 
     first.respond = (response) => void response.write('x')
     const stream = sendTrial()
-    await until(() => memory.isAvailable).finally(() => stream.destroy())
+    await until(() => state.isAvailable).finally(() => stream.destroy())
   })
 
   for (const [end, isDoubted, health] of [
@@ -359,7 +359,7 @@ describe('balancing', () => {
       const client = new GrpcClient(gateway.tlsPort)
       try {
         for (let i = 0; i < 3; i++) await client.one('one', 'x')
-        expect(balancing.find('up')?.addresses[0]?.memory.isDoubted).to.equal(isDoubted)
+        expect(balancing.find('up')?.addresses[0]?.state.isFailingOften).to.equal(isDoubted)
         expect(healths()).to.deep.equal([health])
       } finally {
         client.close()
@@ -372,9 +372,9 @@ describe('balancing', () => {
     const [first] = targets as [Target]
     first.status = 503
     await send()
-    const { memory } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
-    await until(() => memory.isOnTrial)
-    memory.trials.start(fairClock.monotonic() - 60_000)
+    const { state } = (balancing.find('up') as Balancer).addresses[0] as TargetAddress
+    await until(() => state.isOnTrial)
+    state.trials.start(fairClock.monotonic() - 60_000)
     const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
     first.respond = ({ socket }) => void socket?.end(`HTTP/1.1 101 Switching Protocols\r\n${upgrade}`)
 
@@ -467,7 +467,7 @@ describe('balancing', () => {
       body: ['half'],
       isOpen: true,
     })
-    await until(() => monitor.find('id of up')?.findAddress(1)?.memory.open === 1)
+    await until(() => monitor.find('id of up')?.findAddress(1)?.shared.open === 1)
     configure([undefined, 100])
     upload.body.end('half')
     const { status } = await upload.answer
@@ -484,7 +484,7 @@ describe('balancing', () => {
       isOpen: true,
     })
     await until(() => new ProxyCounters(gateway.counters).get('heldBodyBytes') > 0)
-    expect(monitor.find('id of up')?.findAddress(1)?.memory.open).to.equal(0)
+    expect(monitor.find('id of up')?.findAddress(1)?.shared.open).to.equal(0)
     configure([undefined, 100])
     upload.body.end(half)
     const { status } = await upload.answer
@@ -661,7 +661,7 @@ describe('balancing', () => {
           protocol === 'http'
             ? ask(gateway.port, '/test.Echo', { headers: ['Host', 'test'] }).then(({ status }) => status)
             : client.one('one', 'x').then(({ code }) => code)
-        await until(() => balancing.find('up')?.addresses[0]?.memory.open === 1)
+        await until(() => balancing.find('up')?.addresses[0]?.state.open === 1)
         update(targetRows({ [`127.0.0.1:${protocol === 'http' ? targets[0]?.port : grpc.port}`]: 1 }))
         expect(await status).to.equal(protocol === 'http' ? 200 : 0)
       } finally {
@@ -860,7 +860,7 @@ describe('balancing', () => {
     target.respond = () => undefined
     const request = begin(gateway.port, '/', { headers: ['Host', 'test'] })
     request.answer.catch(() => undefined)
-    const memory = monitor.find('id of up')?.findAddress(1)?.memory
+    const memory = monitor.find('id of up')?.findAddress(1)?.shared
     await until(() => target.requests.length === 1)
     request.abandon()
     await until(() => memory?.open === 0)

@@ -250,7 +250,7 @@ describe('host resolver', () => {
     dns.names.set('a.test', record)
     await addresses('a.test')
     dns.names.delete('a.test')
-    names.askAgain('a.test')
+    names.reresolve('a.test')
     for (let i = 0; i < 3; i++) {
       expect(await codeFor('a.test')).equal('ENOTFOUND')
       clock.advance(1000)

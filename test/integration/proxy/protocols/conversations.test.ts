@@ -66,7 +66,7 @@ describe('conversations', () => {
 
   it('cuts a slow upload that calls itself gRPC on an ordinary route', async () => {
     await answerOf(begin('uploads', { 'content-type': 'application/grpc' }))
-    expect(new ProxyCounters(gateway.counters).refusals).include({ 'slow-upload': 1 })
+    expect(new ProxyCounters(gateway.counters).rejections).include({ 'slow-upload': 1 })
   })
 
   it('keeps quiet requests of both protocols on a route without request_buffering', async () => {

@@ -42,7 +42,7 @@ describe('a client that is behind with a large write', () => {
 
   it('gains no time by sending an invalid request ahead of its turn', () => {
     connection.reply = {} as ClientReply
-    connection.refusal = 'syntax'
+    connection.rejection = 'syntax'
     socket.cork()
     socket.write('unread')
     expect([sweepAfter(0), sweepAfter(1)]).deep.equal([undefined, 'expired'])

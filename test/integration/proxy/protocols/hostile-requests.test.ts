@@ -200,7 +200,7 @@ inEachLaneAndModel('hostile requests', (lane, model) => {
     await new Promise<void>((resolve) => socket.once('close', () => resolve()))
     pair.gateway.catalog.onLookup = hold
     waiting.resolve()
-    expect(new ProxyCounters(pair.gateway.counters).refusals.pipelined).equal(1)
+    expect(new ProxyCounters(pair.gateway.counters).rejections.pipelined).equal(1)
     expect(await pair.recorder.take()).deep.equal([])
   })
 

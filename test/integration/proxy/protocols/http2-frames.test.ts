@@ -50,7 +50,7 @@ function suite(isEncrypted: boolean): void {
     await upstream.stop()
   })
 
-  const refusals = () => new ProxyCounters(gateway.counters).refusals
+  const refusals = () => new ProxyCounters(gateway.counters).rejections
   const head = (raw: readonly string[]) => frame('headers', endStream | endHeaders, 1, fields(raw))
   const upload = (...more: string[]) =>
     frame('headers', endHeaders, 1, fields([':method', 'POST', ...plain.slice(2), ...more]))

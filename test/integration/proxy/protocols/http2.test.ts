@@ -447,7 +447,7 @@ function suite(isEncrypted: boolean, model: Model): void {
   })
 
   describe('HTTP/2 limits', () => {
-    const refusals = () => new ProxyCounters(gateway.counters).refusals
+    const refusals = () => new ProxyCounters(gateway.counters).rejections
 
     it('refuses streams above the limit of a connection', async () => {
       await restart({ limits: { streamsMax: 3 } })

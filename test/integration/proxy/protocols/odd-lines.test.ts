@@ -104,7 +104,7 @@ inEachLaneAndModel('odd header lines', (lane, model) => {
   it('takes no part of a body for a request', async () => {
     const socket = await connect(gateway.port)
     const body = head('GET /smuggled', 'A[0]: b')
-    const refusals = () => new ProxyCounters(gateway.counters).refusals.syntax
+    const refusals = () => new ProxyCounters(gateway.counters).rejections.syntax
     const before = refusals()
     await new Promise((resolve) =>
       socket.write(head('POST /', 'A[0]: b', `Content-Length: ${body.length}`), resolve),

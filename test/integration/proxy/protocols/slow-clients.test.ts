@@ -26,7 +26,7 @@ inEachLaneAndModel('slow clients', (lane, model) => {
     await upstream.stop()
   })
 
-  const refusals = () => new ProxyCounters(gateway.counters).refusals
+  const refusals = () => new ProxyCounters(gateway.counters).rejections
   const openRequests = () => new ProxyCounters(gateway.counters).get('open')
 
   /** Sends `piece` each 15 ms until the other side closes; resolves with all that came back. */

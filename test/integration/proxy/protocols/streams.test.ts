@@ -404,7 +404,7 @@ describe('a stream route', () => {
       }))
       const balancer = new Balancer(
         { ...state, addresses },
-        { worker: 1, random: seededRandom(1), clock, onNews() {} },
+        { worker: 1, random: seededRandom(1), clock, onHealthEvent() {} },
       )
       const balancing = { find: (name: string) => (name === 'u' ? balancer : undefined) }
       await start({ outbound: { balancing } }, { proxyProtocol: { isTrusted: () => true } })
@@ -435,7 +435,7 @@ describe('a stream route', () => {
 
     it('takes a target back when a trial connection opens', async () => {
       const [memory] = await balance([await named('a')], { healthchecks: { passive: passiveChecks(1) } })
-      memory?.setVerdict(false)
+      memory?.setHealthy(false)
       memory?.setTrials(true)
       memory?.trials.start(clock.monotonic() - 10_000)
       expect(await sayAs('10.0.0.1')).to.equal('a')

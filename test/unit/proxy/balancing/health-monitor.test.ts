@@ -65,15 +65,15 @@ describe('HealthMonitor', () => {
     update('a', { '10.0.0.1:80': 1 })
     const balancing = connect(1)
     const address = monitor.find('a')?.findAddress(1)
-    const { memory } = address as MonitoredAddress
-    const setPresence = memory.setPresence.bind(memory)
+    const { shared } = address as MonitoredAddress
+    const setPresence = shared.setPresence.bind(shared)
     let chosen: string | undefined
-    memory.setPresence = (isPresent) => {
+    shared.setPresence = (isPresent) => {
       setPresence(isPresent)
       chosen = choose(balancing, 'a').target?.address
     }
     update('a', { '10.0.0.2:80': 1 })
-    expect([chosen, memory.isGone]).to.deep.equal(['10.0.0.2', true])
+    expect([chosen, shared.isRemoved]).to.deep.equal(['10.0.0.2', true])
   })
 
   it('keeps a removed upstream for requests that were matched before, until the write has settled', async () => {
@@ -82,10 +82,10 @@ describe('HealthMonitor', () => {
     monitor.update([], ['a'], true)
     const settled = monitor.settle()
     const { target } = choose(balancing, 'a')
-    expect(target.memory.isAvailable).to.equal(true)
+    expect(target.state.isAvailable).to.equal(true)
     clock.advance(100)
     await settled
-    expect([balancing.find('a'), target.memory.isGone]).to.deep.equal([undefined, true])
+    expect([balancing.find('a'), target.state.isRemoved]).to.deep.equal([undefined, true])
   })
 
   it('keeps the former name of an upstream that is renamed with its service, until the write has settled', async () => {
@@ -165,9 +165,9 @@ describe('HealthMonitor', () => {
     update('a', { '10.0.0.1:80': 1 })
     const { balancer, target } = choose(connect(1), 'a')
     balancer.begin(target)
-    expect(target.memory.open).to.equal(1)
+    expect(target.state.open).to.equal(1)
     monitor.disconnect(1)
-    expect(target.memory.open).to.equal(0)
+    expect(target.state.open).to.equal(0)
   })
 
   it('waits for open requests to a removed target, and no longer than 100 ms', async () => {
@@ -297,7 +297,7 @@ describe('HealthMonitor', () => {
       balancer.report(target, { report: 'http', reason: 'a test' })
       await probe()
       balancer.report(target, { report: 'http', reason: 'a test' })
-      expect(target.memory.isDown).to.equal(isDown)
+      expect(target.state.isDown).to.equal(isDown)
       server.close()
     })
 

@@ -1,12 +1,12 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import {
+  applyReport,
   isDown,
-  isGone,
+  isRemoved,
   type Report,
-  step,
+  withHealth,
   withPresence,
-  withVerdict,
 } from '../../../../src/proxy/balancing/health.ts'
 
 const reports: readonly Report[] = ['success', 'http', 'tcp', 'timeout']
@@ -33,7 +33,7 @@ class FourStates {
 
 describe('the health of an address', () => {
   const countAll = (word: number, given: readonly (readonly [Report, number])[]) =>
-    given.reduce((word, [report, limit]) => step(word, report, limit), word)
+    given.reduce((word, [report, limit]) => applyReport(word, report, limit), word)
 
   it('has the verdicts of the four states of Kong', () => {
     const limit = fc.integer({ min: 0, max: 4 })
@@ -46,7 +46,7 @@ describe('the health of an address', () => {
         let word = 0
         for (const [report, isProbe] of given) {
           const limit = (isProbe ? active : passive)[report]
-          word = step(word, report, limit)
+          word = applyReport(word, report, limit)
           states.report(report, limit)
           expect(isDown(word)).to.equal(states.isDown)
           verdicts.add(isDown(word))
@@ -75,15 +75,15 @@ describe('the health of an address', () => {
     const failures = Array.from({ length: 254 }, () => ['http', 255] as const)
     const word = countAll(0, failures)
     expect(isDown(word)).to.equal(false)
-    expect(isDown(step(word, 'tcp', 2))).to.equal(false)
-    expect(isDown(step(word, 'http', 255))).to.equal(true)
+    expect(isDown(applyReport(word, 'tcp', 2))).to.equal(false)
+    expect(isDown(applyReport(word, 'http', 255))).to.equal(true)
   })
 
   it('keeps verdict and presence apart', () => {
-    const gone = withPresence(withVerdict(0, false), false)
-    expect([isGone(gone), isDown(gone)]).to.deep.equal([true, true])
-    const recovered = step(gone, 'success', 1)
-    expect([isGone(recovered), isDown(recovered)]).to.deep.equal([true, false])
+    const gone = withPresence(withHealth(0, false), false)
+    expect([isRemoved(gone), isDown(gone)]).to.deep.equal([true, true])
+    const recovered = applyReport(gone, 'success', 1)
+    expect([isRemoved(recovered), isDown(recovered)]).to.deep.equal([true, false])
     expect(withPresence(recovered, true)).to.equal(0)
   })
 })

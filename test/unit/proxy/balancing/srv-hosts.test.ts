@@ -73,7 +73,7 @@ describe('SrvHosts', () => {
       await refresh()
       expect(portsOf(service)).to.deep.equal(expected)
     }
-    expect(first?.memory.isGone).to.equal(true)
+    expect(first?.state.isRemoved).to.equal(true)
     expect(hosts.find(service)?.addresses[0]).to.equal(second)
     ports = []
     await refresh()
@@ -88,7 +88,7 @@ describe('SrvHosts', () => {
     const [chosen] = hosts.find(service)?.addresses ?? []
     isListening = true
     await refresh()
-    expect([chosen?.memory.isAvailable, portsOf(service)]).to.deep.equal([true, undefined])
+    expect([chosen?.state.isAvailable, portsOf(service)]).to.deep.equal([true, undefined])
   })
 
   it('shares the records among all routes to the same host and port', async () => {

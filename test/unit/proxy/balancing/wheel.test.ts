@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { Wheel } from '../../../../src/proxy/balancing/wheel.ts'
+import { WeightedRoundRobin } from '../../../../src/proxy/balancing/weighted-round-robin.ts'
 import { addTo } from '../../../support/proxy/balanced.ts'
 
 describe('Wheel', () => {
@@ -8,7 +8,7 @@ describe('Wheel', () => {
     const weights = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 12 })
     fc.assert(
       fc.property(weights, fc.double({ min: 0, max: 0.999, noNaN: true }), (weights, fraction) => {
-        const wheel = new Wheel(weights, fraction)
+        const wheel = new WeightedRoundRobin(weights, fraction)
         const counts = weights.map(() => 0)
         const total = weights.reduce((sum, weight) => sum + weight, 0)
         for (let i = 0; i < total; i++) addTo(counts, wheel.next())
@@ -19,14 +19,14 @@ describe('Wheel', () => {
   })
 
   it('gives exact shares to the largest weights', () => {
-    const wheel = new Wheel([65_535, 65_534, 1], 0.3)
+    const wheel = new WeightedRoundRobin([65_535, 65_534, 1], 0.3)
     const counts = [0, 0, 0]
     for (let i = 0; i < 131_070; i++) addTo(counts, wheel.next())
     expect(counts).to.deep.equal([65_535, 65_534, 1])
   })
 
   it('spreads the turns of an entry', () => {
-    const wheel = new Wheel([5, 5], 0)
+    const wheel = new WeightedRoundRobin([5, 5], 0)
     const turns = Array.from({ length: 10 }, () => wheel.next())
     expect(turns.join('')).to.not.match(/000|111/)
   })

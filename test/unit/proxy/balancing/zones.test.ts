@@ -116,9 +116,12 @@ describe('an upstream that prefers the same zone', () => {
   it('lets retries bypass their budget only until the far zone fails too', () => {
     const { balancer, exhaust } = nodeIn('ams', [...servers(1, 1), ...servers(2, 1)])
     const [near, far] = exhaust() as [TargetAddress, TargetAddress]
-    expect([near, far].map((address) => balancer().hasRefugeFrom(address))).to.deep.equal([true, false])
+    expect([near, far].map((address) => balancer().hasRemoteFallbackFor(address))).to.deep.equal([
+      true,
+      false,
+    ])
     for (let i = 0; i < 3; i++) balancer().onUnserved(far, undefined)
-    expect(balancer().hasRefugeFrom(near)).to.equal(false)
+    expect(balancer().hasRemoteFallbackFor(near)).to.equal(false)
   })
 
   it('gives its last server all requests if no other zone can serve', () => {

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { appendChunk, type BodyHold, smallBodyBytes } from '../../../../src/plugins/api/body-hold.ts'
-import { BodyAccount, roomWaitMs } from '../../../../src/proxy/http/body-account.ts'
+import { BodyAccount, memoryWaitMs } from '../../../../src/proxy/http/body-account.ts'
 import { BodyBudget } from '../../../../src/proxy/http/body-budget.ts'
 import { standstillMs } from '../../../../src/proxy/http/body-queue.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
@@ -181,7 +181,7 @@ describe('the budget for bodies', () => {
       hold.release()
       await undefined
     }
-    const served = roomWaitMs / standstillMs
+    const served = memoryWaitMs / standstillMs
     expect(await Promise.all(outcomes)).deep.equal([
       ...Array(served).fill('waited'),
       ...Array(10 - served).fill('body-budget'),
@@ -202,7 +202,7 @@ describe('the budget for bodies', () => {
   it('bounds the sum of the waits of one body', async () => {
     const hold = worker.account().hold()
     const outcomes: unknown[] = []
-    for (const other of worker.fill('a').slice(0, roomWaitMs / standstillMs + 1)) {
+    for (const other of worker.fill('a').slice(0, memoryWaitMs / standstillMs + 1)) {
       const outcome = outcomeOf(hold.need((outcomes.length + 1) * mb))
       worker.clock.advance(standstillMs - 1)
       other.release()

@@ -39,11 +39,11 @@ function workerWith(memory: number, disk: number, space?: Partial<DiskSpace>) {
       ...sizes,
       pause() {},
       resume() {},
-      onNoRoom: (error) => errors.push(error),
+      onNoCapacity: (error) => errors.push(error),
     }
     while (errors.length === 0) {
       store.add(block)
-      store.findRoom(intake)
+      store.findSpace(intake)
       await yieldToEventLoop()
     }
     return { held: store.bytes / blockBytes - 1, isCrowded: errors[0]?.cause instanceof DiskCrowded }

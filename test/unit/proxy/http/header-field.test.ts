@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { hashByte, headerNameOf, internHeaderName } from '../../../../src/proxy/http/field-names.ts'
 import {
   canBeField,
-  makeHeaderField,
+  createHeaderField,
   parsedFields,
   sliceHeaderField,
 } from '../../../../src/proxy/http/header-field.ts'
@@ -19,7 +19,7 @@ describe('header field', () => {
   it('has a name, a value and a line', () => {
     fc.assert(
       fc.property(name, value, (name, value) => {
-        const { line, ...field } = { ...pick(makeHeaderField(name, value)) }
+        const { line, ...field } = { ...pick(createHeaderField(name, value)) }
         expect(line).equal(`${name}: ${value}\r\n`)
         expect(field).deep.equal({ name, value })
       }),
@@ -37,7 +37,7 @@ describe('header field', () => {
         const of = internHeaderName(bytes, 2, 2 + name.length, hash)
         const valueFrom = name.length + 1 + before.length
         const read = sliceHeaderField(`${line}\r\n`, of, 0, valueFrom, valueFrom + value.length, line.length)
-        expect(pick(read)).deep.equal(pick(makeHeaderField(name, value)))
+        expect(pick(read)).deep.equal(pick(createHeaderField(name, value)))
         const { text, lower, flags, isToken } = headerNameOf(name)
         expect(of).include({ text, lower, flags, isToken })
       }),
@@ -46,17 +46,17 @@ describe('header field', () => {
 
   it('caches the last value of a name without affecting others', () => {
     const values = ['a', 'b', 'a', '', 'a', 'x'.repeat(300), 'a']
-    expect(values.map((value) => makeHeaderField('X-Some', value).value)).deep.equal(values)
-    expect(makeHeaderField('x-some', 'a').line).equal('x-some: a\r\n')
+    expect(values.map((value) => createHeaderField('X-Some', value).value)).deep.equal(values)
+    expect(createHeaderField('x-some', 'a').line).equal('x-some: a\r\n')
   })
 
   it('converts a value that is not a string once', () => {
     const values = [undefined, null, 5, ['a', 'b']] as unknown as string[]
     for (const value of values)
-      expect(makeHeaderField('X-Untyped', value).line).equal(`X-Untyped: ${value}\r\n`)
+      expect(createHeaderField('X-Untyped', value).line).equal(`X-Untyped: ${value}\r\n`)
     let times = 0
     const other = { toString: () => (times++ === 0 ? 'a' : 'a\r\nB: c') } as unknown as string
-    expect(makeHeaderField('X-Untyped', other).line).equal('X-Untyped: a\r\n')
+    expect(createHeaderField('X-Untyped', other).line).equal('X-Untyped: a\r\n')
   })
 
   it('keeps the spelling of the field that it replaces', () => {
@@ -80,7 +80,7 @@ describe('header field', () => {
   for (const [what, [name, value]] of Object.entries(wrong)) {
     it(`rejects ${what}`, () => {
       expect(canBeField(name, value)).equal(false)
-      expect(() => makeHeaderField(name, value)).throw(TypeError)
+      expect(() => createHeaderField(name, value)).throw(TypeError)
       const headers = new Headers()
       expect(() => headers.set(name, value)).throw(TypeError)
       expect(() => headers.append(name, value)).throw(TypeError)
@@ -91,10 +91,10 @@ describe('header field', () => {
   it('has the same flags whether it was created or parsed', () => {
     const [field] = parsedFields(['content-LENGTH', '1'])
     expect(field?.header.lower).equal('content-length')
-    expect(field?.flags).equal(makeHeaderField('Content-Length', '2').flags)
+    expect(field?.flags).equal(createHeaderField('Content-Length', '2').flags)
   })
 })
 
-function pick({ name, value, line }: ReturnType<typeof makeHeaderField>) {
+function pick({ name, value, line }: ReturnType<typeof createHeaderField>) {
   return { name, value, line }
 }

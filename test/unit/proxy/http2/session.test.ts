@@ -1,9 +1,9 @@
 // The rules of RFC 9113 that h2spec cannot see, above all those for clients, and the budget. Numbers in names
 // are its sections.
 import { expect } from 'chai'
-import { makeHeaderField, rawOf } from '../../../../src/proxy/http/header-field.ts'
+import { createHeaderField, rawOf } from '../../../../src/proxy/http/header-field.ts'
 import { StreamError } from '../../../../src/proxy/http2/errors.ts'
-import { makePseudoField } from '../../../../src/proxy/http2/field.ts'
+import { createPseudoField } from '../../../../src/proxy/http2/field.ts'
 import {
   clientPreface,
   errorCodes,
@@ -160,12 +160,15 @@ describe('Session as a client', () => {
 
   it('reports the smallest and the last size of its table in the next block (4.3.1)', () => {
     peer.send(settings([settingIds.headerTableSize, 0], [settingIds.headerTableSize, 30]))
-    peer.session.request([makePseudoField(':method', 'GET')], false)
+    peer.session.request([createPseudoField(':method', 'GET')], false)
     expect(peer.frames().at(-1)?.payload.toString('hex')).equal('203e82')
   })
 
   it('splits a large head, with END_STREAM on the first frame and END_HEADERS on the last (6.10)', () => {
-    peer.session.request([makePseudoField(':method', 'GET'), makeHeaderField('x', '~'.repeat(40_000))], false)
+    peer.session.request(
+      [createPseudoField(':method', 'GET'), createHeaderField('x', '~'.repeat(40_000))],
+      false,
+    )
     expect(peer.frames().map(({ type, flags }) => [type, flags])).deep.equal([
       [types.headers, endStream],
       [types.continuation, 0],
@@ -237,7 +240,7 @@ describe('Session sending data', () => {
   it('sends trailers after the data that waits', () => {
     peer.exchange(streamWindow(0))
     stream.write(Buffer.alloc(5))
-    stream.end([makeHeaderField('x', 'y')])
+    stream.end([createHeaderField('x', 'y')])
     expect(peer.read()).deep.equal([])
     expect(peer.exchange(windowUpdate(1, 5))).deep.equal(['data 1: 5', 'headers 1'])
   })
@@ -267,7 +270,7 @@ describe('Session sending data', () => {
     const bytes = Buffer.alloc(256 * 1024)
     for (let filled = 14 * fullFrame - 300; filled < 14 * fullFrame; filled += 7) {
       stream.write(bytes.subarray(0, filled))
-      expect(stream.write(bytes.subarray(0, stream.room)), `after ${filled} bytes`).equal(true)
+      expect(stream.write(bytes.subarray(0, stream.capacity)), `after ${filled} bytes`).equal(true)
       peer.read()
     }
   })
@@ -343,7 +346,7 @@ describe('Session as a server', () => {
   })
 
   function respond(stream: Stream, isLast = true): Stream {
-    stream.writeHead([makePseudoField(':status', '200')], isLast)
+    stream.writeHead([createPseudoField(':status', '200')], isLast)
     return stream
   }
 
@@ -413,7 +416,7 @@ describe('Session as a server', () => {
     ] as const)
       it(`${errorCode ? 'is spent by' : 'lasts for'} streams that are cancelled right after status ${status}`, () => {
         for (let id = 1; id < 4000; id += 2) {
-          peer.open(upload(id)).writeHead([makePseudoField(':status', status)])
+          peer.open(upload(id)).writeHead([createPseudoField(':status', status)])
           peer.send(reset(id))
         }
         expect(peer.errorCode).equal(errorCode)
@@ -510,7 +513,7 @@ class Peer {
 
   /** Lets the session send a request. Only POST has a body. */
   call(method = 'GET'): Stream {
-    const stream = this.session.request([makePseudoField(':method', method)], method === 'POST')
+    const stream = this.session.request([createPseudoField(':method', method)], method === 'POST')
     this.#takeOutput()
     return this.#watch(stream)
   }

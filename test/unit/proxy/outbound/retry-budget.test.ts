@@ -45,7 +45,7 @@ describe('RetryBudget', () => {
   it('takes a retry back in a later period', () => {
     takeAll(1)
     clock.advance(4000)
-    budget.giveBack(1)
+    budget.refund(1)
     expect(takeAll(1)).to.equal(1)
   })
 })

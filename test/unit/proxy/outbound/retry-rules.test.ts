@@ -1,6 +1,6 @@
 // The expected attempts are those of nginx's `proxy_next_upstream`, within the budget for retries.
 import { expect } from 'chai'
-import { retryRules, usualRetryRules } from '../../../../src/proxy/outbound/retry-rules.ts'
+import { defaultRetryRules, retryRules } from '../../../../src/proxy/outbound/retry-rules.ts'
 import { seededRandom } from '../../../simulation/chance.ts'
 import { type Server, TimedService, type TimedServiceOptions } from '../../../support/proxy/timed-service.ts'
 
@@ -27,7 +27,7 @@ describe('the rules for retries', () => {
   const many = { requests: 900, clients: 10 }
 
   it('send no request again after a status by default', () => {
-    expect(run([unavailable, healthy, healthy], { retryRules: usualRetryRules }, many)).deep.equal({
+    expect(run([unavailable, healthy, healthy], { retryRules: defaultRetryRules }, many)).deep.equal({
       results: { 200: 600, 503: 300 },
       total: 900,
     })

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { capacityOf } from '../../../../src/base/admission.ts'
-import { Claim, FairShare } from '../../../../src/proxy/pipeline/fair-share.ts'
+import { FairShare, SlotReservation } from '../../../../src/proxy/pipeline/fair-share.ts'
 import { ProxyCounters } from '../../../../src/proxy/stats/proxy-counters.ts'
 import { forEachKind, SubjectCounters } from '../../../../src/proxy/stats/subject-counters.ts'
 
@@ -12,14 +12,14 @@ describe('the fair share of 1,000 places', () => {
     fairShare = new FairShare({ capacity: capacityOf(1000), counters: new ProxyCounters(), subjects })
   })
 
-  function claim(name: string, http2Connection?: object): Claim {
-    const made = new Claim(fairShare, http2Connection)
+  function claim(name: string, http2Connection?: object): SlotReservation {
+    const made = new SlotReservation(fairShare, http2Connection)
     made.admit('service', { id: name, name })
     return made
   }
 
   /** Sends requests to the services in turn, and returns the claims that got a place. */
-  function send(rounds: number, ...names: string[]): Claim[] {
+  function send(rounds: number, ...names: string[]): SlotReservation[] {
     const claims = Array.from({ length: rounds }, () => names.map((name) => claim(name))).flat()
     return claims.filter(({ crowdedBy }) => !crowdedBy)
   }

@@ -31,7 +31,7 @@ const rowOf = (name: string, config: JsonObject = {}): Row => ({ id: 'id', name,
 const open = (plugins: ShippedPlugin[], host: Partial<NodeHost> = {}) =>
   new PluginChains(plugins, { ...new MemoryHost().forPlugins, ...host })
 const stepsOf = (...plugins: ShippedPlugin[]) =>
-  open(plugins).makeChain(plugins.map(({ name }) => rowOf(name)).toReversed()).steps
+  open(plugins).buildChain(plugins.map(({ name }) => rowOf(name)).toReversed()).steps
 const orderOf = (...plugins: ShippedPlugin[]) =>
   stepsOf(...plugins)
     .map(({ plugin }) => plugin.name)
@@ -74,7 +74,7 @@ describe('PluginChains', () => {
   it('records the turns of plugins only if custom code runs beside an AI provider', () => {
     const ai = shipped('ai', 5, { [traitsKey]: { standIn: 'providers' } })
     const records = (...plugins: ShippedPlugin[]) =>
-      stepsOf(...plugins).map(({ recordsTurn = false }) => recordsTurn)
+      stepsOf(...plugins).map(({ recordsSnapshot = false }) => recordsSnapshot)
     expect(records(ai, custom('code'))).deep.equal([true, true])
     expect(records(ai, shipped('other'))).deep.equal([false, false])
     expect(records(shipped('other'), custom('code'))).deep.equal([false, false])
@@ -106,7 +106,7 @@ describe('PluginChains', () => {
         shipped('rewriter', 0, broken, rewrites),
       ])
       const faultsOf = (...rows: Row[]) => {
-        const { unusable, unusableRewrite } = chains.makeChain(rows)
+        const { unusable, unusableRewrite } = chains.buildChain(rows)
         return [unusable, unusableRewrite].map((error) => error?.message.split(' (')[0])
       }
       expect(faultsOf(rowOf('absent'), rowOf('guard'), rowOf('lua'))).deep.equal(['plugin absent', undefined])
@@ -121,18 +121,18 @@ describe('PluginChains', () => {
     it('skips a sealed logger or fault-tolerant limit, and refuses requests for any other sealed row', () => {
       const chains = open([shipped('guard'), shipped('logger', 0, { streams: 'logs' })])
       for (const row of [rowOf('logger', sealed), rowOf('guard', { ...sealed, fault_tolerant: true })])
-        expect(chains.makeChain([row])).deep.equal({ steps: [], unusable: undefined })
-      expect(chains.makeChain([rowOf('guard', sealed)]).unusable?.message).match(
+        expect(chains.buildChain([row])).deep.equal({ steps: [], unusable: undefined })
+      expect(chains.buildChain([rowOf('guard', sealed)]).unusable?.message).match(
         /^plugin guard .*config is sealed/,
       )
       const vaults = { fill: (record: JsonObject) => record, findSealed: () => rowOf('safe', sealed) }
-      expect(chains.makeChain([rowOf('guard')], vaults).unusable?.message).match(
+      expect(chains.buildChain([rowOf('guard')], vaults).unusable?.message).match(
         /^vault safe .*config is sealed/,
       )
     })
 
     it('refuses requests for a row that was written for a custom plugin of the same name', () => {
-      const { unusable } = open([shipped('a')], { isForNamesake: () => true }).makeChain([rowOf('a')])
+      const { unusable } = open([shipped('a')], { isForNamesake: () => true }).buildChain([rowOf('a')])
       expect(unusable?.message).equal('plugin a (id): this node does not have the plugin')
     })
   })

@@ -4,7 +4,7 @@ import { list, record, text } from '../../../../src/model/fields.ts'
 import { withVaultValues } from '../../../../src/model/secrets/vault-values.ts'
 import { definePlugin, type Phases } from '../../../../src/plugins/api/plugin.ts'
 import type { ShippedPlugin } from '../../../../src/plugins/api/shipped.ts'
-import { completeConfig, findConfigFault } from '../../../../src/proxy/pipeline/stored-config.ts'
+import { completeConfig, findConfigProblem } from '../../../../src/proxy/pipeline/stored-config.ts'
 
 describe('a stored configuration', () => {
   const nothing = () => undefined
@@ -27,7 +27,12 @@ describe('a stored configuration', () => {
 
   describe('with a reference that has no value', () => {
     const faultOf = (phases?: Phases, more: Partial<ShippedPlugin> = {}, config: JsonObject = {}) =>
-      findConfigFault({ ...plugin, ...more }, { ...config, url: reference }, { ...config, url: null }, phases)
+      findConfigProblem(
+        { ...plugin, ...more },
+        { ...config, url: reference },
+        { ...config, url: null },
+        phases,
+      )
 
     it('refuses requests if the plugin has a phase that can change them', () => {
       for (const phase of ['certificate', 'preread', 'rewrite', 'access', 'headers'])
@@ -47,7 +52,7 @@ describe('a stored configuration', () => {
     const embeds = { referencesIn: () => [reference], value: text() }
     const stored = { lines: [`Bearer ${reference}`] }
     const faultWith = (value: string | null) =>
-      findConfigFault(
+      findConfigProblem(
         plugin,
         stored,
         withVaultValues(stored, { lines: list(text({ embeds })) }, () => value),
@@ -76,7 +81,7 @@ describe('a stored configuration', () => {
     for (const [title, closes, more, phases, config] of cases)
       it(`${closes ? 'refuses' : 'does not refuse'} the requests of ${title}`, () => {
         const stored = { ...config, key: reference }
-        const fault = findConfigFault({ ...plugin, ...more }, stored, stored, phases)
+        const fault = findConfigProblem({ ...plugin, ...more }, stored, stored, phases)
         expect(fault)
           .include({ closes })
           .and.property('reason')

@@ -4,7 +4,7 @@ import type { LogFields } from '../../../../src/base/logs/logger.ts'
 import { fitMessage } from '../../../../src/features/requests/record-messages.ts'
 import { recordOf } from '../../../../src/proxy/stats/ended-request.ts'
 import { FailureLog } from '../../../../src/proxy/stats/failure-log.ts'
-import { RecentRefusals } from '../../../../src/proxy/stats/recent-refusals.ts'
+import { RecentRejections } from '../../../../src/proxy/stats/recent-rejections.ts'
 import { requestRecord } from '../../../../src/reports/request-schemas.ts'
 import { ManualClock } from '../../../support/base/manual-clock.ts'
 import { endedRequest } from '../../../support/proxy/ended-request.ts'
@@ -56,7 +56,7 @@ describe('the record of a request', () => {
 
 describe('RecentRefusals', () => {
   function keptAfter(...floods: readonly (readonly [count: number, status: number, route: string])[]) {
-    const refusals = new RecentRefusals()
+    const refusals = new RecentRejections()
     for (const [count, status, route] of floods)
       for (let i = 0; i < count; i++) refusals.record(endedRequest(status, route))
     const kinds = Map.groupBy(refusals.take(), ({ status, route }) => `${status} ${route?.name}`)

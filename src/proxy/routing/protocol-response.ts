@@ -1,4 +1,5 @@
-// Responses to requests whose protocol the route does not take. No plugin's access phase sees these requests.
+// Responses to requests whose protocol the route does not accept. No plugin's access phase sees these
+// requests.
 import type { Scheme } from '../../base/http/forwarded-proto.ts'
 import { statusPage } from '../../base/http/status-page.ts'
 import type { PeerTrust } from '../http/client-address.ts'
@@ -10,7 +11,7 @@ import { splitHost } from './router/request-attributes.ts'
 import { isForGrpc, type Route } from './router/route.ts'
 
 /** Returns undefined for a request that may pass. */
-export function protocolAnswer(
+export function protocolResponse(
   route: Route,
   request: RoutedRequest,
   id: string,
@@ -18,7 +19,7 @@ export function protocolAnswer(
 ): GatewayResponse | undefined {
   const { protocols } = route
   const scheme = schemeOf(request, peerTrust)
-  if (isForGrpc(route)) return grpcAnswer(route, request, scheme, id)
+  if (isForGrpc(route)) return grpcProtocolResponse(route, request, scheme, id)
   if (scheme === 'https' || !protocols?.length || protocols.includes('http')) return undefined
   const status = route.https_redirect_status_code ?? 426
   if (status !== 426) return redirect(status, request, peerTrust)
@@ -26,7 +27,7 @@ export function protocolAnswer(
   return errorMessage({ status, message: 'Please use HTTPS protocol', headers }, request.incoming, id)
 }
 
-function grpcAnswer(
+function grpcProtocolResponse(
   { protocols }: Route,
   { incoming }: RoutedRequest,
   scheme: Scheme,
@@ -47,7 +48,7 @@ function grpcAnswer(
 }
 
 /**
- * Redirects to HTTPS on the host that the client named. A trusted proxy may have replaced `Host`, so its
+ * Redirects to HTTPS on the host that the client requested. A trusted proxy may have replaced `Host`, so its
  * `X-Forwarded-Host` comes first.
  */
 function redirect(

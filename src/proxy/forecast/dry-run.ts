@@ -1,5 +1,6 @@
-// Asks plugins how they would answer a request, for `troop explain` and for shadow runs. Nothing is sent,
-// written or counted.
+// Runs plugins in dry-run mode, to find out how they would handle a request. Used by `troop explain` and by
+// shadow runs, which compare live requests against a planned configuration. Nothing is sent, written or
+// counted.
 import type { JsonObject } from '../../base/json.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { ConsumerRow, Unchecked } from '../../model/entity-rows.ts'
@@ -40,13 +41,13 @@ export interface Configured {
 }
 
 /** The catalog and the tables are those of real requests. */
-export interface ForecastDeps extends Configured {
+export interface DryRunDeps extends Configured {
   /** The gateway's plugins, for routes and for APIs. */
   readonly plugins: readonly [route: OpenPlugins, api: OpenPlugins]
-  /** Makes a resolver like that of real requests, which logs nothing. */
+  /** Creates a resolver like that of real requests, which logs nothing. */
   readonly connect: (state: Configured, routeChains: PluginChains, apiChains: PluginChains) => Resolving
   readonly host: NodeHost
-  readonly outbound: Pick<Outbound, 'forecast' | 'upstreamNamed'>
+  readonly outbound: Pick<Outbound, 'previewTargets' | 'upstreamNamed'>
 }
 
 interface OpenPlugins {
@@ -54,112 +55,117 @@ interface OpenPlugins {
   readonly chains: PluginChains
 }
 
-type Forecast = Pick<ExplainedPlugin, 'outcome' | 'reason'>
+type PluginOutcome = Pick<ExplainedPlugin, 'outcome' | 'reason'>
 
-interface Answer {
-  readonly forecast: Forecast
+interface StepResult {
+  readonly outcome: PluginOutcome
   readonly validation: ValidationResult | undefined
 }
 
-/** A `reader` learns nothing of secrets. A `shadow` run asks no plugin that depends on the traffic. */
+/**
+ * A `reader` (a read-only token) sees nothing that depends on secrets. A `shadow` run skips the plugins that
+ * depend on traffic.
+ */
 type Audience = 'admin' | 'reader' | 'shadow'
 
-export class Forecasts {
-  /** The plugins with these names are not asked, and count as unknown. */
-  readonly assumed = new Set<string>()
+export class DryRun {
+  /** The plugins with these names are not run, and count as unknown. */
+  readonly skippedPlugins = new Set<string>()
   /** Only for an `admin`: the paths and query parameters that plugins with secrets have written. */
   readonly secretParts = new Set<string>()
-  /** Each attempt to resolve a request has its own. */
-  readonly #answers = new WeakMap<PluginRequest, Map<string, Answer>>()
+  /** The results by plugin row id. Each attempt to resolve a request has its own map. */
+  readonly #results = new WeakMap<PluginRequest, Map<string, StepResult>>()
   /**
-   * Requests whose consumer only the real request would show. Plugins that ask for it can't tell their
-   * answer.
+   * Requests whose consumer only the real request would show. The outcome of a plugin that reads the consumer
+   * is then unknown.
    */
   readonly #unidentified = new WeakSet<PluginRequest>()
   readonly #host: PluginHost
   readonly #audience: Audience
   #missedBodies = 0
-  #lastAsked: ShippedPlugin | undefined
+  #runningPlugin: ShippedPlugin | undefined
 
   constructor(host: PluginHost, audience: Audience) {
     this.#host = host
     this.#audience = audience
   }
 
-  /** @param consumer  found by authentication, whatever the request has */
+  /**
+   * @param consumer  the consumer that authentication plugins report, regardless of the request's credentials
+   */
   chainsOf(
     { plugins, chains }: OpenPlugins,
     consumer: Unchecked<ConsumerRow> | null | undefined,
   ): PluginChains {
-    const asking = plugins.map((plugin) => {
+    const dryRunPlugins = plugins.map((plugin) => {
       const phases = chains.phasesOf(plugin) as Phases
       const { dependsOnTraffic, usesChance, editedResponseHeaders } = plugin[traitsKey] ?? {}
       const isSkipped = this.#audience === 'shadow' && (dependsOnTraffic || usesChance)
       const open = () => ({
-        ...(phases.access && !isSkipped && this.#asking(plugin, phases, consumer)),
+        ...(phases.access && !isSkipped && this.#dryRunPhases(plugin, phases, consumer)),
         ...(editedResponseHeaders && phases.headers && { headers: phases.headers }),
       })
       return { ...plugin, open }
     })
-    return new PluginChains(asking, this.#host)
+    return new PluginChains(dryRunPlugins, this.#host)
   }
 
   /**
-   * Stands for the read of a body that only the real request has. The outcome of the running plugin is then
-   * unknown, whatever that plugin makes of the error. Only one request may be under way.
+   * Called instead of reading a body that only the real request has. The outcome of the running plugin is
+   * then unknown, however that plugin handles the error. Only one request may be in progress.
    */
-  missBody(): never {
+  failBodyRead(): never {
     this.#missedBodies++
     throw new Error('the copy of a request has no body')
   }
 
   /** True if the running plugin is a validator. */
   get isValidating(): boolean {
-    return this.#lastAsked?.[traitsKey]?.validatesRequests === true
+    return this.#runningPlugin?.[traitsKey]?.validatesRequests === true
   }
 
-  of(request: PluginRequest, { row, phases }: PluginStep): Forecast {
-    const forecast = this.#answers.get(request)?.get(String(row.id))?.forecast
-    return forecast ?? { outcome: phases.access ? 'skipped' : 'passes', reason: null }
+  of(request: PluginRequest, { row, phases }: PluginStep): PluginOutcome {
+    const outcome = this.#results.get(request)?.get(String(row.id))?.outcome
+    return outcome ?? { outcome: phases.access ? 'skipped' : 'passes', reason: null }
   }
 
-  /** Returns the result of this step. The request itself keeps only that of its last validator. */
+  /** Returns the result of this step. The request itself keeps only the result of its last validator. */
   validationOf(request: PluginRequest, { row }: PluginStep): ValidationResult | undefined {
-    return this.#answers.get(request)?.get(String(row.id))?.validation
+    return this.#results.get(request)?.get(String(row.id))?.validation
   }
 
-  #asking(
+  #dryRunPhases(
     plugin: ShippedPlugin,
     phases: ShippedPhases,
-    given: Unchecked<ConsumerRow> | null | undefined,
+    consumer: Unchecked<ConsumerRow> | null | undefined,
   ): ShippedPhases {
-    const { authenticates, foresees } = plugin
+    const { authenticates, foresees: supportsDryRun } = plugin
     return {
       noteVariant: phases.noteVariant,
       prepare: phases.prepare,
       access: async (request, config, tools) => {
-        this.#lastAsked = plugin
+        this.#runningPlugin = plugin
         let reason: string | null = null
         const record = (outcome: string) =>
           this.#record(request, plugin, String(tools.plugin.id), { outcome, reason })
-        if (authenticates && given) {
-          request.consumer = given
-          request.credential = { consumer: given.id ?? null }
-          reason = `as ${given.username ?? given.id}, given by --consumer`
+        if (authenticates && consumer) {
+          request.consumer = consumer
+          request.credential = { consumer: consumer.id ?? null }
+          reason = `as ${consumer.username ?? consumer.id}, given by --consumer`
           record('passes')
           return undefined
         }
         const isHidden = this.#audience === 'reader' && usesSecrets(plugin, config)
         if (isHidden) reason = 'it uses secrets, and this token can only read'
-        const giveUp = (): undefined => {
+        const recordUnknown = (): undefined => {
           if (authenticates) this.#unidentified.add(request)
-          assumeStandIn(request, plugin)
+          assumeSubstitute(request, plugin)
           record('unknown')
         }
-        if (!foresees || isHidden || this.assumed.has(plugin.name)) return giveUp()
+        if (!supportsDryRun || isHidden || this.skippedPlugins.has(plugin.name)) return recordUnknown()
         if (this.#unidentified.has(request) && (this.#audience !== 'shadow' || readsCaller(plugin, config)))
-          return giveUp()
-        if (this.#audience === 'shadow' && plugin[traitsKey]?.runsLua?.(config)) return giveUp()
+          return recordUnknown()
+        if (this.#audience === 'shadow' && plugin[traitsKey]?.runsLua?.(config)) return recordUnknown()
         const missedBefore = this.#missedBodies
         let unknown: 'unknown' | undefined
         const explain = (text: string, outcome?: 'unknown') => {
@@ -172,13 +178,13 @@ export class Forecasts {
           const answer = await phases.access?.(request, config, dryRun)
           if (partsBefore && usesSecrets(plugin, config))
             for (const part of targetParts(request).difference(partsBefore)) this.secretParts.add(part)
-          if (this.#missedBodies > missedBefore) return giveUp()
+          if (this.#missedBodies > missedBefore) return recordUnknown()
           if (!answer && authenticates) reason ??= ownerOf(request, authenticates)
-          if (unknown) giveUp()
+          if (unknown) recordUnknown()
           else record(answer ? 'answers' : 'passes')
           return answer
         } catch (error) {
-          if (this.#missedBodies > missedBefore) return giveUp()
+          if (this.#missedBodies > missedBefore) return recordUnknown()
           record('refuses')
           throw error
         }
@@ -186,10 +192,10 @@ export class Forecasts {
     }
   }
 
-  #record(request: NotedRequest, { name }: ShippedPlugin, rowId: string, forecast: Forecast): void {
+  #record(request: NotedRequest, { name }: ShippedPlugin, rowId: string, outcome: PluginOutcome): void {
     const validation = request.validation?.plugin === name ? request.validation : undefined
-    const all = this.#answers.get(request) ?? new Map<string, Answer>()
-    this.#answers.set(request, all.set(rowId, { forecast, validation }))
+    const all = this.#results.get(request) ?? new Map<string, StepResult>()
+    this.#results.set(request, all.set(rowId, { outcome, validation }))
   }
 }
 
@@ -197,8 +203,8 @@ export function roleOf({ plugin, config }: Pick<PluginStep, 'plugin' | 'config'>
   return declaredRole(plugin[traitsKey], config)
 }
 
-/** The stand-in has only its names, since a forecast serves nothing. */
-function assumeStandIn(request: NotedRequest, plugin: ShippedPlugin): void {
+/** The substitute for the service has only its kind and plugin name, since a dry run serves nothing. */
+function assumeSubstitute(request: NotedRequest, plugin: ShippedPlugin): void {
   const kind = plugin[traitsKey]?.standIn
   if (kind && !isSourceFinal(request)) request.substitute = { kind, plugin: plugin.name } as Substitute
 }
@@ -212,8 +218,8 @@ function readsCaller(plugin: ShippedPlugin, config: JsonObject): boolean {
 }
 
 /**
- * The answer of such a plugin could tell whether a guess is right, and its changes of the request could show
- * a secret.
+ * The outcome of such a plugin could reveal whether a guessed secret is right, and its changes of the request
+ * could show a secret.
  */
 function usesSecrets(plugin: Plugin, config: JsonObject): boolean {
   const storesSecrets = plugin.entities.some((table) =>

@@ -1,5 +1,5 @@
-// Makes a request of the valid parts of a refused head, so that global plugins can log the refusal and add
-// their headers to it.
+// Builds a request from the valid parts of a rejected request head, so that global plugins can log the
+// rejection and add their headers to the error response.
 import type { Socket } from 'node:net'
 import type { RequestHead } from '../access-log/request-head.ts'
 import { canBeField } from '../http/header-field.ts'
@@ -8,25 +8,25 @@ import type { GatewayResponse, IncomingRequest } from '../http/request.ts'
 import { isHost } from './head-validation.ts'
 import type { HeadBounds } from './limits.ts'
 
-export interface RefusedHead extends RequestHead {
-  /** Names and values in turn. */
+export interface RejectedHead extends RequestHead {
+  /** Alternating names and values. */
   readonly rawHeaders: readonly string[]
 }
 
-interface RefusalContext {
+interface RejectionContext {
   readonly socket: Socket
   readonly bounds: HeadBounds
   readonly receivedAt: number
 }
 
-export function refusedRequest(
-  head: RefusedHead,
-  refusal: GatewayResponse,
-  { socket, bounds, receivedAt }: RefusalContext,
+export function rejectedRequest(
+  head: RejectedHead,
+  errorResponse: GatewayResponse,
+  { socket, bounds, receivedAt }: RejectionContext,
 ): IncomingRequest {
   return {
     method: head.method ?? '',
-    // The target ends before a fragment, or before a byte that no URL has.
+    // The target ends before a fragment, or before a byte that is invalid in a URL.
     target: /^\/[!"$-~]*/.exec(head.target ?? '')?.[0] ?? '/',
     httpVersion: head.httpVersion ?? '1.1',
     headers: validHeaders(head, bounds),
@@ -38,12 +38,12 @@ export function refusedRequest(
     connection: socket,
     upgrade: null,
     receivedAt,
-    refusal,
+    refusal: errorResponse,
   }
 }
 
 /** Plugins rely on the bounds and on the syntax of an accepted head. */
-function validHeaders({ host, rawHeaders }: RefusedHead, bounds: HeadBounds): Headers {
+function validHeaders({ host, rawHeaders }: RejectedHead, bounds: HeadBounds): Headers {
   const headers = Headers.from(host && isHost(host) ? ['Host', host] : [])
   let bytesLeft = bounds.headBytesMax
   for (let i = 0; i < rawHeaders.length && headers.fields.length < bounds.fieldsMax; i += 2) {

@@ -1,19 +1,19 @@
-// Holds back the beginning of a gRPC message until its end has come. If the service fails in between, the
-// gateway's status then follows a whole message. After half a message, grpc-go reads any status as INTERNAL.
+// Buffers a partial gRPC message until it is complete. If the upstream fails in between, the gateway's status
+// then follows a complete message. After a partial message, grpc-go reports any status as INTERNAL.
 
 /** A flag and a length precede each message. */
 const prefixBytes = 5
 
-/** Larger messages pass in parts, so that a call holds no more than the smallest window of HTTP/2. */
+/** Larger messages are forwarded in parts, so that a call buffers no more than the smallest HTTP/2 window. */
 const heldBytesMax = 64 * 1024
 
 const noBytes = Buffer.alloc(0)
 
-export class WholeMessages {
+export class GrpcMessageBuffer {
   /** Has the size of the incomplete message, or of its prefix while that is incomplete. */
   #buffer = noBytes
   #heldBytes = 0
-  /** This much of a large message is still to come. */
+  /** The remaining bytes of a large message that is being forwarded unbuffered. */
   #passingBytes = 0
 
   /** Returns the bytes to send now, which may be a part of `chunk`. Keeps no reference to `chunk`. */
@@ -38,7 +38,7 @@ export class WholeMessages {
     return bytes
   }
 
-  /** Returns the held bytes, and forgets them. */
+  /** Returns the held bytes, and clears the buffer. */
   release(): Uint8Array {
     const held = this.#heldBytes > 0 ? this.#buffer.subarray(0, this.#heldBytes) : noBytes
     this.#buffer = noBytes
@@ -52,7 +52,10 @@ export class WholeMessages {
   }
 }
 
-/** Counts the prefix too. With a flag that gRPC does not have, all the rest counts as one message. */
+/**
+ * Returns the size of the message that starts at `at`, including its prefix. If the flag is not valid in
+ * gRPC, all remaining data counts as one message.
+ */
 function sizeAt(bytes: Uint8Array, at: number): number {
   if ((bytes[at] as number) > 1) return Number.POSITIVE_INFINITY
   if (at + prefixBytes > bytes.length) return prefixBytes

@@ -1,10 +1,11 @@
-// Takes turns by weight. The steps are so long that turns of one entry lie far apart, and in a full turn each
-// entry gets its exact share.
+// Weighted round-robin. Each entry owns a part of a circle in proportion to its weight, and a pointer moves
+// around the circle in fixed steps. The step is long, so that the picks of one entry are spread out, and in a
+// full cycle each entry gets its exact share.
 
 /** The golden ratio spreads any number of steps evenly. */
 const stepShare = 0.618_033_988_749_895
 
-export class Wheel {
+export class WeightedRoundRobin {
   /** Where the part of each entry ends. */
   readonly #ends: Float64Array
   readonly #total: number
@@ -13,11 +14,11 @@ export class Wheel {
 
   /**
    * @param weights   above 0
-   * @param fraction  where to start, in [0, 1). Random, or the first entries would get more after each
-   *   change, and from each thread
+   * @param fraction  where to start, in [0, 1). Random, or the first entries would get more requests after
+   *   each change, and from each thread
    */
   constructor(weights: readonly number[], fraction: number) {
-    const divisor = weights.reduce(greatestDivisor, 0)
+    const divisor = weights.reduce(greatestCommonDivisor, 0)
     let end = 0
     this.#ends = Float64Array.from(weights, (weight) => {
       end += weight / divisor
@@ -28,14 +29,14 @@ export class Wheel {
     this.#at = Math.floor(fraction * end)
   }
 
-  /** Returns the index of the entry whose turn it is. */
+  /** Returns the index of the next entry. */
   next(): number {
     this.#at = (this.#at + this.#step) % this.#total
     return this.#entryAt(this.#at)
   }
 
   /**
-   * Returns the index of an entry by weight, without a turn.
+   * Returns the index of a weighted random entry, without advancing.
    * @param fraction  in [0, 1)
    */
   draw(fraction: number): number {
@@ -55,12 +56,12 @@ export class Wheel {
   }
 }
 
-function greatestDivisor(a: number, b: number): number {
-  return b === 0 ? a : greatestDivisor(b, a % b)
+function greatestCommonDivisor(a: number, b: number): number {
+  return b === 0 ? a : greatestCommonDivisor(b, a % b)
 }
 
 function coprimeNear(near: number, total: number): number {
   let step = Math.max(1, Math.round(near))
-  while (greatestDivisor(total, step) !== 1) step++
+  while (greatestCommonDivisor(total, step) !== 1) step++
   return step
 }

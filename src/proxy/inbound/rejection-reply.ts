@@ -1,9 +1,10 @@
-// The reply to a refused head of HTTP/1.1 that passes the global plugins. It is the last on its connection.
+// The reply to a rejected HTTP/1.1 request whose error response goes through the global plugins. It is the
+// last response on its connection.
 import type { Socket } from 'node:net'
 import { FastReply } from './fast-reply.ts'
 import type { ReplyContext } from './socket-reply.ts'
 
-export class RefusalReply extends FastReply {
+export class RejectionReply extends FastReply {
   constructor(socket: Socket, context: ReplyContext, method: string) {
     super(socket, context, { method, keepsAlive: false }, null, () => {})
     socket.once('close', () => this.onSocketClose())

@@ -1,6 +1,7 @@
-// The fast lane: serves a client's connection on the bare socket while all requests are plain. The first head
-// that is unusual or incomplete goes to node:http untouched, and with it the connection for good. So the fast
-// lane never decides a doubtful case, and refuses nothing.
+// The fast path: serves a client's HTTP/1.1 connection directly on the socket, without node:http, as long as
+// all requests are simple. The first unusual or incomplete request head goes to node:http unchanged, and
+// node:http then keeps the connection. So the fast path never decides an ambiguous case, and never rejects a
+// request.
 
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
@@ -12,8 +13,8 @@ import { FastReply } from './fast-reply.ts'
 import { FixedLengthBody } from './fixed-length-body.ts'
 import type { ReplyContext } from './socket-reply.ts'
 
-/** Shared by all connections of an inbound. */
-export interface FastLaneDeps {
+/** Shared by all connections of an `HttpInbound`. */
+export interface FastPathDeps {
   readonly clock: Clock
   /** The buffer of all SharedBufferSockets. */
   readonly readBuffer: Buffer
@@ -22,14 +23,14 @@ export interface FastLaneDeps {
   serve(connection: ClientConnection, reply: FastReply, incoming: IncomingRequest): void
   /** The current request and its response are complete. */
   onFinish(connection: ClientConnection): void
-  /** The client closed the connection within a body. */
+  /** The client closed the connection in the middle of a request body. */
   onBodyAborted(connection: ClientConnection): void
   /** node:http reads the connection from now on, beginning with the bytes that are put back. */
   passToNodeHttp(socket: Socket): void
 }
 
-export class FastLane {
-  readonly #deps: FastLaneDeps
+export class FastPath {
+  readonly #deps: FastPathDeps
   readonly #connection: ClientConnection
   readonly #socket: Socket
   readonly #peer: Pick<IncomingRequest, 'remoteAddress' | 'localPort' | 'encrypted'>
@@ -38,10 +39,10 @@ export class FastLane {
   /** The body of the current request, until all of it has arrived. */
   #body: FixedLengthBody | undefined
 
-  constructor(deps: FastLaneDeps, connection: ClientConnection) {
+  constructor(deps: FastPathDeps, connection: ClientConnection) {
     this.#deps = deps
     this.#connection = connection
-    connection.isFast = true
+    connection.isOnFastPath = true
     const { socket } = connection
     this.#socket = socket
     const { remoteAddress = '', localPort = 0 } = socket
@@ -57,15 +58,15 @@ export class FastLane {
     if (socket instanceof SharedBufferSocket && socket.readableLength > 0) this.#onData(socket.read())
   }
 
-  /** @param chunk  overwritten after the call if the socket is shared */
+  /** @param chunk  overwritten after the call if the socket reads into the shared buffer */
   readonly #onData = (chunk: Buffer): void => {
     let at = this.#body ? this.#takeBody(this.#body, chunk, 0) : 0
     while (at < chunk.length) {
       // Data after the last request of a connection is ignored (RFC 9112, 9.6).
-      if (this.#connection.refusal || !this.#socket.writable || this.#reply?.isLast) return
+      if (this.#connection.rejection || !this.#socket.writable || this.#reply?.isLast) return
       const head = this.#reply ? undefined : this.#deps.parser.read(chunk, at)
       if (!head) {
-        this.#leave(chunk.subarray(at))
+        this.#handOverToNodeHttp(chunk.subarray(at))
         return
       }
       at = this.#begin(head, chunk, at + head.bytes)
@@ -101,7 +102,7 @@ export class FastLane {
     this.#deps.replies.memory.check()
     const end = body.feed(chunk, from, this.#socket instanceof SharedBufferSocket)
     if (body.isComplete) this.#onRequestComplete()
-    else if (!body.hasRoom) this.#socket.pause()
+    else if (!body.hasCapacity) this.#socket.pause()
     return end
   }
 
@@ -133,15 +134,15 @@ export class FastLane {
   }
 
   /**
-   * node:http may parse the rest before the current response is complete; the next request waits for its
-   * turn.
+   * Hands the connection over to node:http. It may parse `rest` before the current response is complete; the
+   * next request is then queued.
    */
-  #leave(rest: Buffer): void {
+  #handOverToNodeHttp(rest: Buffer): void {
     const socket = this.#socket
     const isShared = socket instanceof SharedBufferSocket
     if (isShared) socket.onRead = undefined
     socket.off('data', this.#onData).off('end', this.#onEnd)
-    this.#connection.leaveFastLane()
+    this.#connection.leaveFastPath()
     this.#deps.passToNodeHttp(socket)
     socket.unshift(isShared ? Buffer.from(rest) : rest)
   }

@@ -1,7 +1,7 @@
-// Header lines that HTTP's grammar forbids, and that nginx serves. The gateway mends them on arrival, so
+// Header lines that HTTP's grammar forbids, and that nginx accepts. The gateway repairs them on arrival, so
 // that routes, plugins and the other side all read the same head.
 //
-// Invariant: a mended head is a valid head that its sender could have sent itself, with the same framing.
+// Invariant: a repaired head is a valid head that its sender could have sent itself, with the same framing.
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the characters to encode
 const controls = /[\x01-\x08\x0b\x0c\x0e-\x1f\x7f]/g
@@ -15,9 +15,9 @@ export function encodeControls(value: string): string {
 }
 
 /**
- * True if a line with this invalid name can be left out. Another reader may take a name with a blank or a
- * control character for another one, and so may a reader that ignores odd characters or folds their case:
- * the capitals of `ſ` and `ı` are `S` and `I`.
+ * True if a line with this invalid name can be dropped safely. Another parser may mistake a name with a space
+ * or a control character for a different header. So may a parser that ignores unusual characters or folds
+ * their case: the capitals of `ſ` and `ı` are `S` and `I`.
  */
 export function isDroppable(name: string): boolean {
   const letters = name.replace(/[^a-z]/gi, '')
